@@ -21,7 +21,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The streams to each member.
-const STREAMS: u32 = 4;
+const STREAMS: u32 = 5;
 
 /// What a leader needs to send keepalives.
 #[derive(Clone)]

@@ -1,6 +1,7 @@
 //! Leader state beyond openraft's metrics: when this node last heard a leader, and for how long it has been leading
 //! itself.
 
+use super::pauses::Pauses;
 use crate::log::types::Vote;
 use beam_wire::env::Env;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,9 +9,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
-
-/// For how long, at least, it is remembered how long a leader may pause.
-const PAUSES_REMEMBERED: Duration = Duration::from_secs(600);
 
 /// See the top of this file.
 pub(in crate::log) struct Leadership {
@@ -25,63 +23,11 @@ pub(in crate::log) struct Leadership {
     stepped_down: AtomicBool,
 }
 
-/// How long leaders were silent, and then heard again.
-struct Pauses {
-    /// The newest leader, and when it was heard last.
-    leader: Option<(Vote, Instant)>,
-    /// The same of the one before it. If it is heard again, it was only busy, and was replaced too soon.
-    replaced: Option<(Vote, Instant)>,
-    /// When the newest leader was heard first, or again after a long silence. It may still connect.
-    first: Instant,
-    /// Longer ones are not counted.
-    max: Duration,
-    /// The longest pause since `before` began, and the longest of the period before.
-    longest: Duration,
-    before: (Instant, Duration),
-}
-
-impl Pauses {
-    fn end(&mut self, vote: &Vote, now: Instant) {
-        // After a longer one, a leader is replaced in any case.
-        let pause = |last: Instant| Some(now.duration_since(last)).filter(|pause| *pause < self.max);
-        let ended = match self.leader {
-            Some((leader, last)) if leader == *vote => {
-                let ended = pause(last);
-                if ended.is_none() {
-                    self.first = now;
-                }
-                ended.filter(|_| last > self.first + self.max)
-            }
-            Some((leader, _)) if leader.leader_id > vote.leader_id => {
-                let replaced = self.replaced.take_if(|(replaced, _)| replaced == vote);
-                self.longest = self.longest.max(replaced.and_then(|(_, last)| pause(last)).unwrap_or_default());
-                return;
-            }
-            before => {
-                (self.replaced, self.first) = (before, now);
-                None
-            }
-        };
-        self.longest = self.longest.max(ended.unwrap_or_default());
-        self.leader = Some((*vote, now));
-        if now.duration_since(self.before.0) > PAUSES_REMEMBERED {
-            self.before = (now, std::mem::take(&mut self.longest));
-        }
-    }
-}
-
 impl Leadership {
     /// `pause_max` is how long a leader may be silent in any case.
     pub fn new(env: Env, pause_max: Duration) -> Self {
         let (started, heard) = (env.now(), watch::Sender::new(None));
-        let pauses = Mutex::new(Pauses {
-            leader: None,
-            replaced: None,
-            first: started,
-            max: pause_max,
-            longest: Duration::ZERO,
-            before: (started, Duration::ZERO),
-        });
+        let pauses = Mutex::new(Pauses::new(started, pause_max));
         Self { env, started, heard, pauses, since: Mutex::default(), stepped_down: AtomicBool::new(false) }
     }
 
@@ -92,10 +38,9 @@ impl Leadership {
         self.heard.send_replace(Some(now));
     }
 
-    /// The longest time between two messages of the same leader in the last ten minutes or more, also if it was replaced between them.
+    /// The longest time between two messages of the same leader that is remembered: see [`super::pauses`].
     pub fn longest_pause(&self) -> Duration {
-        let pauses = self.pauses();
-        pauses.longest.max(pauses.before.1)
+        self.pauses().longest()
     }
 
     fn pauses(&self) -> MutexGuard<'_, Pauses> {

@@ -15,6 +15,7 @@ pub(in crate::log) mod lease;
 pub mod machine;
 pub mod network;
 pub mod options;
+mod pauses;
 pub(in crate::log) mod quorum;
 pub(in crate::log) mod read_index;
 pub(in crate::log) mod receive;

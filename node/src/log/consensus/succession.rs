@@ -105,7 +105,10 @@ impl Succession {
         drop(state);
         self.transfers.replace_leader(chosen);
         if chosen == self.group.id() {
-            tracing::info!("a majority of the voters misses the leader: this node stands for election");
+            let patience = self.patience();
+            tracing::info!(
+                "a majority of the voters misses the leader, this node after {patience:.0?}: it stands for election"
+            );
             let (env, raft, promises) = (self.group.env.clone(), self.group.raft.clone(), self.promises.clone());
             self.network.set_succeeds(true);
             let stand = async move {

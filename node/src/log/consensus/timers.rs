@@ -27,7 +27,7 @@ const JITTER: Duration = Duration::from_millis(35);
 const UNKNOWN: Duration = Duration::from_millis(130);
 const HEARTBEAT_MIN: Duration = Duration::from_millis(100);
 const LEASE_MIN: Duration = Duration::from_millis(300);
-const KEEPALIVE: Duration = Duration::from_millis(25);
+const KEEPALIVE: Duration = Duration::from_millis(20);
 /// What an answer needs beyond the round trip.
 const MARGIN: Duration = Duration::from_millis(5);
 /// A lease is reported as too long if it exceeds the fitting one by both this factor and [`SLOW`].
@@ -200,16 +200,16 @@ mod tests {
     fn timers_are_derived_from_the_longest_round_trip() {
         let nothing = TimerSettings::default();
         let table: [(&[Option<u64>], Timers); 8] = [
-            (&[Some(0), Some(1)], timers(100, 25, 214, 300)),
-            (&[Some(20), Some(30)], timers(100, 25, 214, 300)),
-            (&[Some(60), Some(76)], timers(100, 25, 214, 300)),
-            (&[Some(60), Some(130)], timers(150, 25, 250, 350)),
-            (&[Some(250), Some(300)], timers(340, 25, 535, 750)),
+            (&[Some(0), Some(1)], timers(100, 20, 214, 300)),
+            (&[Some(20), Some(30)], timers(100, 20, 214, 300)),
+            (&[Some(60), Some(76)], timers(100, 20, 214, 300)),
+            (&[Some(60), Some(130)], timers(150, 20, 250, 350)),
+            (&[Some(250), Some(300)], timers(340, 20, 535, 750)),
             // One could not be measured.
-            (&[Some(60), None], timers(150, 25, 250, 350)),
-            (&[Some(300), None], timers(340, 25, 535, 750)),
+            (&[Some(60), None], timers(150, 20, 250, 350)),
+            (&[Some(300), None], timers(340, 20, 535, 750)),
             // A single node.
-            (&[], timers(100, 25, 214, 300)),
+            (&[], timers(100, 20, 214, 300)),
         ];
         for (round_trips, expected) in table {
             assert_eq!(derive(&nothing, round_trips), expected, "{round_trips:?}");
@@ -222,16 +222,16 @@ mod tests {
             round_trips: [(name("n0"), ms(20)), (name("n1"), ms(300))].into(),
             ..TimerSettings::default()
         };
-        assert_eq!(derive(&settings, &[None, None]), timers(340, 25, 535, 750));
-        assert_eq!(derive(&settings, &[None, Some(1)]), timers(100, 25, 214, 300), "measurements take precedence");
+        assert_eq!(derive(&settings, &[None, None]), timers(340, 20, 535, 750));
+        assert_eq!(derive(&settings, &[None, Some(1)]), timers(100, 20, 214, 300), "measurements take precedence");
     }
 
     #[test]
     fn timers_of_the_topology_are_kept_and_the_others_fit_them() {
         let heartbeat = TimerSettings { heartbeat: Some(ms(500)), ..TimerSettings::default() };
-        assert_eq!(derive(&heartbeat, &[Some(1)]), timers(500, 25, 505, 640));
+        assert_eq!(derive(&heartbeat, &[Some(1)]), timers(500, 20, 505, 640));
         let election = TimerSettings { election: Some((ms(90), ms(120))), ..TimerSettings::default() };
-        assert_eq!(derive(&election, &[Some(60)]), timers(85, 25, 90, 120));
+        assert_eq!(derive(&election, &[Some(60)]), timers(85, 20, 90, 120));
         let both = TimerSettings {
             heartbeat: Some(ms(150)),
             election: Some((ms(1000), ms(2000))),
