@@ -1,0 +1,109 @@
+// The cluster page. It polls two documents independently, because the status is slow while nodes are down, which is
+// when the curves matter most. It keeps only the newest of each, and a bounded number of samples.
+
+import { describeCluster } from "./cluster.js";
+import { Curves } from "./curves.js";
+import { Datacenters } from "./datacenters.js";
+import { byId, html, refresh } from "./dom.js";
+import { findingsView } from "./findings.js";
+import { moment } from "./format.js";
+import { get } from "./gateway.js";
+import { poll } from "./poll.js";
+import { Rates } from "./rates.js";
+import { roundTripsView } from "./round-trips.js";
+import { stored } from "./storage.js";
+import { setTraffic } from "./traffic.js";
+
+/** A document of the gateway that is read again and again. */
+class Feed {
+  document = null;
+  #receivedMs = 0;
+  #startedMs = 0;
+  #error = "";
+
+  /** @param {{path: string, shows: string, intervalMs: number, staleMs: number}} options */
+  constructor(options) {
+    this.options = options;
+  }
+
+  /** @type {(stop: AbortSignal, onDocument: (document: any) => void) => void} */
+  follow(stop, onDocument) {
+    this.document = null;
+    this.#error = "";
+    this.#startedMs = Date.now();
+    const step = async (signal) => {
+      this.document = await get(this.options.path, signal);
+      this.#receivedMs = Date.now();
+      this.#error = "";
+      onDocument(this.document);
+    };
+    poll(this.options.intervalMs, stop, step, (error) => (this.#error = error.message));
+  }
+
+  /** Since when and why the document is stale; empty while it is fresh. */
+  get staleness() {
+    const { shows, staleMs } = this.options;
+    if (!this.#error && Date.now() - Math.max(this.#receivedMs, this.#startedMs) < staleMs) return "";
+    const state = this.document ? `stale since ${moment(this.#receivedMs)}` : "unknown";
+    return `${shows} are ${state}: ${this.#error || "The gateway has not answered yet."}`;
+  }
+}
+
+/** @type {(hasControls: boolean) => import("./main.js").Page} */
+export function clusterPage(hasControls) {
+  const status = new Feed({
+    path: "api/status",
+    shows: "Leader, views and findings",
+    intervalMs: 2000,
+    staleMs: 12_000,
+  });
+  const activity = new Feed({ path: "api/activity", shows: "Nodes and curves", intervalMs: 1000, staleMs: 5000 });
+  const rates = new Rates();
+  const curves = new Curves(byId("curves"));
+  const datacenters = new Datacenters(byId("datacenters"), hasControls);
+  const span = stored("localStorage", "span", hasControls ? "60" : "600");
+
+  function draw() {
+    const stale = [activity.staleness, status.staleness].filter(Boolean);
+    const cluster = describeCluster(status.document, activity.document, Boolean(status.staleness));
+    byId("stale").hidden = stale.length === 0;
+    refresh(byId("stale"), stale.join("\n"));
+    byId("cluster").classList.toggle("stale", Boolean(activity.staleness));
+    drawBanner(cluster, activity.staleness ? "stale" : cluster.health);
+    datacenters.draw(cluster.datacenters);
+    refresh(byId("round-trips"), roundTripsView(cluster.datacenters, activity.document?.links ?? []));
+    refresh(byId("findings"), findingsView(cluster.findings, cluster.health));
+    curves.draw(rates.samples, byId("span").value * 1000, Boolean(activity.staleness));
+  }
+
+  byId("traffic-switch").hidden = !hasControls;
+  byId("traffic").addEventListener("change", ({ target }) => setTraffic(target.checked));
+  byId("span").value = span.get();
+  byId("span").addEventListener("change", ({ target }) => {
+    span.set(target.value);
+    draw();
+  });
+
+  return (_, left) => {
+    status.follow(left, draw);
+    activity.follow(left, (document) => {
+      rates.add(document, Date.now());
+      draw();
+    });
+    // Data grows stale without any event.
+    const timer = setInterval(() => (activity.staleness || status.staleness) && draw(), 1000);
+    addEventListener("resize", draw, { signal: left });
+    left.addEventListener("abort", () => {
+      clearInterval(timer);
+      setTraffic(false);
+    });
+    draw();
+  };
+}
+
+function drawBanner({ figures }, health) {
+  byId("banner").dataset.state = health;
+  refresh(byId("health"), health[0].toUpperCase() + health.slice(1));
+  const figure = ([name, value]) => html("div", {}, html("dt", {}, name), html("dd", {}, value));
+  refresh(byId("figures"), Object.entries(figures).map(figure));
+}

@@ -1,0 +1,94 @@
+// Joins `api/status` and `api/activity` into what the cluster page shows.
+
+import { count, number } from "./format.js";
+
+/**
+ * @typedef {{name: string, state: string, role: string, progress: string, note?: string}} NodeRow One role of a node.
+ * @typedef {{name: string, state: string, leads: boolean, isStopped: boolean, rows: NodeRow[]}} Datacenter
+ * @typedef {{severity: string, message: string, cause: any, remedy: ?{message: string, commands: string[]}}} Finding
+ */
+
+const ROLES = ["log", "api", "view"];
+
+/**
+ * Either document may be null. The activity is the fresher one, so it decides which nodes are up.
+ * @param {any} status
+ * @param {any} activity
+ * @param {boolean} isStatusStale
+ * @returns {{health: string, figures: Record<string, string>, datacenters: Datacenter[], findings: Finding[]}}
+ */
+export function describeCluster(status, activity, isStatusStale) {
+  const nodes = activity?.nodes ?? [];
+  const down = nodes.filter(({ up }) => !up);
+  // A deposed leader may not know it yet: the highest term wins.
+  const [leader] = (status?.log ?? [])
+    .filter(({ node, leader }) => node === leader && !down.some((other) => other.node === node))
+    .sort((a, b) => b.epoch - a.epoch || b.term - a.term);
+  const findings = [...(status?.findings ?? []), ...apiFindings(nodes)];
+
+  const datacenters = (activity?.datacenters ?? []).map((name) => {
+    const own = nodes.filter(({ datacenter }) => datacenter === name);
+    const rows = ROLES.flatMap((role) =>
+      own.filter(({ roles }) => roles.includes(role)).map((node) => nodeRow(node, role, status, leader)),
+    );
+    const state = ["healthy", "down"].find((state) => rows.every((row) => row.state === state)) ?? "degraded";
+    return { name, state, rows, leads: leader?.datacenter === name, isStopped: activity.stopped.includes(name) };
+  });
+
+  let health = status?.health ?? "connecting";
+  if (health === "healthy" && down.length > 0) health = "degraded";
+  if (isStatusStale) health = "stale";
+  if (nodes.length > 0 && apiFindings(nodes)[0]?.severity === "unavailable") health = "unavailable";
+  const figures = {
+    Leader: leader?.node ?? "–",
+    Term: leader ? number(leader.term) : "–",
+    Version: leader?.committed ? `${leader.epoch}.${leader.committed}` : "–",
+    "Nodes up": activity ? `${nodes.length - down.length} of ${nodes.length}` : "–",
+  };
+  return { health, figures, datacenters, findings };
+}
+
+/** The status comes from one api node, and says nothing of the others. */
+function apiFindings(nodes) {
+  const apis = nodes.filter(({ roles }) => roles.includes("api"));
+  const down = apis.filter(({ up }) => !up);
+  const isTotal = down.length === apis.length;
+  return down.map(({ node }) => ({
+    severity: isTotal ? "unavailable" : "degraded",
+    message: `api node ${node} does not respond: ${isTotal ? "requests fail" : "clients use other api nodes"}`,
+    cause: { kind: "api_node_unreachable", node },
+    remedy: { message: "", commands: [`beam node --name ${node} --data DIR`] },
+  }));
+}
+
+/** @returns {NodeRow} */
+function nodeRow({ node: name, up, reads, writes }, role, status, leader) {
+  if (!up) return { name, role, state: "down", progress: "down" };
+  if (role === "api") {
+    return { name, role, state: "healthy", progress: reads ? count(reads.count + writes.count, "call") : "" };
+  }
+  const report = status?.[role === "log" ? "log" : "views"].find(({ node }) => node === name);
+  if (!report) return { name, role, state: "healthy", progress: "–" };
+  if (report.error) return { name, role, state: "degraded", progress: "no status", note: report.error };
+  const finding = status.findings.find(({ cause }) => cause.node === name);
+  const row = { name, state: finding ? "degraded" : "healthy", note: finding?.message };
+  if (role === "log") {
+    return { ...row, role: report === leader ? "leader" : "follower", progress: `at ${number(report.last ?? 0)}` };
+  }
+  row.note ??= `${count(report.facts, "fact")}, durable up to ${number(report.durable)}`;
+  const progress = `at ${number(report.applied)} · lag ${number(report.lag)}`;
+  if (report.state !== "serving") {
+    return { ...row, progress, state: "degraded", role: report.state === "booting" ? "bootstrapping" : report.state };
+  }
+  return {
+    ...row,
+    progress,
+    role: status.load?.ejected.includes(name) ? "ejected" : `view ${partition(name, status)}`,
+  };
+}
+
+function partition(view, status) {
+  const served = status.coverage.flatMap(({ pieces }) => pieces).filter(({ serving }) => serving.includes(view));
+  const ranges = [...new Set(served.map(({ range }) => range))];
+  return ranges.length === 1 && /^\d+\/\d+$/.test(ranges[0]) ? ranges[0] : "";
+}

@@ -1,0 +1,39 @@
+// Earlier queries and updates, kept in this browser.
+
+import { byId, fill, html } from "./dom.js";
+import { clip, moment } from "./format.js";
+import { operation } from "./lexer.js";
+import { queryLink } from "./routes.js";
+import { stored } from "./storage.js";
+
+/** Together well within the 5 MB that browsers store for a site. */
+const ENTRIES_MAX = 50;
+const CHARACTERS_MAX = 30_000;
+
+const entries = stored("localStorage", "history", /** @type {{text: string, at: string, timeMs: number}[]} */ ([]));
+
+export function startHistory() {
+  byId("clear-history").addEventListener("click", () => {
+    entries.set([]);
+    draw();
+  });
+  addEventListener("storage", draw);
+  draw();
+}
+
+/** @type {(text: string, at?: string) => void} */
+export function remember(text, at = "latest") {
+  if (!text.trim() || text.length > CHARACTERS_MAX) return;
+  const others = entries.get().filter((entry) => entry.text !== text);
+  entries.set([{ text, at, timeMs: Date.now() }, ...others].slice(0, ENTRIES_MAX));
+  draw();
+}
+
+function draw() {
+  const items = entries.get().map(({ text, at, timeMs }) => {
+    const gist = html("code", {}, clip(text.slice(operation(text)?.start).replace(/\s+/g, " "), 120));
+    return html("li", {}, html("a", { href: queryLink(text, at) }, gist, html("small", {}, moment(timeMs))));
+  });
+  fill(byId("history"), items.length > 0 ? items : html("li", { class: "muted" }, "Nothing has run yet."));
+  byId("clear-history").hidden = items.length === 0;
+}

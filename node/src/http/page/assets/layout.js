@@ -1,0 +1,44 @@
+// Places the vertices of a graph: they repel each other, edges pull, and the steps shrink until all rest.
+
+const STEPS = 250;
+const EDGE_LENGTH = 110;
+const REPULSION = 420;
+const SPRING = 0.2;
+const GRAVITY = 0.06;
+
+/**
+ * Moves the vertices at once, without animation.
+ * @param {import("./network.js").Network} network
+ * @param {number} aspect width by height of the frame, which the graph should fill
+ */
+export function layOut(network, aspect) {
+  const bodies = new Map([...network.vertices.values()].map((vertex) => [vertex, { vertex, fx: 0, fy: 0 }]));
+  const all = [...bodies.values()];
+  const repel = (distance) => -REPULSION / distance;
+  const attract = (distance) => (distance - EDGE_LENGTH) * SPRING;
+  for (let step = STEPS; step > 0; step--) {
+    for (let i = 0; i < all.length; i++) {
+      all[i].fx = (-all[i].vertex.x * GRAVITY) / aspect;
+      all[i].fy = -all[i].vertex.y * GRAVITY * aspect;
+      for (let j = 0; j < i; j++) pull(all[i], all[j], repel);
+    }
+    for (const { from, to } of network.edges.values()) pull(bodies.get(from), bodies.get(to), attract);
+    const moveMax = 60 * (step / STEPS) ** 2;
+    for (const { vertex, fx, fy } of all) {
+      const share = Math.min(1, moveMax / Math.hypot(fx, fy));
+      vertex.x += fx * share;
+      vertex.y += fy * share;
+    }
+  }
+}
+
+function pull(a, b, force) {
+  const dx = b.vertex.x - a.vertex.x;
+  const dy = b.vertex.y - a.vertex.y;
+  const distance = Math.sqrt(dx * dx + dy * dy) || 1;
+  const strength = force(distance) / distance;
+  a.fx += dx * strength;
+  a.fy += dy * strength;
+  b.fx -= dx * strength;
+  b.fy -= dy * strength;
+}

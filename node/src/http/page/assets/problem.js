@@ -1,0 +1,23 @@
+// Errors as the gateway reports them (RFC 9457), and how they look.
+
+import { html } from "./dom.js";
+
+export class Problem extends Error {
+  /** @param {{title: string, detail?: string, line?: number, column?: number}} document */
+  constructor({ title, detail, line, column }) {
+    super(detail || title);
+    this.name = title;
+    this.line = line;
+    this.column = column;
+  }
+}
+
+/** @param {Error} error */
+export function problemView(error) {
+  return html(
+    "div",
+    { class: "problem", role: "alert" },
+    html("strong", {}, error.name),
+    html("pre", {}, error.message),
+  );
+}

@@ -1,0 +1,54 @@
+// The four views of a result. Each is made when it is first shown.
+
+import { chartView } from "./chart.js";
+import { assign, fill, html } from "./dom.js";
+import { READ_MIB_MAX } from "./gateway.js";
+import { graphView } from "./graph.js";
+import { linksOf } from "./network.js";
+import { knownPrefixes } from "./prefixes.js";
+import { rawView } from "./raw.js";
+import { tableView } from "./table.js";
+
+const TRUNCATED = `Only the first ${READ_MIB_MAX} MiB of the result were read. Add a LIMIT, or use beam query.`;
+
+/** The next result opens in the same view. */
+let selected = 0;
+
+/**
+ * @param {string} source the query
+ * @param {import("./gateway.js").Answer} answer
+ * @param {import("./result.js").Result} result
+ */
+export function resultTabs(source, answer, result) {
+  const views = Object.entries({
+    Table: () => tableView(result, knownPrefixes(source)),
+    Raw: () => rawView(source, answer, result.kind),
+    Chart: () => chartView(result),
+    Graph: () => graphView(linksOf(result)),
+  });
+  const made = [];
+  const panel = html("div", { id: "panel", role: "tabpanel" });
+  const tabs = views.map(([name], i) => {
+    const id = `tab-${name.toLowerCase()}`;
+    return html("button", { id, role: "tab", "aria-controls": panel.id, onclick: () => select(i) }, name);
+  });
+
+  function select(index) {
+    selected = index;
+    tabs.forEach((tab, i) => assign(tab, { "aria-selected": String(i === index), tabindex: i === index ? 0 : -1 }));
+    made[index] ??= views[index][1]();
+    fill(assign(panel, { "aria-labelledby": tabs[index].id }), made[index]);
+  }
+
+  function onkeydown(event) {
+    const index = { ArrowLeft: selected - 1, ArrowRight: selected + 1, Home: 0, End: -1 }[event.key];
+    if (index === undefined || event.altKey) return;
+    event.preventDefault();
+    select((index + tabs.length) % tabs.length);
+    tabs[selected].focus();
+  }
+
+  select(selected);
+  const list = html("div", { role: "tablist", "aria-label": "Views of the result", onkeydown }, tabs);
+  return html("div", { class: "card" }, list, answer.isTruncated && html("p", { class: "notice" }, TRUNCATED), panel);
+}

@@ -1,0 +1,89 @@
+// RDF terms as elements, texts and numbers.
+
+import { html } from "./dom.js";
+import { clip } from "./format.js";
+import { prefixedName } from "./prefixes.js";
+import { resourceLink } from "./routes.js";
+
+/**
+ * As in SPARQL's JSON results. The value of a triple term is `{subject, predicate, object}`.
+ * @typedef {{type: string, value: any, datatype?: string, "xml:lang"?: string, "its:dir"?: string}} Term
+ * @typedef {import("./prefixes.js").Prefixes} Prefixes
+ */
+
+const XSD = "http://www.w3.org/2001/XMLSchema#";
+const NUMERIC = /#(\w*(integer|int|long|short|byte)|decimal|double|float)$/i;
+const CHARACTERS_MAX = 500;
+
+/** @type {(term: Term | undefined, prefixes: Prefixes) => HTMLElement | null} IRIs link to the browse page. */
+export function termView(term, prefixes) {
+  switch (term?.type) {
+    case "uri": {
+      const name = clip(prefixedName(term.value, prefixes) ?? term.value, CHARACTERS_MAX);
+      return html("a", { href: resourceLink(term.value), title: term.value }, name);
+    }
+    case "bnode":
+      return html("span", { class: "muted" }, shortText(term));
+    case "triple":
+      return html(
+        "span",
+        {},
+        "<<( ",
+        parts(term).map((part) => [termView(part, prefixes), " "]),
+        ")>>",
+      );
+    case "literal":
+      return literalView(term, prefixes);
+    default:
+      return null;
+  }
+}
+
+/** @type {(term: Term) => string} For labels: of an IRI only the last segment. */
+export function shortText(term) {
+  if (term.type === "triple") return `<<( ${parts(term).map(shortText).join(" ")} )>>`;
+  if (term.type === "uri") return term.value.split(/[/#]/).findLast(Boolean) ?? term.value;
+  return term.type === "bnode" ? `_:${term.value}` : term.value;
+}
+
+/** @type {(term: Term) => string} Equal for equal terms. */
+export function termKey(term) {
+  if (term.type === "triple") return `(${parts(term).map(termKey)})`;
+  return JSON.stringify([term.type, term.value, term.datatype, term["xml:lang"], term["its:dir"]]);
+}
+
+/** @type {(term: Term | undefined) => number | null} The value of a finite number or of a year. */
+export function numberOf(term) {
+  if (!isNumeric(term) && term?.datatype !== `${XSD}gYear`) return null;
+  const value = parseFloat(term.value);
+  return Number.isFinite(value) ? value : null;
+}
+
+/** @type {(term: Term | undefined) => number | null} Unix milliseconds of a date or dateTime. */
+export function timeOf(term) {
+  const time = term?.datatype?.startsWith(`${XSD}date`) ? Date.parse(term.value) : NaN;
+  return Number.isNaN(time) ? null : time;
+}
+
+function literalView(term, prefixes) {
+  const { value, datatype } = term;
+  const text = html("bdi", { class: "literal", dir: term["its:dir"], title: datatype }, clip(value, CHARACTERS_MAX));
+  const showAll = ({ target }) => {
+    text.textContent = value;
+    target.remove();
+  };
+  const more = value.length > CHARACTERS_MAX && html("button", { class: "small", onclick: showAll }, "Show all");
+  let tag = null;
+  if (term["xml:lang"]) tag = `@${[term["xml:lang"], term["its:dir"]].filter(Boolean).join("--")}`;
+  else if (datatype && datatype !== `${XSD}string` && !isNumeric(term))
+    tag = prefixedName(datatype, prefixes) ?? datatype;
+  return html("span", {}, text, more, tag && html("small", { class: "tag" }, tag));
+}
+
+function isNumeric(term) {
+  return term?.datatype?.startsWith(XSD) && NUMERIC.test(term.datatype);
+}
+
+function parts({ value }) {
+  return [value.subject, value.predicate, value.object];
+}
