@@ -18,6 +18,7 @@ pub const ASSETS: &[(&str, &str)] = &[
     ("editor.css", include_str!("assets/editor.css")),
     ("editor.js", include_str!("assets/editor.js")),
     ("examples.js", include_str!("assets/examples.js")),
+    ("feed.js", include_str!("assets/feed.js")),
     ("findings.js", include_str!("assets/findings.js")),
     ("format.js", include_str!("assets/format.js")),
     ("gateway.js", include_str!("assets/gateway.js")),

@@ -63,7 +63,10 @@ export class Editor {
     const lines = this.text.split("\n").slice(0, Math.max(1, problem.line - addedLines));
     // The gateway counts characters, JavaScript UTF-16 units.
     lines.push([...lines.pop()].slice(0, problem.column - 1).join(""));
-    const reason = problem.message.split("\n")[0].replace(/^.*?line \d+, column \d+:?\s*/i, "") || problem.name;
+    const reason = problem.message
+      .split("\n")[0]
+      .replace(/^.*?line \d+, column \d+: /, "")
+      .replace(/(?<=line )\d+(?=, column)/g, (line) => String(Number(line) - addedLines));
     const message = `Line ${lines.length}, column ${problem.column}: ${reason}`;
     this.#error = { offset: lines.join("\n").length, message };
     this.#draw();

@@ -1,4 +1,4 @@
-// Queries to begin with. They work on any data, of any size.
+// Queries to begin with. They assume no vocabulary.
 
 export const EXAMPLES = {
   "Some facts": `SELECT ?subject ?predicate ?object

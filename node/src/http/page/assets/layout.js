@@ -1,9 +1,11 @@
 // Places the vertices of a graph: they repel each other, edges pull, and the steps shrink until all rest.
 
 const STEPS = 250;
-const EDGE_LENGTH = 110;
+const EDGE_LENGTH = 100;
+/** Edges grow with the edges that meet them, so that many neighbours find room on one ring. */
+const LENGTH_PER_EDGE = 5;
 const REPULSION = 420;
-const SPRING = 0.2;
+const SPRING = 0.4;
 const GRAVITY = 0.06;
 
 /**
@@ -15,14 +17,20 @@ export function layOut(network, aspect) {
   const bodies = new Map([...network.vertices.values()].map((vertex) => [vertex, { vertex, fx: 0, fy: 0 }]));
   const all = [...bodies.values()];
   const repel = (distance) => -REPULSION / distance;
-  const attract = (distance) => (distance - EDGE_LENGTH) * SPRING;
+  const edges = [...network.edges.values()];
+  const degree = (vertex) => edges.filter(({ from, to }) => from === vertex || to === vertex).length;
+  const springs = edges.map(({ from, to }) => {
+    const length = EDGE_LENGTH + LENGTH_PER_EDGE * Math.max(degree(from), degree(to));
+    return { a: bodies.get(from), b: bodies.get(to), attract: (distance) => (distance - length) * SPRING };
+  });
+  const stretch = Math.sqrt(aspect);
   for (let step = STEPS; step > 0; step--) {
     for (let i = 0; i < all.length; i++) {
-      all[i].fx = (-all[i].vertex.x * GRAVITY) / aspect;
-      all[i].fy = -all[i].vertex.y * GRAVITY * aspect;
+      all[i].fx = (-all[i].vertex.x * GRAVITY) / stretch;
+      all[i].fy = -all[i].vertex.y * GRAVITY * stretch;
       for (let j = 0; j < i; j++) pull(all[i], all[j], repel);
     }
-    for (const { from, to } of network.edges.values()) pull(bodies.get(from), bodies.get(to), attract);
+    for (const { a, b, attract } of springs) pull(a, b, attract);
     const moveMax = 60 * (step / STEPS) ** 2;
     for (const { vertex, fx, fy } of all) {
       const share = Math.min(1, moveMax / Math.hypot(fx, fy));

@@ -45,7 +45,7 @@ export class Network {
       // On a spiral: no two begin at one place, and the same data gives the same picture.
       const [radius, angle] = [30 * Math.sqrt(this.vertices.size), GOLDEN_ANGLE * this.vertices.size];
       const [x, y] = [near.x + radius * Math.cos(angle), near.y + radius * Math.sin(angle)];
-this.vertices.set(key, { term, x, y, isExpanded: false });
+      this.vertices.set(key, { term, x, y, isExpanded: false });
     }
     return this.vertices.get(key);
   }

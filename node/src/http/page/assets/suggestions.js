@@ -38,7 +38,7 @@ export class Suggestions {
     fill(list, completions.map(option));
     list.hidden = false;
     const frame = list.offsetParent.getBoundingClientRect();
-    list.style.left = `${Math.max(0, Math.min(anchor.left - frame.left - 12, frame.width - list.offsetWidth))}px`;
+    list.style.left = `clamp(0px, ${anchor.left - frame.left - 12}px, 100% - ${list.offsetWidth}px)`;
     list.style.top = `${anchor.bottom - frame.top + 4}px`;
     this.#select(0);
   }
