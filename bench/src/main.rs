@@ -15,6 +15,7 @@
 //!     cargo run --release -p beam-bench -- repartition
 //!     cargo run --release -p beam-bench -- bulk
 //!     cargo run --release -p beam-bench -- wan
+//!     cargo run --release -p beam-bench -- http FILE
 
 /// The same allocator as in `beam`.
 #[global_allocator]
@@ -31,6 +32,7 @@ mod etcd;
 mod facts;
 mod figures;
 mod hedge;
+mod http;
 mod load;
 mod overload;
 mod processes;
@@ -90,11 +92,15 @@ enum Bench {
     Bulk(bulk::Args),
     /// Commit, read and fail over with datacenters far apart, compared with the round trips between them
     Wan(wan::Args),
+    /// Query over HTTP: small queries a second and MB/s of a large result, compared with the SDK and with oxigraph
+    Http(http::Args),
 }
 
 fn main() -> ExitCode {
-    // Benchmarks start nodes as child processes of this program.
-    if std::env::args().nth(1).is_some_and(|first| first == "node") {
+    // Benchmarks start nodes and gateways as child processes of this program.
+    if std::env::args().nth(1).is_some_and(|first| {
+        first == "node" || first == "http" && std::env::args().nth(2).is_some_and(|second| second == "--listen")
+    }) {
         return beam_node::cli::run();
     }
     match bench() {
@@ -123,6 +129,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Overload(args) => overload::run(args)?,
         Bench::Repartition(args) => repartition::run(args)?,
         Bench::Bulk(args) => bulk::run(args)?,
+        Bench::Http(args) => http::run(args)?,
         Bench::Wan(args) => return wan::run(args, arguments.json),
     };
     if figures.figures.is_empty() {

@@ -3,7 +3,8 @@
 use crate::client::Client;
 use crate::error::ClientError;
 use beam_wire::env::Env;
-use beam_wire::message::api::{ApiQuery, ApiRead, QueryReply, Shape};
+use beam_wire::message::api::{ApiGraph, ApiQuery, ApiRead, QueryReply, Shape};
+use beam_wire::message::scope::ApiQueryScoped;
 use beam_wire::quic::Caller;
 use beam_wire::term::Term;
 use beam_wire::{CallError, Code, Name, Version};
@@ -29,16 +30,20 @@ pub struct Answer {
     _client: Option<Client>,
 }
 
-/// The replies of the two calls that run queries.
+/// The replies of the calls that run queries.
 pub(crate) enum Replies {
     Query(Caller<ApiQuery>),
     Read(Caller<ApiRead>),
+    Scoped(Caller<ApiQueryScoped>),
+    Graph(Caller<ApiGraph>),
 }
 
 impl Replies {
     async fn next(&mut self) -> Result<Option<QueryReply>, CallError> {
         match self {
             Replies::Query(replies) => replies.next().await,
+            Replies::Scoped(replies) => replies.next().await,
+            Replies::Graph(replies) => replies.next().await,
             Replies::Read(replies) => replies.next().await,
         }
     }

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
 use std::collections::HashMap;
+use std::time::Duration;
 
 /// The size of a part, in bytes before compression.
 const PART_BYTES: usize = BODY_BYTES_MAX - 1024;
@@ -129,6 +130,14 @@ impl BulkTransaction {
     /// As [`BulkTransaction::insert`], except for invalid terms.
     pub async fn flush(&mut self) -> Result<(), ClientError> {
         if self.parts.builder.is_empty() { Ok(()) } else { self.parts.send().await }
+    }
+
+    /// As [`BulkTransaction::commit`], with another timeout: views need some seconds for a million facts.
+    ///
+    /// # Errors
+    /// As [`Client::write`].
+    pub async fn commit_within(self, timeout: Duration) -> Result<Version, ClientError> {
+        BulkTransaction { client: self.client.within(timeout), ..self }.commit().await
     }
 
     /// Commits everything at one version.

@@ -216,6 +216,11 @@ impl Client {
         Ok(self.inner.endpoint.set_tls(tls)?)
     }
 
+    /// When the certificate in use expires, in Unix time.
+    pub fn certificate_expiry(&self) -> Duration {
+        self.inner.endpoint.tls().not_after
+    }
+
     /// Closes all connections, and waits until the nodes are notified. Calls in progress fail. Without this call, the connections
     /// are closed when the last clone of the client is dropped, with all of its results and sessions.
     pub async fn close(&self) {

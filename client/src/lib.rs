@@ -28,6 +28,8 @@
 //! | insert and delete facts | [`Client::write`]; [`Client::load`] for many; [`Client::bulk`] for many at one version |
 //! | read, decide and write atomically | [`Client::transaction`] |
 //! | read your own writes | [`Client::session`], or [`Position::Latest`] |
+//! | read a whole graph | [`Client::graph`] |
+//! | run SPARQL with rights on some graphs only | [`Statement`] |
 //! | follow changes | [`Client::watch`] |
 //!
 //! # Guarantees
@@ -63,6 +65,7 @@ mod pace;
 mod query;
 mod reach;
 mod session;
+mod statement;
 mod transaction;
 mod watch;
 mod write;
@@ -74,6 +77,7 @@ pub use config::{ClientBuilder, ClientConfig};
 pub use error::{ClientError, ConfigError, ErrorKind};
 pub use load::{FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, LoadError, LoadEvent, LoadOptions, LoadProgress, batches};
 pub use session::Session;
+pub use statement::Statement;
 pub use transaction::{Committed, Done, Transaction, TransactionOutcome};
 pub use watch::{ChangeSet, Watch};
 
@@ -84,6 +88,8 @@ pub use beam_wire as wire;
 pub use beam_wire::command::{Builder, TooLarge};
 pub use beam_wire::ids::{Epoch, LogIndex, Position, TransactionId, Version};
 pub use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, Effect, FactChange, Outcome, Shape, TransactReply};
+pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
+pub use beam_wire::quic::TraceContext;
 pub use beam_wire::term::Term;
 pub use beam_wire::topology::TopologyDns;
 

@@ -4,10 +4,13 @@ use crate::answer::{Answer, QueryResult, Replies};
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;
-use beam_wire::message::Kind;
-use beam_wire::message::api::{ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, ApiStatusReply};
-use beam_wire::quic::{CallOptions, Peer};
-use beam_wire::{Name, Position};
+use crate::statement::Statement;
+use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, ApiStatusReply};
+use beam_wire::message::metrics::{ApiMetrics, ApiMetricsReply};
+use beam_wire::message::scope::ApiQueryScoped;
+use beam_wire::message::{Call, Kind};
+use beam_wire::quic::{CallOptions, Caller, Peer};
+use beam_wire::{Name, Position, Term};
 use futures::future::BoxFuture;
 
 /// How often a query is sent whose result stream is interrupted before the caller has received any row.
@@ -33,13 +36,43 @@ impl Client {
     /// [`ClientError::EpochChanged`] if that version was lost in a recovery; [`ClientError::Unavailable`] if no api node answers
     /// within the timeout.
     pub async fn query(&self, sparql: &str, position: Position) -> Result<Answer, ClientError> {
-        let request = ApiQuery { sparql: sparql.to_owned(), base_iri: None, position };
+        self.query_statement(&Statement::new(sparql), position).await
+    }
+
+    /// As [`Client::query`], with a base IRI, a dataset or restrictions.
+    ///
+    /// # Errors
+    /// As [`Client::query`]; [`ClientError::NodeTooOld`] if it has a scope, and no api node supports that.
+    pub async fn query_statement(&self, statement: &Statement, position: Position) -> Result<Answer, ClientError> {
+        let query = ApiQuery { sparql: statement.sparql.clone(), base_iri: statement.base_iri.clone(), position };
+        match statement.is_scoped() {
+            true => {
+                self.answer(&ApiQueryScoped { query, scope: statement.scope.clone() }, position, Replies::Scoped).await
+            }
+            false => self.answer(&query, position, Replies::Query).await,
+        }
+    }
+
+    /// All triples of a graph, as a CONSTRUCT returns them, but of any number; none is the default graph. The timeout is for all of
+    /// them: see [`Client::within`].
+    ///
+    /// # Errors
+    /// As [`Client::query`]; [`ClientError::NodeTooOld`] if no api node supports the call.
+    pub async fn graph(&self, graph: Option<&Term>, position: Position) -> Result<Answer, ClientError> {
+        self.answer(&ApiGraph { graph: graph.cloned(), position }, position, Replies::Graph).await
+    }
+
+    async fn answer<C: Call>(
+        &self,
+        request: &C,
+        position: Position,
+        replies: fn(Caller<C>) -> Replies,
+    ) -> Result<Answer, ClientError> {
         let answer = self
-            .anywhere(Kind::ApiQuery, Changes::Nothing, |peer, deadline| {
-                let (request, env) = (request.clone(), self.env().clone());
+            .anywhere(C::KIND, Changes::Nothing, |peer, deadline| {
+                let env = self.env().clone();
                 Box::pin(async move {
-                    let replies = peer.call(&request, CallOptions { deadline: Some(deadline) }).await?;
-                    let replies = Replies::Query(replies);
+                    let replies = replies(peer.call(request, CallOptions { deadline: Some(deadline) }).await?);
                     Answer::begin(peer.info().hello.name.clone(), env, replies, deadline).await
                 })
             })
@@ -79,6 +112,17 @@ impl Client {
     pub async fn status(&self) -> Result<ApiStatusReply, ClientError> {
         self.anywhere(Kind::ApiStatus, Changes::Nothing, |peer, deadline| {
             Box::pin(async move { peer.ask(&ApiStatus, deadline).await })
+        })
+        .await
+    }
+
+    /// The metrics of all nodes. It takes a second if one of them does not respond.
+    ///
+    /// # Errors
+    /// As [`Client::api_load`].
+    pub async fn metrics(&self) -> Result<ApiMetricsReply, ClientError> {
+        self.anywhere(Kind::ApiMetrics, Changes::Nothing, |peer, deadline| {
+            Box::pin(async move { peer.ask(&ApiMetrics, deadline).await })
         })
         .await
     }

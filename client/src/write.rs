@@ -12,6 +12,7 @@
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::reach::Changes;
+use crate::statement::Statement;
 use beam_wire::command::{Builder, Bulk, Command, Transact, Verdict};
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
@@ -19,6 +20,7 @@ use beam_wire::message::api::{
     ApiCommitted, ApiTransact, ApiUpdate, ApiUpdateCounted, CommittedReply, CountedOutcome, Effect, Outcome,
     TransactReply,
 };
+use beam_wire::message::scope::ApiUpdateScoped;
 use beam_wire::{Code, Position, TransactionId, Version};
 use bytes::Bytes;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -41,9 +43,25 @@ impl Client {
     /// # Errors
     /// As [`Client::update`].
     pub async fn update_counted(&self, sparql: &str) -> Result<(Outcome, Option<Effect>), ClientError> {
+        self.update_statement(&Statement::new(sparql), None, true).await
+    }
+
+    /// As [`Client::update`], with a base IRI, a dataset or restrictions; with `counted`, as [`Client::update_counted`]. `at_least`
+    /// is a version that the caller has seen.
+    ///
+    /// # Errors
+    /// As [`Client::update`]; [`beam_wire::Code::Denied`] if it would change a graph outside of its scope;
+    /// [`ClientError::EpochChanged`] if a recovery has lost `at_least`; [`ClientError::NodeTooOld`] if it has a scope, and no api
+    /// node supports that.
+    pub async fn update_statement(
+        &self,
+        statement: &Statement,
+        at_least: Option<Version>,
+        counted: bool,
+    ) -> Result<(Outcome, Option<Effect>), ClientError> {
         let client = self.for_one_call();
         let id = client.new_id().await?.1;
-        client.update_with(Key::Generated(id), sparql, None, true).await
+        client.update_with(Key::Generated(id), statement, at_least, counted).await
     }
 
     /// As [`Client::update`], with an idempotency key from [`Client::new_id`]. After an unknown outcome or a crash, call it again
@@ -58,7 +76,10 @@ impl Client {
             if let Some(version) = client.already_committed(id).await? {
                 return Ok(Outcome { version, attempts: 0 });
             }
-            client.update_with(Key::Provided(id), sparql, None, false).await.map(|(outcome, _)| outcome)
+            client
+                .update_with(Key::Provided(id), &Statement::new(sparql), None, false)
+                .await
+                .map(|(outcome, _)| outcome)
         };
         update.await.map_err(|error| error.with_provided_key(id))
     }
@@ -68,21 +89,19 @@ impl Client {
         sparql: &str,
         at_least: Option<Version>,
     ) -> Result<Outcome, ClientError> {
-        let client = self.for_one_call();
-        let id = client.new_id().await?.1;
-        Ok(client.update_with(Key::Generated(id), sparql, at_least, false).await?.0)
+        Ok(self.update_statement(&Statement::new(sparql), at_least, false).await?.0)
     }
 
     async fn update_with(
         &self,
         mut key: Key,
-        sparql: &str,
+        statement: &Statement,
         at_least: Option<Version>,
         counted: bool,
     ) -> Result<(Outcome, Option<Effect>), ClientError> {
         let mut retried = false;
         loop {
-            let error = match self.update_once(key, sparql, at_least, counted).await {
+            let error = match self.update_once(key, statement, at_least, counted).await {
                 Err(error @ ClientError::EpochChanged { .. }) => error,
                 outcome => return outcome,
             };
@@ -102,28 +121,41 @@ impl Client {
     async fn update_once(
         &self,
         key: Key,
-        sparql: &str,
+        statement: &Statement,
         at_least: Option<Version>,
         counted: bool,
     ) -> Result<(Outcome, Option<Effect>), ClientError> {
-        let request = ApiUpdate { sparql: sparql.to_owned(), base_iri: None, id: key.id(), at_least };
+        let request = ApiUpdate {
+            sparql: statement.sparql.clone(),
+            base_iri: statement.base_iri.clone(),
+            id: key.id(),
+            at_least,
+        };
         let sent = AtomicU32::new(0);
-        let kind = if counted { Kind::ApiUpdateCounted } else { Kind::ApiUpdate };
+        let kind = match counted {
+            _ if statement.is_scoped() => Kind::ApiUpdateScoped,
+            true => Kind::ApiUpdateCounted,
+            false => Kind::ApiUpdate,
+        };
         let updated = self
             .anywhere(kind, Changes::Planned(key.id()), |peer, deadline| {
                 sent.fetch_add(1, Ordering::Relaxed);
                 let update = request.clone();
                 Box::pin(async move {
-                    match counted {
-                        true => peer.ask(&ApiUpdateCounted { update }, deadline).await,
-                        false => Ok(CountedOutcome { outcome: peer.ask(&update, deadline).await?, effect: None }),
+                    match kind {
+                        Kind::ApiUpdateScoped => {
+                            peer.ask(&ApiUpdateScoped { update, counted, scope: statement.scope.clone() }, deadline)
+                                .await
+                        }
+                        Kind::ApiUpdateCounted => peer.ask(&ApiUpdateCounted { update }, deadline).await,
+                        _ => Ok(CountedOutcome { outcome: peer.ask(&update, deadline).await?, effect: None }),
                     }
                 })
             })
             .await;
         let CountedOutcome { outcome, effect } = match updated {
-            Err(ClientError::NodeTooOld { .. }) if counted => {
-                return Box::pin(self.update_once(key, sparql, at_least, false)).await;
+            Err(ClientError::NodeTooOld { .. }) if kind == Kind::ApiUpdateCounted => {
+                return Box::pin(self.update_once(key, statement, at_least, false)).await;
             }
             updated => updated?,
         };

@@ -20,6 +20,14 @@ pub struct Expiring {
     pub days: u64,
 }
 
+impl Expiring {
+    /// None unless a certificate with this validity should have been renewed by now. All are Unix times.
+    pub fn of(node: &Name, not_before: Duration, not_after: Duration, now: Duration) -> Option<Expiring> {
+        let validity = Validity { not_before, not_after };
+        validity.is_overdue(now).then(|| Expiring { node: node.clone(), days: validity.days_left(now) })
+    }
+}
+
 /// Connects to every node that DNS names, and looks at its certificate. That needs no permission. `peers` must be new: an existing
 /// connection shows the certificate that the node had when it was opened.
 pub async fn survey(env: &Env, peers: &Peers, directory: &Directory) -> Vec<Expiring> {
@@ -27,9 +35,7 @@ pub async fn survey(env: &Env, peers: &Peers, directory: &Directory) -> Vec<Expi
     let nodes: BTreeMap<Name, _> = nodes.map(|node| (node.node.clone(), node)).collect();
     let looking = nodes.into_values().map(|node| async move {
         let peer = env.timeout(CONNECT_TIMEOUT, peers.peer(&node.target(), Lane::Calls)).await.ok()?.ok()?;
-        let validity = Validity { not_before: peer.info().not_before, not_after: peer.info().not_after };
-        let now = env.unix_time();
-        validity.is_overdue(now).then(|| Expiring { node: node.node, days: validity.days_left(now) })
+        Expiring::of(&node.node, peer.info().not_before, peer.info().not_after, env.unix_time())
     });
     join_all(looking).await.into_iter().flatten().collect()
 }

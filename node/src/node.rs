@@ -3,6 +3,8 @@
 //! A node starts its transport first, then its roles. Roles reach one another and other nodes by name through `remote`, even within the
 //! same node. If a task that owns state ends, the whole node stops, and its replicas take over.
 
+mod roles;
+
 use crate::api::{ApiOptions, ApiRole};
 use crate::log::consensus::options::Admission;
 use crate::log::consensus::timers::TimerSettings;
@@ -19,19 +21,16 @@ use anyhow::{Context, Result};
 use beam_certs::Credentials;
 use beam_wire::command::{Command, FORMAT, Genesis, NewEpoch};
 use beam_wire::env::Env;
-use beam_wire::message::Kind;
-use beam_wire::message::hello::Hello;
-use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, Peers, Service};
+use beam_wire::message::metrics::NodeMetricsReply;
+use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers};
 use beam_wire::topology::{self, Topology};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Role};
 use futures::future::{BoxFuture, FutureExt};
+use roles::Roles;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 use std::time::Duration;
-
-/// How long a stopping view may take to save its state.
-const STOP_WITHIN: Duration = Duration::from_secs(5);
 
 /// What a node needs to start.
 pub struct NodeOptions {
@@ -152,10 +151,13 @@ impl Node {
         let trust = Trust::start(&env, endpoint.clone(), options.credentials, options.certs, options.data);
         let roles = Arc::new(Roles::new(&env, &topology, node, options.format, trust.clone()));
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
+        roles.start(|running| running.peers = Some(peers.clone()));
         env.tasks().serve("trust.spread", trust.spread(peers.clone())).detach();
         let datacenters = topology.datacenters.clone();
-        let directory =
-            Directory::start(&env, &topology.zone, datacenters, &[Role::Log, Role::View], DirectoryOptions::default());
+        // Api nodes collect the metrics of one another.
+        let known: &[Role] =
+            if node.has_role(Role::Api) { &[Role::Log, Role::View, Role::Api] } else { &[Role::Log, Role::View] };
+        let directory = Directory::start(&env, &topology.zone, datacenters, known, DirectoryOptions::default());
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), node.datacenter.clone());
 
         if let Some(disk) = options.log_disk {
@@ -199,6 +201,17 @@ impl Node {
         tokio::select! { biased;
             ended = self.env.tasks().ended() => Ending::Failed(format!("{}: {}", ended.name, ended.why)),
             why = restart => Ending::Restart(why),
+        }
+    }
+
+    /// A function that returns the node's metrics. It does not keep the node alive.
+    pub fn metrics(
+        &self,
+    ) -> impl Fn() -> BoxFuture<'static, Result<NodeMetricsReply, CallError>> + Send + Sync + use<> {
+        let roles = Arc::downgrade(&self.roles);
+        move || match roles.upgrade() {
+            Some(roles) => roles.metrics().boxed(),
+            None => std::future::ready(Err(CallError::elsewhere(Code::Unavailable, "the node has stopped"))).boxed(),
         }
     }
 
@@ -300,102 +313,4 @@ fn genesis(topology: &Topology) -> bytes::Bytes {
         window: verdicts.window,
     };
     Command::Genesis(genesis).encode()
-}
-
-/// Dispatches each call to its role.
-struct Roles {
-    hello: Hello,
-    trust: Arc<Trust>,
-    running: RwLock<Running>,
-}
-
-/// Roles hold the node's peers, which hold the roles as their service: [`Roles::clear`] breaks this reference cycle.
-#[derive(Default)]
-struct Running {
-    log: Option<Arc<LogRole>>,
-    view: Option<Arc<ViewRole>>,
-    api: Option<Arc<ApiRole>>,
-}
-
-impl Roles {
-    fn new(env: &Env, topology: &Topology, node: &topology::Node, format: u16, trust: Arc<Trust>) -> Roles {
-        let hello = Hello {
-            cluster: topology.cluster.clone(),
-            epoch: None,
-            name: node.name.clone(),
-            datacenter: Some(node.datacenter.clone()),
-            roles: topology.identity(node).role_names(),
-            software: env!("CARGO_PKG_VERSION").to_owned(),
-            format,
-            serves: node.serves.clone(),
-            boot: env.random_u64(),
-        };
-        Roles { hello, trust, running: RwLock::default() }
-    }
-
-    fn running(&self) -> RwLockReadGuard<'_, Running> {
-        self.running.read().expect("nothing panics while it holds this")
-    }
-
-    fn start(&self, with: impl FnOnce(&mut Running)) {
-        with(&mut self.running.write().expect("nothing panics while it holds this"))
-    }
-
-    /// Drops the roles, which closes their files.
-    fn clear(&self) {
-        self.start(|running| *running = Running::default());
-    }
-
-    /// Stops the roles that have state, which save it.
-    async fn stop(&self) {
-        let (log, view) = {
-            let running = self.running();
-            (running.log.clone(), running.view.clone())
-        };
-        if let Some(view) = view
-            && let Err(error) = view.stop(STOP_WITHIN).await
-        {
-            tracing::error!("the view did not stop cleanly: {error}");
-        }
-        if let Some(log) = log {
-            log.stop().await;
-        }
-    }
-}
-
-impl Service for Roles {
-    fn hello(&self) -> Hello {
-        let mut hello = self.hello.clone();
-        if let Some(view) = &self.running().view {
-            hello.serves = view.serves();
-        }
-        hello
-    }
-
-    fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
-        let starting = || {
-            CallError::elsewhere(
-                Code::Unavailable,
-                format!("node {} is starting, or doesn't have the role for this call", self.hello.name),
-            )
-        };
-        use Kind::*;
-        let running = self.running();
-        let served = match call.kind {
-            Hello => None,
-            NodeRevocations => {
-                let trust = self.trust.clone();
-                return async move { trust.serve(call).await }.boxed();
-            }
-            LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover | RaftPipe
-            | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat => running.log.as_ref().map(|log| log.serve(call)),
-            ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
-            | ViewCheckpoint | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop | ViewVerify => {
-                running.view.as_ref().map(|view| view.serve(call))
-            }
-            ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus
-            | ApiLoad => running.api.as_ref().map(|api| api.serve(call)),
-        };
-        served.unwrap_or_else(|| futures::future::ready(Err(starting())).boxed())
-    }
 }

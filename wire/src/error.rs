@@ -54,6 +54,36 @@ pub enum Code {
     Disconnected = 21,
 }
 
+impl Code {
+    /// The name in snake case, for metrics and problem documents. It never changes.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Code::Internal => "internal",
+            Code::Invalid => "invalid",
+            Code::Denied => "denied",
+            Code::UnknownKind => "unknown_kind",
+            Code::TooLarge => "too_large",
+            Code::Deadline => "deadline",
+            Code::Overloaded => "overloaded",
+            Code::Unavailable => "unavailable",
+            Code::NoQuorum => "no_quorum",
+            Code::NotLeader => "not_leader",
+            Code::Discarded => "truncated",
+            Code::TooOld => "too_old",
+            Code::Ahead => "ahead",
+            Code::WrongEpoch => "wrong_epoch",
+            Code::NotHere => "not_here",
+            Code::QueryTooLarge => "query_too_large",
+            Code::Conflict => "conflict",
+            Code::OutcomeUnknown => "outcome_unknown",
+            Code::Rejected => "rejected",
+            Code::Storage => "storage",
+            Code::Unsupported => "unsupported",
+            Code::Disconnected => "disconnected",
+        }
+    }
+}
+
 /// Whether and where to retry a failed call.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Retry {

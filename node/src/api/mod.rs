@@ -5,7 +5,7 @@
 //! ([`lookup`]), and each question is asked of the views that serve its points ([`fanout`]): of another replica when one fails or is slow.
 //! A write becomes one entry of the log ([`transact`], [`update`]), or several if it is large ([`bulk`]), and any view can say whether it
 //! was committed ([`committed`]).
-//! [`watch`] streams the changes of each version.
+//! [`watch`] streams the changes of each version, [`graph`] a whole graph.
 //!
 //! What it promises:
 //! - an answer is complete and of one version, which it names. When a part fails on all views, the whole query fails;
@@ -26,6 +26,8 @@ pub mod lookup;
 
 mod bulk;
 mod committed;
+mod graph;
+mod metrics;
 mod query;
 mod serve;
 mod status;
@@ -81,10 +83,12 @@ pub struct ApiRole {
     options: ApiOptions,
     node: Name,
     datacenter: Name,
+    peers: Peers,
     directory: Directory,
     log: RemoteLog,
     latest: Latest,
     watchers: Limit,
+    graph_readers: Limit,
     log_searches: Limit,
     status_calls: Limit,
     appender: Appender,
@@ -111,7 +115,7 @@ impl ApiRole {
         directory: Directory,
         log: RemoteLog,
     ) -> Arc<ApiRole> {
-        let views = RemoteViews::start(env, peers, directory.clone(), datacenter.clone());
+        let views = RemoteViews::start(env, peers.clone(), directory.clone(), datacenter.clone());
         let truncation =
             truncate::truncate_regularly(env.clone(), log.clone(), views.clone(), options.truncate.clone());
         Arc::new(ApiRole {
@@ -119,7 +123,9 @@ impl ApiRole {
             env: env.clone(),
             node,
             datacenter,
+            peers,
             directory,
+            graph_readers: graph::limit(),
             appender: log.appender(),
             watchers: watch::limit(),
             log_searches: committed::limit(),

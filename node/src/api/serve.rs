@@ -1,11 +1,14 @@
 //! Reads requests, calls what answers them, and writes the replies.
 
-use crate::api::ApiRole;
+use crate::api::query::UNRESTRICTED;
+use crate::api::{ApiRole, metrics};
 use beam_wire::message::Kind;
 use beam_wire::message::api::{
     ApiCommitted, ApiLoad, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch,
     CountedOutcome,
 };
+use beam_wire::message::metrics::ApiMetrics;
+use beam_wire::message::scope::{ApiQueryScoped, ApiUpdateScoped};
 use beam_wire::quic::Incoming;
 use beam_wire::{CallError, Code};
 use futures::future::BoxFuture;
@@ -32,6 +35,11 @@ impl ApiRole {
                     api.admission.check(deadline)?;
                     Box::pin(api.query(call.open::<ApiRead>()?, deadline)).await
                 }
+                Kind::ApiQueryScoped => {
+                    api.admission.check(deadline)?;
+                    Box::pin(api.query(call.open::<ApiQueryScoped>()?, deadline)).await
+                }
+                Kind::ApiGraph => Box::pin(api.graph(call.open()?, deadline)).await,
                 Kind::ApiWatch => api.watch(call.open::<ApiWatch>()?).await,
                 Kind::ApiCommitted => {
                     let _admitted = api.admission.write()?;
@@ -43,14 +51,23 @@ impl ApiRole {
                     api.admission.check(deadline)?;
                     let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiUpdate>()?;
-                    let CountedOutcome { outcome, .. } = Box::pin(api.update(&call.request, false, deadline)).await?;
+                    let CountedOutcome { outcome, .. } =
+                        Box::pin(api.update(&call.request, &UNRESTRICTED, false, deadline)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiUpdateCounted => {
                     api.admission.check(deadline)?;
                     let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiUpdateCounted>()?;
-                    let outcome = Box::pin(api.update(&call.request.update, true, deadline)).await?;
+                    let outcome = Box::pin(api.update(&call.request.update, &UNRESTRICTED, true, deadline)).await?;
+                    call.reply(&outcome).await
+                }
+                Kind::ApiUpdateScoped => {
+                    api.admission.check(deadline)?;
+                    let _admitted = api.admission.write()?;
+                    let mut call = call.open::<ApiUpdateScoped>()?;
+                    let ApiUpdateScoped { update, counted, scope } = &call.request;
+                    let outcome = Box::pin(api.update(update, scope, *counted, deadline)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiTransact => {
@@ -68,6 +85,11 @@ impl ApiRole {
                     let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiStatus>()?;
                     call.reply(&api.status().await).await
+                }
+                Kind::ApiMetrics => {
+                    let _admitted = api.status_calls.enter()?;
+                    let mut call = call.open::<ApiMetrics>()?;
+                    call.reply(&metrics::collect(&api.env, &api.peers, &api.directory).await).await
                 }
                 other => Err(CallError::never(Code::UnknownKind, format!("api nodes do not serve {other:?}"))),
             }

@@ -109,6 +109,12 @@ impl ApiRole {
             let status = self.within(deadline, self.views.load(&address, deadline)).await;
             NodeStatus { node: address.node, datacenter: address.datacenter, status: status.map_err(|e| e.to_string()) }
         });
+        let own = self.own_load();
+        ApiLoadReply { views: join_all(views).await, ..own }
+    }
+
+    /// The load of this node alone.
+    pub fn own_load(&self) -> ApiLoadReply {
         let (total, admission) = (&self.fanout.total, &self.admission);
         ApiLoadReply {
             requests: total.requests(),
@@ -118,7 +124,7 @@ impl ApiRole {
             running: admission.running(),
             waiting: admission.waiting(),
             refused: admission.refused(),
-            views: join_all(views).await,
+            views: Vec::new(),
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::rdf::read::Quad;
 use beam_wire::command::{Builder, Verdict};
 use beam_wire::message::api::{ApiUpdate, CountedOutcome, Effect, Outcome};
 use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::message::scope::Scope;
 use beam_wire::resilience::Backoff;
 use beam_wire::term::TermError;
 use beam_wire::{CallError, Code, Position, Version};
@@ -32,15 +33,19 @@ impl ApiRole {
     pub(super) async fn update(
         &self,
         request: &ApiUpdate,
+        scope: &Scope,
         counted: bool,
         deadline: Instant,
     ) -> Result<CountedOutcome, CallError> {
-        let update = parse_update(&request.sparql, request.base_iri.as_deref())?;
+        let mut update = parse_update(&request.sparql, request.base_iri.as_deref())?;
+        if let Some(dataset) = &scope.dataset {
+            update.set_dataset(dataset, &request.sparql)?;
+        }
         self.hold_back().await?;
         let mut pause = AFTER_CONFLICT;
         for attempts in 1.. {
             let read = self.readable(&update, counted, request.at_least, deadline).await?;
-            match self.attempt(&update, request, counted, read, deadline).await {
+            match self.attempt(&update, request, scope, counted, read, deadline).await {
                 Ok(Some((version, effect))) => {
                     return Ok(CountedOutcome { outcome: Outcome { version, attempts }, effect });
                 }
@@ -90,11 +95,12 @@ impl ApiRole {
         &self,
         update: &Update,
         request: &ApiUpdate,
+        scope: &Scope,
         counted: bool,
         read: Version,
         deadline: Instant,
     ) -> Result<Option<(Version, Option<Effect>)>, CallError> {
-        match self.plan(update, request, counted, read, deadline).await? {
+        match self.plan(update, request, scope, counted, read, deadline).await? {
             Planned::Nothing => Ok(None),
             Planned::Entry(terms, body, effect) => match self.commit(terms, body, false, deadline).await? {
                 // What an earlier request has changed is unknown.
@@ -113,6 +119,7 @@ impl ApiRole {
         &self,
         update: &Update,
         request: &ApiUpdate,
+        scope: &Scope,
         counted: bool,
         read: Version,
         deadline: Instant,
@@ -120,7 +127,7 @@ impl ApiRole {
         let entry_facts_max = self.takes_bulks().await.then_some(ENTRY_FACTS_MAX);
         let _admitted = self.admit(read, deadline).await?;
         let source = self.source(read, deadline);
-        let limits = Limits { entry_facts_max, ..self.limits(deadline) };
+        let limits = Limits { entry_facts_max, ..self.limits(scope, deadline)? };
         let changes = plan_update(update, &source, limits, &self.env).await?;
         if let Some(large) = changes.large {
             return Ok(Planned::Large(Box::new(large), changes.reads));

@@ -1,7 +1,6 @@
 //! Output whose reader has left, as in `beam status | head -1`.
 
 use super::BROKEN_PIPE;
-use std::io::Write;
 
 /// Ends the process quietly where `println!` and `eprintln!` would panic because the reader has left.
 pub fn end_quietly() {
@@ -19,11 +18,6 @@ pub fn end_quietly() {
 fn is_closed_pipe(message: &str) -> bool {
     let error = std::io::Error::from(rustix::io::Errno::PIPE);
     message.starts_with("failed printing to std") && message.ends_with(&error.to_string())
-}
-
-/// Writes a line to stderr. A node goes on without a reader.
-pub fn note(line: impl std::fmt::Display) {
-    let _ = writeln!(std::io::stderr(), "{line}");
 }
 
 #[cfg(test)]

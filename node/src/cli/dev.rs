@@ -1,12 +1,13 @@
 //! `beam dev`: every node of topology.toml as tasks of one process, until Ctrl-C.
 
-use super::closed_pipe::note;
 use super::connect::topology_at;
+use super::local::{LocalGateway, serve};
+use super::logging::note;
 use super::node::StopSignals;
 use super::{runtime, with_port_hint};
 use crate::local::Local;
 use crate::local::wan::{Lab, Wan};
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use std::path::PathBuf;
 
 #[derive(clap::Args)]
@@ -20,6 +21,8 @@ pub struct Args {
     /// The emulated network between the datacenters va, or and ie
     #[arg(long, value_enum, default_value_t = Lab::None)]
     wan: Lab,
+    #[command(flatten)]
+    gateway: LocalGateway,
 }
 
 pub fn run(args: Args) -> Result<()> {
@@ -34,9 +37,9 @@ pub fn run(args: Args) -> Result<()> {
         };
         let count = topology.nodes.len();
         let wan = Wan::new(args.wan, &topology);
-        let mut signals = StopSignals::listen()?;
+        let signals = StopSignals::listen()?;
         let started = Local::start(topology, &args.data, dns, wan).await;
-        let mut cluster = started.map_err(|error| {
+        let cluster = started.map_err(|error| {
             let file = args.topology.display();
             with_port_hint(error, format_args!("Does `beam dev` run already? All commands use that cluster. A second one needs other ports in {file}"))
         })?;
@@ -55,17 +58,6 @@ pub fn run(args: Args) -> Result<()> {
         note(format_args!("  beam query{common} 'SELECT ?s ?p ?o WHERE {{ ?s ?p ?o }} LIMIT 10'"));
         note(format_args!("  beam update{common} 'INSERT DATA {{ <urn:a> <urn:knows> <urn:b> }}'"));
         note(format_args!("  beam log info{common}\n"));
-        note(format_args!("Ctrl-C stops it; the data stays."));
-        tokio::select! { biased;
-            ended = cluster.ended() => {
-                let (name, why) = ended?;
-                Err(anyhow::anyhow!("{why}")).with_context(|| format!("node {name} stopped"))
-            }
-            () = signals.next() => {
-                note(format_args!("stopping (Ctrl-C again: at once)"));
-                signals.unless_repeated(cluster.stop()).await;
-                Ok(())
-            }
-        }
+        serve(cluster, &args.gateway, signals, "Ctrl-C stops it; the data stays.").await
     })
 }

@@ -2,9 +2,19 @@
 
 /// Commands, and their examples, one a line.
 const EXAMPLES: &[(&str, &str)] = &[
-    ("demo", "beam demo\nbeam demo facts.nt.gz --wan none"),
+    ("demo", "beam demo\nbeam demo facts.nt.gz --wan none\nbeam demo --keep"),
     ("dev", "beam dev\nbeam dev --wan us-eu --data /tmp/beam"),
     ("node", "beam node --name view-va-1a --data /var/lib/beam --certs certs"),
+    (
+        "http",
+        "beam http\nbeam http --listen 0.0.0.0:7443 --tls-cert https.pem --tls-key https.key --tokens tokens.json",
+    ),
+    (
+        "token create",
+        "beam token create alice --role writer\nbeam token create shop --read urn:catalog --queries 8 --timeout 5",
+    ),
+    ("token list", "beam token list"),
+    ("token revoke", "beam token revoke alice"),
     (
         "load",
         "beam load facts.nt.zst more.ttl\nzcat facts.nq.gz | beam load --format nq -\nbeam load big.nt --batch 5000 --no-wait",

@@ -13,24 +13,29 @@ mod demo;
 mod dev;
 mod examples;
 mod export;
+mod http;
 mod load;
+mod local;
 mod log;
+mod logging;
 mod man;
 mod node;
 mod plural;
 mod query;
 mod restoring;
+mod service;
 mod shell;
 mod sparql;
 mod status;
 mod table;
+mod token;
 mod topology;
 mod update;
 mod verify;
 mod views;
 
+use crate::telemetry::traces::Exporter;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
-use std::io::IsTerminal;
 use std::process::ExitCode;
 
 /// A knowledge-graph database (RDF facts, SPARQL) that survives the loss of a whole datacenter.
@@ -39,6 +44,17 @@ use std::process::ExitCode;
 struct Arguments {
     #[command(subcommand)]
     command: Command,
+    /// The format of log lines on stderr
+    #[arg(
+        long,
+        global = true,
+        value_enum,
+        env = "BEAM_LOG_FORMAT",
+        default_value = "text",
+        value_name = "FORMAT",
+        display_order = 100
+    )]
+    log_format: logging::LogFormat,
 }
 
 const HELP: &str = "\
@@ -58,6 +74,8 @@ enum Command {
     Dev(dev::Args),
     /// Run one node, as in production
     Node(node::Args),
+    /// Serve SPARQL over HTTP, the web page and metrics
+    Http(Box<http::Args>),
     /// Load RDF files
     Load(load::Args),
     /// Run a SPARQL query
@@ -84,6 +102,8 @@ enum Command {
     Views(views::Args),
     /// Create and show certificates
     Cert(cert::Args),
+    /// Create, list and revoke tokens for HTTP
+    Token(token::Args),
     /// Check topology.toml, or print its DNS records
     Topology(topology::Args),
     /// Print the script with which a shell completes commands and options
@@ -97,25 +117,17 @@ fn command() -> clap::Command {
     examples::add(Arguments::command())
 }
 
-/// The default of BEAM_LOG. Beam handles what these libraries warn of.
-const LOG_FILTER: &str = "warn,openraft=off,hickory_net=error,hickory_server=error";
-
 /// Runs the command of this process.
 pub fn run() -> ExitCode {
     closed_pipe::end_quietly();
     let arguments = Arguments::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit());
-    let filter = tracing_subscriber::EnvFilter::try_from_env("BEAM_LOG").unwrap_or_else(|_| LOG_FILTER.into());
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
-        .with_ansi(std::io::stderr().is_terminal())
-        .with_writer(std::io::stderr)
-        // They would be written to stderr, too: a node must not end when its reader has left.
-        .log_internal_errors(false)
-        .init();
+    logging::start(arguments.log_format);
     let result = match arguments.command {
-        Command::Demo(args) => demo::run(args),
-        Command::Dev(args) => dev::run(args),
-        Command::Node(args) => node::run(args),
+        Command::Demo(args) => traced("beam", || demo::run(args)),
+        Command::Dev(args) => traced("beam", || dev::run(args)),
+        Command::Node(args) => traced("beam-node", || node::run(args)),
+        Command::Http(args) => traced("beam-http", || http::run(*args)),
+        Command::Token(args) => token::run(args),
         Command::Load(args) => load::run(args),
         Command::Query(args) => query::run(args),
         Command::Update(args) => update::run(args),
@@ -138,10 +150,16 @@ pub fn run() -> ExitCode {
         // The reader of the output has left, as `head` does.
         Err(error) if is_broken_pipe(&error) => BROKEN_PIPE.into(),
         Err(error) => {
-            eprintln!("beam: {}", causes(&error));
+            logging::fatal(&causes(&error));
             exit_code(&error)
         }
     }
+}
+
+/// Runs a server, and exports its traces if that is configured.
+fn traced(service: &'static str, serve: impl FnOnce() -> anyhow::Result<()>) -> anyhow::Result<()> {
+    let _exporter = Exporter::start(service)?;
+    serve()
 }
 
 /// The error with its causes. Many messages include that of their cause, which is then not repeated.

@@ -1,13 +1,20 @@
 //! `beam node`: runs one node as one process.
 
-use super::closed_pipe::note;
 use super::connect::{resolver, topology_at};
-use super::{runtime_builder, with_port_hint};
+use super::logging::note;
+use super::{runtime_builder, service, with_port_hint};
+use crate::http::scrape;
+use crate::http::server::Server;
 use crate::node::{Ending, Node, NodeOptions};
+use crate::telemetry::metrics;
+use crate::telemetry::prometheus::Exposition;
 use anyhow::{Context, Result, bail};
 use beam_wire::env::Env;
+use beam_wire::message::api::NodeStatus;
 use beam_wire::topology::Node as TopologyNode;
 use beam_wire::{Name, Role};
+use futures::FutureExt;
+use std::net::SocketAddr;
 use std::num::NonZero;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -28,6 +35,9 @@ pub struct Args {
     /// The directory with ca.pem and the certificate of the node
     #[arg(long, env = "BEAM_CERTS", default_value = "certs", value_name = "DIR")]
     certs: PathBuf,
+    /// Serve the metrics of this node at http://ADDRESS/metrics, without a token
+    #[arg(long, env = "BEAM_METRICS", value_name = "ADDRESS", value_parser = super::http::address)]
+    metrics: Option<SocketAddr>,
 }
 
 pub fn run(args: Args) -> Result<()> {
@@ -42,6 +52,9 @@ pub fn run(args: Args) -> Result<()> {
     runtime_for(node)?.block_on(async {
         let resolver = resolver(&topology)?;
         let mut signals = StopSignals::listen()?;
+        let process = Env::real(resolver.clone());
+        let _watchdog = service::watchdog(&process);
+        let (cluster, planned) = (&topology.cluster, node);
         loop {
             let env = Env::real(resolver.clone()).child(args.name.as_str());
             let (name, topology) = (args.name.clone(), topology.clone());
@@ -52,11 +65,17 @@ pub fn run(args: Args) -> Result<()> {
                     format!("Does {} run already? Stop what uses the port, or change the node's address", args.name);
                 with_port_hint(error, hint)
             })?;
+            let scraped = match args.metrics {
+                Some(address) => Some(serve_metrics(&process, address, cluster, planned, &node).await?),
+                None => None,
+            };
             note(format_args!("beam: node {} listens on {listen}", args.name));
+            service::ready();
             tokio::select! { biased;
                 ending = node.ended() => match ending {
                     Ending::Restart(why) => {
                         note(format_args!("beam: node {} restarts {why}", args.name));
+                        drop(scraped);
                         node.stop().await;
                     }
                     Ending::Failed(why) => {
@@ -67,12 +86,39 @@ pub fn run(args: Args) -> Result<()> {
                 },
                 () = signals.next() => {
                     note(format_args!("beam: node {} is stopping", args.name));
+                    service::stopping();
                     signals.unless_repeated(node.stop()).await;
                     return Ok(());
                 }
             }
         }
     })
+}
+
+async fn serve_metrics(
+    env: &Env,
+    address: SocketAddr,
+    cluster: &Name,
+    planned: &TopologyNode,
+    node: &Node,
+) -> Result<Server> {
+    let (report, names) = (node.metrics(), [cluster, &planned.datacenter, &planned.name].map(Name::clone));
+    let text = move || {
+        let [cluster, datacenter, node] = names.clone();
+        let text = report().map(move |report| {
+            let mut exposition = Exposition::new(&cluster);
+            metrics::of_nodes(
+                &mut exposition,
+                &[NodeStatus { node, datacenter, status: report.map_err(|error| error.message) }],
+            );
+            exposition.to_string()
+        });
+        text.boxed()
+    };
+    let server = scrape::start(env, address, text).await.with_context(|| format!("cannot serve metrics on {address}"));
+    let server = server.map_err(|error| with_port_hint(error, "Choose another port with --metrics"))?;
+    note(format_args!("beam: metrics are at {}/metrics", server.url()));
+    Ok(server)
 }
 
 /// The steps of an append follow one another, so a log node is faster if few threads pass them on. Half of the cores are left for its disk.

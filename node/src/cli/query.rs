@@ -3,12 +3,13 @@
 use super::connect::Connection;
 use super::{runtime, sparql, table};
 use crate::query::{Request, Written};
+use crate::rdf::format::Format as TripleFormat;
 use crate::rdf::prefixes::Prefixes;
-use crate::rdf::write::{self, RowFormat, TripleFormat};
+use crate::rdf::write::{self, RowFormat};
 use anyhow::{Context, Result, bail};
 use beam_client::{Answer, Client};
 use beam_wire::message::api::Shape;
-use beam_wire::{LogIndex, Position, Term, Version};
+use beam_wire::{LogIndex, Position, Version};
 use std::io::Write;
 
 #[derive(clap::Args)]
@@ -113,7 +114,7 @@ pub async fn print(answer: &mut Answer, format: Option<Format>, prefixes: &Prefi
             };
             let mut triples = write::Triples::start(format, &mut out);
             while let Some(row) = answer.next().await? {
-                triples.write(&[triple(row)?])?;
+                triples.write_row(row)?;
             }
             triples.finish()?;
         }
@@ -146,11 +147,6 @@ pub async fn print(answer: &mut Answer, format: Option<Format>, prefixes: &Prefi
     while answer.next().await?.is_some() {}
     out.flush()?;
     Ok(())
-}
-
-fn triple(row: Vec<Option<Term>>) -> Result<[Term; 3]> {
-    let terms: Option<Vec<Term>> = row.into_iter().collect();
-    terms.and_then(|t| t.try_into().ok()).context("the result has a triple without three terms")
 }
 
 /// The row format; none for a table.

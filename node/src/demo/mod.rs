@@ -17,7 +17,7 @@ use crate::rdf;
 use crate::rdf::batch::{FACTS, batches};
 use crate::rdf::read::{Quad, Quads};
 use anyhow::{Context, Result, ensure};
-use beam_client::{Client, ClientOptions, LOADS_IN_FLIGHT, LoadProgress};
+use beam_client::{Client, LOADS_IN_FLIGHT, LoadProgress};
 use beam_wire::env::Env;
 use beam_wire::topology::Topology;
 use beam_wire::{Name, Position, Term};
@@ -65,15 +65,15 @@ impl Progress {
     }
 }
 
-/// Runs the demo. An error means that it could not be completed; lost writes are in the report.
-pub async fn run(options: Options) -> Result<Report> {
-    let home = tempfile::tempdir().context("cannot make a temporary directory")?;
+/// Runs the demo with its data in `home`, and returns its cluster, which still runs. An error means that it could not be completed; lost
+/// writes are in the report.
+pub async fn run(options: Options, home: &Path) -> Result<(Report, Local)> {
     let topology = on_free_ports(Topology::parse(TOPOLOGY, "the built-in topology")?)?;
     let wan = Wan::new(options.lab, &topology);
     let dns = SocketAddr::from(([127, 0, 0, 1], 0));
     let nodes = topology.nodes.len();
     let datacenters = topology.datacenters.clone();
-    let mut cluster = Local::start(topology, home.path(), dns, wan).await?;
+    let mut cluster = Local::start(topology, home, dns, wan).await?;
     let env = cluster.env(&datacenters[0]).child("demo");
     let progress = Progress { began: env.now(), env, to_stderr: options.json };
     progress.say(format!(
@@ -164,8 +164,7 @@ pub async fn run(options: Options) -> Result<Report> {
         requests,
         seconds: (progress.env.now() - progress.began).as_secs_f64(),
     };
-    cluster.stop().await;
-    Ok(report)
+    Ok((report, cluster))
 }
 
 /// Gives every node a free port.
@@ -181,12 +180,7 @@ fn on_free_ports(mut topology: Topology) -> Result<Topology> {
 }
 
 async fn connect(cluster: &Local, datacenter: &Name, allowed: &[Name]) -> Result<Client> {
-    let env = cluster.env(datacenter).child("client");
-    let mut order = allowed.to_vec();
-    order.sort_by_key(|d| d != datacenter);
-    let tls = cluster.credentials("admin")?.tls(&env)?;
-    let options = ClientOptions::new(&cluster.topology().zone, order, tls);
-    Ok(Client::connect(env, options.timeout(PATIENCE)).await?)
+    Ok(cluster.connect(datacenter, allowed).await?.within(PATIENCE))
 }
 
 /// Opens the file or the sample.

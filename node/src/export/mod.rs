@@ -70,9 +70,11 @@ pub struct Progress {
 }
 
 /// Facts and all of their terms.
-struct Batch {
-    facts: Vec<Fact>,
-    terms: HashMap<TermId, Term>,
+pub struct Batch {
+    /// At most [`FACTS_MAX`].
+    pub facts: Vec<Fact>,
+    /// By id.
+    pub terms: HashMap<TermId, Term>,
 }
 
 /// Writes all wanted facts. Returns the output, which is not finished yet, and the number of facts. `report` is called as facts are read.
@@ -83,10 +85,31 @@ pub async fn export<V: Views + Clone, W: Write + Send + 'static>(
     output: Quads<W>,
     report: impl Fn(Progress) + Send + Sync + 'static,
 ) -> Result<(Quads<W>, u64), ExportError> {
+    let (reading, mut batches) = read(env, views, wanted, report).await?;
+    let writing = async {
+        let (mut output, mut written) = (output, 0);
+        while let Some(Batch { facts, terms }) = batches.recv().await {
+            written += facts.len() as u64;
+            let write = move || output.write(facts, &terms).map(|()| output);
+            output = env.blocking(write).await?;
+        }
+        Ok((output, written))
+    };
+    let ((), written) = futures::try_join!(reading.map_err(ExportError::from), writing)?;
+    Ok(written)
+}
+
+/// Begins to read all wanted facts with their terms. They arrive while the returned future runs, and are complete if it succeeds.
+pub async fn read<V: Views + Clone>(
+    env: &Env,
+    views: V,
+    wanted: Wanted,
+    report: impl Fn(Progress) + Send + Sync + 'static,
+) -> Result<(impl Future<Output = Result<(), CallError>>, mpsc::Receiver<Batch>), CallError> {
     let (copying, mut facts) = facts::copy(env, views.clone(), wanted, report).await?;
     let terms = Terms::new(env, views, wanted);
     // One batch waits while another is written, and the terms of the next are looked up.
-    let (sender, mut batches) = mpsc::channel(1);
+    let (sender, batches) = mpsc::channel(1);
     let joining = async move {
         let mut at_once = FACTS_MAX;
         while let Some(facts) = facts.next().await {
@@ -108,16 +131,5 @@ pub async fn export<V: Views + Clone, W: Write + Send + 'static>(
         }
         Ok(())
     };
-    let writing = async {
-        let (mut output, mut written) = (output, 0);
-        while let Some(Batch { facts, terms }) = batches.recv().await {
-            written += facts.len() as u64;
-            let write = move || output.write(facts, &terms).map(|()| output);
-            output = env.blocking(write).await?;
-        }
-        Ok((output, written))
-    };
-    let copying = copying.map_err(ExportError::from);
-    let (_, (), written) = futures::try_join!(copying, joining, writing)?;
-    Ok(written)
+    Ok((futures::future::try_join(copying, joining).map_ok(drop), batches))
 }

@@ -7,6 +7,7 @@
 //! works, and the next failure would change that, or some requests are slower than they should be.
 
 mod diagnose;
+mod document;
 mod finding;
 mod json;
 #[cfg(test)]
@@ -14,5 +15,6 @@ mod tests;
 mod text;
 
 pub use diagnose::{Health, Reports, diagnose};
+pub use document::{document, load_document};
 pub use finding::{Cause, Finding, Quorum, Remedy, Severity};
 pub use text::silent;

@@ -10,11 +10,13 @@ use crate::discovery::DnsServer;
 use crate::node::{Ending, Node, NodeOptions};
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
+use beam_client::{Client, ClientOptions};
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::wan::EmulatedWan;
 use beam_wire::env::{Env, UdpSockets};
 use beam_wire::topology::Topology;
 use beam_wire::{ClientRole, Identity, Name};
+use futures::future::{FutureExt, pending, select_all};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -138,22 +140,26 @@ impl Local {
         up.map(|n| n.datacenter.clone()).collect()
     }
 
-    /// Waits until a node fails, and returns its name and the reason. Nodes that request a restart are restarted meanwhile.
-    pub async fn ended(&mut self) -> Result<(Name, String)> {
-        loop {
-            let ends = self.running.iter().map(|(name, node)| Box::pin(async { (name.clone(), node.ended().await) }));
-            let ((name, ending), _, _) = futures::future::select_all(ends).await;
-            match ending {
-                Ending::Failed(why) => return Ok((name, why)),
-                Ending::Restart(why) => {
-                    tracing::warn!("node {name} restarts {why}");
-                    if let Some(node) = self.running.remove(&name) {
-                        node.stop().await;
-                    }
-                    self.start_node(&name).await?;
-                }
-            }
+    /// A client with the role admin in a datacenter, which uses the api nodes of the `allowed` ones.
+    pub async fn connect(&self, datacenter: &Name, allowed: &[Name]) -> Result<Client> {
+        let env = self.env(datacenter).child("client");
+        let options = ClientOptions::new(&self.topology.zone, allowed.to_vec(), self.credentials("admin")?.tls(&env)?);
+        Ok(Client::connect(env, options.prefer(datacenter)).await?)
+    }
+
+    /// Waits until a node must stop or restart. Safe to cancel.
+    pub async fn ended(&self) -> (Name, Ending) {
+        let ends = self.running.iter().map(|(name, node)| async { (name.clone(), node.ended().await) }.boxed_local());
+        // All datacenters may be stopped.
+        select_all(ends.chain([pending().boxed_local()])).await.0
+    }
+
+    /// Stops a node gracefully, and starts it again.
+    pub async fn restart(&mut self, name: &Name) -> Result<()> {
+        if let Some(node) = self.running.remove(name) {
+            node.stop().await;
         }
+        self.start_node(name).await
     }
 
     /// Stops every node gracefully.

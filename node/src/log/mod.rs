@@ -56,7 +56,7 @@ pub use start::LogError;
 use beam_wire::env::Env;
 use beam_wire::error::CallError;
 use beam_wire::message::Kind;
-use beam_wire::message::log::LogInfoReply;
+use beam_wire::message::log::{LogInfoReply, LogStatusReply};
 use beam_wire::quic::directory::Directory;
 use beam_wire::quic::{Incoming, Peers};
 use bytes::Bytes;
@@ -107,6 +107,11 @@ impl LogRole {
     /// What this node knows of the log.
     pub fn info(&self) -> LogInfoReply {
         info::info(&self.log.group, &self.log.readiness.store)
+    }
+
+    /// The same, with its disk, its timers and its problems.
+    pub async fn status(&self) -> LogStatusReply {
+        self.log.group.env.scope(self.log.status().get()).await
     }
 
     /// Waits until the node must restart, and returns the reason.

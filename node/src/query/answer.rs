@@ -66,7 +66,8 @@ const TEXTS_IN_FLIGHT: usize = 4;
 
 /// Answers a query from the facts of one version.
 pub async fn evaluate(query: &Query, source: &dyn Source, limits: Limits, env: &Env) -> Result<Answer, QueryError> {
-    let answer = answer(query, source, &limits, env);
+    let source = limits.rights.restrict(source);
+    let answer = answer(query, &source, &limits, env);
     match limits.deadline {
         Some(deadline) => env.timeout_at(deadline, answer).await.unwrap_or(Err(QueryError::Deadline)),
         None => answer.await,

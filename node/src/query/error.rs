@@ -24,6 +24,9 @@ pub enum QueryError {
         /// What the user can do.
         advice: &'static str,
     },
+    /// It would change these graphs, which it may not.
+    #[error("permission denied: the update may not write {0}. Nothing was changed")]
+    Denied(String),
     /// It exceeded its deadline.
     #[error("the query exceeded its deadline")]
     Deadline,
@@ -55,6 +58,7 @@ impl From<QueryError> for CallError {
             QueryError::Syntax { .. } => CallError::never(Code::Invalid, message),
             QueryError::Unsupported(_) => CallError::never(Code::Unsupported, message),
             QueryError::TooLarge { .. } => CallError::never(Code::QueryTooLarge, message),
+            QueryError::Denied(_) => CallError::never(Code::Denied, message),
             QueryError::Deadline => CallError::never(Code::Deadline, message),
             QueryError::Source(e) => e,
             QueryError::Evaluation(_) => CallError::never(Code::Internal, message),

@@ -20,6 +20,7 @@ mod algebra;
 mod aliases;
 mod answer;
 mod columns;
+mod dataset;
 mod diagnosis;
 #[cfg(test)]
 mod differential;
@@ -40,6 +41,7 @@ mod parse;
 mod paths;
 mod plan;
 mod prologue;
+mod rights;
 mod scan;
 mod source;
 #[cfg(test)]
@@ -60,9 +62,10 @@ pub use effect::effect_of;
 pub use error::QueryError;
 pub use fetch::Reads;
 pub use parse::{Query, Update};
+pub use rights::{Rights, graph_name};
 pub use source::{BATCH_MAX, Found, Source};
 pub use update::{Changes, FactMap, Large, plan_update};
-pub use written::{Written, parse_query, parse_update};
+pub use written::{Written, decode, parse_query, parse_update};
 
 use tokio::time::Instant;
 
@@ -80,11 +83,19 @@ pub struct Limits {
     pub entry_facts_max: Option<usize>,
     /// The caller's deadline.
     pub deadline: Option<Instant>,
+    /// The graphs that it may read and write.
+    pub rights: Rights,
 }
 
 impl Default for Limits {
     /// Two million facts take about 300 MiB in three orders, so an api node can hold a few such queries at a time.
     fn default() -> Self {
-        Self { facts_max: 2_000_000, memory_bytes_max: 512 << 20, entry_facts_max: None, deadline: None }
+        Self {
+            facts_max: 2_000_000,
+            memory_bytes_max: 512 << 20,
+            entry_facts_max: None,
+            deadline: None,
+            rights: Rights::default(),
+        }
     }
 }

@@ -24,6 +24,7 @@ use super::fetch::{Dataset, Reads};
 pub use super::overlay::Changes as Planned;
 use super::overlay::Overlay;
 use super::parse::Update;
+use super::rights::{graph_name, only};
 use super::source::Source;
 use crate::rdf::convert::from_oxrdf;
 use crate::rdf::read::Quad;
@@ -94,6 +95,7 @@ pub async fn plan_update(
     limits: Limits,
     env: &Env,
 ) -> Result<Changes, QueryError> {
+    let source = &limits.rights.restrict(source);
     let plan = async {
         let mut plan = Plan {
             source,
@@ -139,7 +141,18 @@ impl Plan<'_> {
                 self.planned.within(self.limits.facts_max)?;
             }
         }
-        Ok(())
+        self.planned.deletes.iter().chain(&self.planned.inserts).try_for_each(|fact| self.check_write(only(fact.graph)))
+    }
+
+    fn check_write(&self, graphs: In) -> Result<(), QueryError> {
+        Err(QueryError::Denied(match graphs {
+            _ if self.limits.rights.may_write(graphs) => return Ok(()),
+            In::Default => graph_name(None),
+            In::Named(id) => {
+                self.planned.terms.get(&id).map_or("one of its graphs".into(), |graph| graph_name(Some(graph)))
+            }
+            In::AnyNamed | In::Any => "all graphs".into(),
+        }))
     }
 
     async fn operation(
@@ -170,7 +183,8 @@ impl Plan<'_> {
                 }
             }
             Operation::DeleteInsert { delete, insert, using: None, pattern }
-                if let Some(map) = FactMap::of(delete, insert, pattern, &mut self.planned) =>
+                if let Some(map) = FactMap::of(delete, insert, pattern, &mut self.planned)
+                    && map.is_within(&self.limits.rights) =>
             {
                 match map.clears() {
                     Some(graphs) => self.clear(graphs).await?,
@@ -233,7 +247,15 @@ impl Plan<'_> {
         Ok(())
     }
 
-    async fn clear(&mut self, graph: In) -> Result<(), QueryError> {
+    async fn clear(&mut self, graphs: In) -> Result<(), QueryError> {
+        for graph in self.limits.rights.expand(graphs) {
+            self.check_write(graph)?;
+            self.clear_permitted(graph).await?;
+        }
+        Ok(())
+    }
+
+    async fn clear_permitted(&mut self, graph: In) -> Result<(), QueryError> {
         let pattern = Pattern { subject: None, predicate: None, object: None, graph };
         match self.look_up(pattern).await? {
             Some(facts) => {

@@ -2,7 +2,10 @@
 
 use super::read::Quad;
 use beam_wire::term::{DEPTH_MAX, Direction, Term, TermError, XSD_STRING};
-use oxrdf::{BaseDirection, BlankNode, GraphName, Literal, NamedNode, NamedOrBlankNode, Triple};
+use oxrdf::{
+    BaseDirection, BlankNode, BlankNodeRef, GraphName, Literal, LiteralRef, NamedNode, NamedNodeRef, NamedOrBlankNode,
+    TermRef, Triple,
+};
 
 /// Converts a parsed term to Beam's.
 ///
@@ -43,6 +46,15 @@ fn from_literal(literal: Literal) -> Term {
     }
 }
 
+/// Checks the name of a graph.
+///
+/// # Errors
+/// A message, if it is not an absolute IRI.
+pub fn check_iri(iri: &str) -> Result<NamedNode, String> {
+    NamedNode::new(iri)
+        .map_err(|error| format!("the name of a graph must be an absolute IRI, without < and >, not {iri:?}: {error}"))
+}
+
 /// Converts a subject.
 fn from_node(node: NamedOrBlankNode) -> Term {
     match node {
@@ -71,23 +83,30 @@ pub fn from_quad(quad: oxrdf::Quad) -> Result<Quad, TermError> {
 /// If a triple term has a component where RDF does not allow it.
 pub fn to_oxrdf(term: &Term) -> Result<oxrdf::Term, TermError> {
     Ok(match term {
-        Term::Iri(iri) => NamedNode::new_unchecked(iri).into(),
-        Term::Blank(label) => BlankNode::new_unchecked(label).into(),
-        Term::Literal { lexical, datatype } if datatype == XSD_STRING => Literal::new_simple_literal(lexical).into(),
+        Term::Triple(parts) => to_triple(&parts[0], &parts[1], &parts[2])?.into(),
+        term => as_oxrdf(term).expect("it is no triple term").into_owned(),
+    })
+}
+
+/// As [`to_oxrdf`], without a copy. None for a triple term, which needs one.
+pub fn as_oxrdf(term: &Term) -> Option<TermRef<'_>> {
+    Some(match term {
+        Term::Iri(iri) => NamedNodeRef::new_unchecked(iri).into(),
+        Term::Blank(label) => BlankNodeRef::new_unchecked(label).into(),
         Term::Literal { lexical, datatype } => {
-            Literal::new_typed_literal(lexical, NamedNode::new_unchecked(datatype)).into()
+            LiteralRef::new_typed_literal(lexical, NamedNodeRef::new_unchecked(datatype)).into()
         }
         Term::LangLiteral { lexical, language, direction: None } => {
-            Literal::new_language_tagged_literal_unchecked(lexical, language).into()
+            LiteralRef::new_language_tagged_literal_unchecked(lexical, language).into()
         }
         Term::LangLiteral { lexical, language, direction: Some(direction) } => {
             let direction = match direction {
                 Direction::Ltr => BaseDirection::Ltr,
                 Direction::Rtl => BaseDirection::Rtl,
             };
-            Literal::new_directional_language_tagged_literal_unchecked(lexical, language, direction).into()
+            LiteralRef::new_directional_language_tagged_literal_unchecked(lexical, language, direction).into()
         }
-        Term::Triple(parts) => to_triple(&parts[0], &parts[1], &parts[2])?.into(),
+        Term::Triple(_) => return None,
     })
 }
 

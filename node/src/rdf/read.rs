@@ -6,6 +6,7 @@
 
 use super::convert;
 pub use super::format::Format;
+pub use allowance::Allowance;
 use beam_wire::command::{self, Builder};
 use beam_wire::term::{Term, TermError};
 pub use encoding::Encoding;
@@ -20,6 +21,7 @@ use std::path::{Path, PathBuf};
 use text::Place;
 use url::Url;
 
+mod allowance;
 mod compression;
 mod encoding;
 mod jsonld;
@@ -107,6 +109,8 @@ pub struct Quads {
     graph: Option<Term>,
     /// Relative IRIs are errors, but would not be with a base.
     lacks_base: bool,
+    /// How its sender names an encoding.
+    encoding_example: &'static str,
     /// Terms that begin with this were relative in the file, if the caller gave no base.
     directory: Option<String>,
     labels: Labels,
@@ -128,7 +132,7 @@ pub fn open(path: &Path, format: Option<Format>, load: u64) -> Result<Quads, Rea
 /// # Errors
 /// If the first bytes cannot be read.
 pub fn read(input: impl Read + Send + 'static, file: &str, format: Format, load: u64) -> Result<Quads, ReadError> {
-    Options::default().read(input, file, format, None, Labels::new(load.into()))
+    Options::default().read(input, file, format, Origin::Stream, Labels::new(load.into()))
 }
 
 impl Options {
@@ -145,16 +149,32 @@ impl Options {
             None => Labels::of_content(path.to_owned(), format!("{:?}", self.graph)),
         };
         if is_stdin(path) {
-            return self.read(io::stdin(), &name(path), format, None, labels());
+            return self.read(io::stdin(), &name(path), format, Origin::Stream, labels());
         }
         let input = File::open(path).map_err(error)?;
         let metadata = input.metadata().map_err(error)?;
         if metadata.is_dir() {
             return Err(failure(&name(path), "is a directory".into()));
         }
-        let mut quads = self.read(input, &name(path), format, Some(absolute(path).map_err(error)?), labels())?;
+        let mut quads =
+            self.read(input, &name(path), format, Origin::File(absolute(path).map_err(error)?), labels())?;
         quads.size = metadata.is_file().then_some(metadata.len());
         Ok(quads)
+    }
+
+    /// Reads the body of an HTTP request; `name` is for messages. No file is read for it.
+    ///
+    /// # Errors
+    /// If the first bytes cannot be read.
+    pub fn read_body(
+        &self,
+        input: impl Read + Send + 'static,
+        name: &str,
+        format: Format,
+        load: u64,
+        allowance: Allowance,
+    ) -> Result<Quads, ReadError> {
+        self.read(input, name, format, Origin::Body(allowance), Labels::new(load.into()))
     }
 
     /// The format of a file, by the options or its name.
@@ -177,11 +197,25 @@ impl Options {
         input: impl Read + Send + 'static,
         file: &str,
         format: Format,
-        path: Option<PathBuf>,
+        origin: Origin,
         labels: Labels,
     ) -> Result<Quads, ReadError> {
         let progress = Progress::default();
+        let (path, allowance) = match origin {
+            Origin::File(path) => (Some(path), None),
+            Origin::Stream => (None, None),
+            Origin::Body(allowance) => (None, Some(allowance)),
+        };
+        let encoding_example = if allowance.is_some() {
+            "with `; charset=windows-1252` in Content-Type"
+        } else {
+            "--encoding windows-1252"
+        };
         let text = compression::decompressed(progress.count(input))
+            .map(|text| match allowance {
+                Some(allowance) => allowance.limit(text),
+                None => text,
+            })
             .and_then(|text| encoding::decoded(text, self.encoding, format == Format::RdfXml))
             .map_err(|error| failure(file, error.to_string()))?;
         if let Some(Err(error)) = self.base.as_ref().map(|base| TriGParser::new().with_base_iri(base)) {
@@ -206,12 +240,20 @@ impl Options {
             found: Vec::new().into_iter(),
             graph: self.graph.clone(),
             lacks_base,
+            encoding_example,
             directory: directory.filter(|_| self.base.is_none() && may_be_relative).and_then(url),
             labels,
             size: None,
             progress,
         })
     }
+}
+
+/// Where a text comes from.
+enum Origin {
+    File(PathBuf),
+    Stream,
+    Body(Allowance),
 }
 
 /// The path without links and `..` in its directory, so that IRIs relative to it are always the same.
@@ -337,7 +379,7 @@ impl Quads {
             message += ": add --base IRI, which relative IRIs are relative to";
         }
         if message.contains("UTF-8") {
-            message = "this is not UTF-8: name the encoding, for example --encoding windows-1252".into();
+            message = format!("this is not UTF-8: name the encoding, for example {}", self.encoding_example);
         }
         let (line, column) = (place.map(|place| place.line), place.map(|place| place.column));
         ReadError { file: self.file.clone(), line, column, message, skipped }

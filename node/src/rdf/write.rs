@@ -1,9 +1,10 @@
-//! Streams results: rows in the SPARQL result formats, triples as N-Triples or Turtle.
+//! Streams results: rows in the SPARQL result formats, triples in the RDF formats.
 
 use super::convert;
+use super::format::Format;
 use beam_wire::term::{Term, TermError};
-use oxrdf::{Variable, VariableRef};
-use oxrdfio::{RdfFormat, RdfSerializer, WriterQuadSerializer};
+use oxrdf::Variable;
+use oxrdfio::{JsonLdProfileSet, RdfFormat, RdfSerializer, WriterQuadSerializer};
 use sparesults::{QueryResultsFormat, QueryResultsSerializer, WriterSolutionsSerializer};
 use std::io::{self, Write};
 
@@ -20,15 +21,6 @@ pub enum RowFormat {
     Xml,
 }
 
-/// The format of the triples of a CONSTRUCT or DESCRIBE.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TripleFormat {
-    /// One triple per line.
-    NTriples,
-    /// Turtle, with the triples of one subject grouped.
-    Turtle,
-}
-
 /// Why a result can't be written.
 #[derive(Debug, thiserror::Error)]
 pub enum WriteError {
@@ -38,7 +30,7 @@ pub enum WriteError {
     /// The result contains something that the format can't represent.
     #[error("the result can't be written in this format: {0}")]
     Term(#[from] TermError),
-    /// A row doesn't match the variables.
+    /// A row doesn't fit the variables or the format.
     #[error("the result can't be written: {0}")]
     Row(String),
 }
@@ -73,6 +65,7 @@ impl RowFormat {
 /// Writes rows, a chunk at a time. Give it a buffered output: it writes in small pieces.
 pub struct Rows<W: Write> {
     variables: Vec<Variable>,
+    is_xml: bool,
     output: WriterSolutionsSerializer<W>,
 }
 
@@ -86,7 +79,7 @@ impl<W: Write> Rows<W> {
             |name: &String| Variable::new(name).map_err(|e| WriteError::Row(format!("variable {name:?}: {e}")));
         let variables: Vec<Variable> = variables.iter().map(variable).collect::<Result<_, _>>()?;
         let output = format.serializer().serialize_solutions_to_writer(output, variables.clone())?;
-        Ok(Rows { variables, output })
+        Ok(Rows { variables, is_xml: format == RowFormat::Xml, output })
     }
 
     /// Writes rows: for each variable of the head, a term or nothing.
@@ -98,13 +91,18 @@ impl<W: Write> Rows<W> {
             if row.len() != self.variables.len() {
                 return Err(WriteError::Row(format!("{} terms for {} variables", row.len(), self.variables.len())));
             }
-            let mut bound: Vec<(VariableRef<'_>, oxrdf::Term)> = Vec::with_capacity(row.len());
-            for (variable, term) in self.variables.iter().zip(row) {
-                if let Some(term) = term {
-                    bound.push((variable.as_ref(), convert::to_oxrdf(term)?));
-                }
+            if self.is_xml {
+                row.iter().flatten().try_for_each(check_xml)?;
             }
-            self.output.serialize(bound.iter().map(|(variable, term)| (*variable, term)))?;
+            let bound =
+                || self.variables.iter().zip(row).filter_map(|(variable, term)| Some((variable, term.as_ref()?)));
+            if bound().any(|(_, term)| matches!(term, Term::Triple(_))) {
+                let copies: Vec<_> = bound().map(|(_, term)| convert::to_oxrdf(term)).collect::<Result<_, _>>()?;
+                self.output.serialize(bound().map(|(variable, _)| variable).zip(&copies))?;
+            } else {
+                self.output
+                    .serialize(bound().filter_map(|(variable, term)| Some((variable, convert::as_oxrdf(term)?))))?;
+            }
         }
         Ok(())
     }
@@ -120,17 +118,23 @@ impl<W: Write> Rows<W> {
 
 /// Writes triples, a chunk at a time. Give it a buffered output: it writes in small pieces.
 pub struct Triples<W: Write> {
+    is_xml: bool,
     output: WriterQuadSerializer<W>,
 }
 
 impl<W: Write> Triples<W> {
     /// Writes nothing yet.
-    pub fn start(format: TripleFormat, output: W) -> Self {
+    pub fn start(format: Format, output: W) -> Self {
+        let is_xml = format == Format::RdfXml;
         let format = match format {
-            TripleFormat::NTriples => RdfFormat::NTriples,
-            TripleFormat::Turtle => RdfFormat::Turtle,
+            Format::NTriples => RdfFormat::NTriples,
+            Format::Turtle => RdfFormat::Turtle,
+            Format::NQuads => RdfFormat::NQuads,
+            Format::TriG => RdfFormat::TriG,
+            Format::RdfXml => RdfFormat::RdfXml,
+            Format::JsonLd => RdfFormat::JsonLd { profile: JsonLdProfileSet::empty() },
         };
-        Triples { output: RdfSerializer::from_format(format).for_writer(output) }
+        Triples { is_xml, output: RdfSerializer::from_format(format).for_writer(output) }
     }
 
     /// Writes triples: subject, predicate, object.
@@ -139,10 +143,24 @@ impl<W: Write> Triples<W> {
     /// If RDF does not allow a term at its position, or the output fails.
     pub fn write(&mut self, triples: &[[Term; 3]]) -> Result<(), WriteError> {
         for [subject, predicate, object] in triples {
+            if self.is_xml {
+                check_xml(object)?;
+            }
             let triple = convert::to_triple(subject, predicate, object)?;
             self.output.serialize_triple(&triple)?;
         }
         Ok(())
+    }
+
+    /// Writes a triple as the SDK returns it.
+    ///
+    /// # Errors
+    /// As [`Triples::write`], and if the row has not three terms.
+    pub fn write_row(&mut self, row: Vec<Option<Term>>) -> Result<(), WriteError> {
+        let Ok([Some(subject), Some(predicate), Some(object)]) = <[_; 3]>::try_from(row) else {
+            return Err(WriteError::Row("a triple without three terms".into()));
+        };
+        self.write(&[[subject, predicate, object]])
     }
 
     /// Writes the end, and returns the output.
@@ -151,6 +169,23 @@ impl<W: Write> Triples<W> {
     /// If the output fails.
     pub fn finish(self) -> Result<W, WriteError> {
         Ok(self.output.finish()?)
+    }
+}
+
+/// XML 1.0 has no way to write most control characters.
+fn check_xml(term: &Term) -> Result<(), WriteError> {
+    let is_forbidden =
+        |c: &char| matches!(c, '\0'..='\x08' | '\x0B' | '\x0C' | '\x0E'..='\x1F' | '\u{FFFE}' | '\u{FFFF}');
+    match term {
+        Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } => match lexical.chars().find(is_forbidden) {
+            Some(c) => Err(WriteError::Row(format!(
+                "a literal has the character U+{:04X}, which XML does not allow",
+                c as u32
+            ))),
+            None => Ok(()),
+        },
+        Term::Triple(parts) => check_xml(&parts[2]),
+        Term::Iri(_) | Term::Blank(_) => Ok(()),
     }
 }
 
@@ -204,18 +239,15 @@ mod tests {
             [iri("http://a/s"), iri("http://a/p"), Term::string("one\ntwo")],
             [iri("http://a/s"), iri("http://a/p"), iri("http://a/o")],
         ];
-        for (format, as_read) in [
-            (TripleFormat::NTriples, super::super::read::Format::NTriples),
-            (TripleFormat::Turtle, super::super::read::Format::Turtle),
-        ] {
+        for format in Format::NAMES.map(|name| Format::from_name(name).unwrap()) {
             let mut output = Triples::start(format, Vec::new());
             triples.chunks(1).for_each(|chunk| output.write(chunk).unwrap());
             let text = output.finish().unwrap();
-            let quads = super::super::read::read(io::Cursor::new(text), "answer", as_read, 1).unwrap();
+            let quads = super::super::read::read(io::Cursor::new(text), "answer", format, 1).unwrap();
             let back: Vec<_> = quads.map(|quad| quad.unwrap().fact).collect();
             assert_eq!(back, triples, "{format:?}");
         }
-        let mut output = Triples::start(TripleFormat::NTriples, Vec::new());
+        let mut output = Triples::start(Format::NTriples, Vec::new());
         assert!(matches!(output.write(&[[Term::string("s"), iri("x:p"), iri("x:o")]]), Err(WriteError::Term(_))));
     }
 }

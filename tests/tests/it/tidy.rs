@@ -78,6 +78,12 @@ fn shared_modules_do_not_import_roles() {
 }
 
 #[test]
+fn the_gateway_reaches_the_cluster_through_the_sdk() {
+    let words = ["crate::log", "crate::view", "crate::api", "crate::remote", "crate::node", "beam_wire::quic"];
+    assert_none("the gateway is a client of the SDK", violations(&sources("node/src/http"), &words, &[]));
+}
+
+#[test]
 fn crates_do_not_depend_on_higher_ones() {
     for (dir, words) in [
         ("wire", &["beam_certs", "beam_client", "beam_node"][..]),

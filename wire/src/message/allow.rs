@@ -34,9 +34,12 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         ViewCheckpoint | ViewVerify => (&[View], Some(ClientRole::Admin)),
         // Each entry has the signature of the certificate authority, so it does not matter who passes it on.
         NodeRevocations => (&[Log, View, Api], Some(ClientRole::Admin)),
+        NodeMetrics => (&[Api], Some(ClientRole::Admin)),
         // No node is a client: the key of a node must not read or write data.
-        ApiQuery | ApiStatus | ApiLoad | ApiRead | ApiWatch => (&[], Some(ClientRole::Reader)),
-        ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted => (&[], Some(ClientRole::Writer)),
+        ApiQuery | ApiQueryScoped | ApiGraph | ApiMetrics | ApiStatus | ApiLoad | ApiRead | ApiWatch => {
+            (&[], Some(ClientRole::Reader))
+        }
+        ApiUpdate | ApiUpdateCounted | ApiUpdateScoped | ApiTransact | ApiCommitted => (&[], Some(ClientRole::Writer)),
     }
 }
 
@@ -93,6 +96,11 @@ mod tests {
         ApiLoad        - - -  r w a
         ApiUpdateCounted - - - - w a
         NodeRevocations L V A - - a
+        NodeMetrics    - - A  - - a
+        ApiQueryScoped - - -  r w a
+        ApiUpdateScoped - - - - w a
+        ApiGraph       - - -  r w a
+        ApiMetrics     - - -  r w a
     ";
 
     fn identity(uri: &str) -> Identity {

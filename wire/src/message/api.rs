@@ -87,6 +87,21 @@ impl Call for ApiRead {
     type Reply = QueryReply;
 }
 
+/// All triples of a graph of any size, in no particular order. The replies are those of a CONSTRUCT.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiGraph {
+    /// None for the default graph.
+    pub graph: Option<Term>,
+    /// The version to read.
+    pub position: Position,
+}
+
+impl Call for ApiGraph {
+    const KIND: Kind = Kind::ApiGraph;
+    type Item = ();
+    type Reply = QueryReply;
+}
+
 /// Streams every change of facts after a version, in commit order, without end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiWatch {

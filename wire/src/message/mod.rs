@@ -8,8 +8,10 @@ pub mod allow;
 pub mod api;
 pub mod hello;
 pub mod log;
+pub mod metrics;
 pub mod node;
 pub mod raft;
+pub mod scope;
 pub mod view;
 
 use serde::{Serialize, de::DeserializeOwned};
@@ -57,11 +59,16 @@ pub enum Kind {
     ApiLoad = 75,
     ApiUpdateCounted = 76,
     NodeRevocations = 80,
+    NodeMetrics = 81,
+    ApiQueryScoped = 96,
+    ApiUpdateScoped = 97,
+    ApiGraph = 98,
+    ApiMetrics = 99,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 38] = [
+    pub const ALL: [Kind; 43] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -100,6 +107,11 @@ impl Kind {
         Kind::ApiLoad,
         Kind::ApiUpdateCounted,
         Kind::NodeRevocations,
+        Kind::NodeMetrics,
+        Kind::ApiQueryScoped,
+        Kind::ApiUpdateScoped,
+        Kind::ApiGraph,
+        Kind::ApiMetrics,
     ];
 
     /// The kind with this number, if it exists.

@@ -144,6 +144,11 @@ impl Endpoint {
         self.shared.address
     }
 
+    /// The certificate in use.
+    pub fn tls(&self) -> Tls {
+        self.shared.tls.lock().expect("assigning does not panic").tls.clone()
+    }
+
     /// Replaces the certificate, the trusted roots and the revocations. Open connections stay, unless the certificate of the peer
     /// would be rejected now.
     ///

@@ -65,7 +65,7 @@ pub(super) struct CallHeader {
 pub struct TraceContext {
     /// The id of the original request; zero if there is none.
     pub trace: u128,
-    /// The id of the call.
+    /// The span of the caller; zero if there is none.
     pub span: u64,
 }
 

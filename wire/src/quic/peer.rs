@@ -73,10 +73,8 @@ impl Peer {
     /// # Errors
     /// If the connection is lost or the deadline is exceeded.
     pub async fn call<C: Call>(&self, request: &C, options: CallOptions) -> Result<Caller<C>, CallError> {
-        let trace = match current_trace() {
-            Some(above) => TraceContext { trace: above.trace, span: self.env.random_u64() },
-            None => TraceContext { trace: self.env.random_u128(), span: self.env.random_u64() },
-        };
+        let new = || TraceContext { trace: self.env.random_u128(), span: 0 };
+        let trace = current_trace().unwrap_or_else(new);
         Caller::open(&self.env, &self.connection, trace, request, options).await
     }
 

@@ -256,6 +256,13 @@ tokio::task_local! {
     static TRACE: TraceContext;
 }
 
+impl TraceContext {
+    /// Runs `work` within this trace and span: all calls that it makes name them, and so do the calls that these cause.
+    pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
+        TRACE.scope(self, work)
+    }
+}
+
 /// The trace context of the running handler, which its own calls propagate.
 pub(super) fn current_trace() -> Option<TraceContext> {
     TRACE.try_get().ok()

@@ -6,12 +6,15 @@ use beam_wire::command::Verdict;
 use beam_wire::message::api::*;
 use beam_wire::message::hello::*;
 use beam_wire::message::log::*;
+use beam_wire::message::metrics::*;
 use beam_wire::message::node::*;
 use beam_wire::message::raft::*;
+use beam_wire::message::scope::*;
 use beam_wire::message::view::*;
 use beam_wire::message::{Call, Kind};
 use beam_wire::*;
 use bytes::Bytes;
+use std::time::Duration;
 
 /// Adds samples of the request, item and reply of a call, and returns the names of their types. A new kind does not compile until
 /// it has a case here.
@@ -40,6 +43,52 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", NodeRevocations { list: "name=alice 1767225600 00\n".into() });
             samples.add("none", NodeRevocationsReply { list: String::new() });
             names::<NodeRevocations>(kind)
+        }
+        Kind::NodeMetrics => {
+            let mut durations = Histogram::default();
+            durations.record(Duration::from_millis(62));
+            let reply = NodeMetricsReply {
+                software: "0.1.0".into(),
+                roles: vec!["log".into()],
+                started: Duration::from_secs(300),
+                not_before: Duration::from_secs(1),
+                not_after: Duration::from_secs(70_000),
+                panics: 2,
+                round_trips: vec![(name("or"), Duration::from_millis(60))],
+                calls: vec![CallMetrics { call: "query".into(), outcomes: vec![("ok".into(), 1)], durations }],
+                log: Some(log_status()),
+                views: None,
+                api: None,
+            };
+            samples.add("one", NodeMetrics);
+            samples.add("one", reply);
+            names::<NodeMetrics>(kind)
+        }
+        Kind::ApiMetrics => {
+            let node = NodeStatus { node: name("log-va"), datacenter: name("va"), status: Err("no answer".into()) };
+            samples.add("one", ApiMetrics);
+            samples.add("one", ApiMetricsReply { nodes: vec![node] });
+            names::<ApiMetrics>(kind)
+        }
+        Kind::ApiQueryScoped => {
+            let scope = Scope {
+                dataset: Some(Dataset { default: vec!["urn:a".into()], named: vec!["urn:b".into()] }),
+                read: Some(GraphSet { default: true, named: ["urn:a".into()].into() }),
+                write: Some(GraphSet::default()),
+                memory_bytes: Some(70_000),
+            };
+            let query = ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
+            samples.add("one", ApiQueryScoped { query, scope });
+            names::<ApiQueryScoped>(kind)
+        }
+        Kind::ApiUpdateScoped => {
+            let update = ApiUpdate { sparql: "CLEAR ALL".into(), base_iri: None, id: transaction(), at_least: None };
+            samples.add("one", ApiUpdateScoped { update, counted: true, scope: Scope::default() });
+            names::<ApiUpdateScoped>(kind)
+        }
+        Kind::ApiGraph => {
+            samples.add("one", ApiGraph { graph: Some(iri("urn:a")), position: Position::Latest });
+            names::<ApiGraph>(kind)
         }
         Kind::LogAppend => {
             samples.add("client", LogAppend { epoch: None, forwarded: false });

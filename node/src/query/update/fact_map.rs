@@ -4,6 +4,7 @@
 //! in memory all at once.
 
 use super::{Planned, to_wire};
+use crate::query::rights::{Rights, only};
 use beam_wire::TermId;
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
 use spargebra::algebra::GraphPattern;
@@ -83,6 +84,15 @@ impl FactMap {
         });
         let inserts = inserts.collect::<Option<_>>()?;
         Some(FactMap { pattern: Pattern { subject, predicate, object, graph }, deletes, inserts })
+    }
+
+    /// Whether it stays within these rights, whatever the facts are. They are not checked one by one.
+    pub(super) fn is_within(&self, rights: &Rights) -> bool {
+        let mut written = self.deletes.iter().chain(&self.inserts).map(|[.., graph]| match graph {
+            Place::Given(id) => only(*id),
+            _ => In::Any,
+        });
+        rights.may_read(self.pattern.graph) && written.all(|graphs| rights.may_write(graphs))
     }
 
     /// The graphs that it clears, if it deletes exactly all of their facts and does nothing else.

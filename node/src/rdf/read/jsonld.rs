@@ -8,6 +8,9 @@ use std::error::Error;
 use std::io::Read;
 use std::path::PathBuf;
 
+/// The nesting of objects and arrays. The parser recurses, and buffers each level.
+const DEPTH_MAX: usize = 128;
+
 pub(super) struct JsonLd {
     text: Text,
     base: Option<String>,
@@ -21,6 +24,7 @@ impl JsonLd {
     }
 
     fn parse(&self, text: &[u8]) -> Result<Vec<Found>, Invalid> {
+        check_depth(text)?;
         let parser = RdfParser::from_format(RdfFormat::JsonLd { profile: JsonLdProfileSet::empty() });
         let based = match &self.base {
             Some(base) => parser.with_base_iri(base).map_err(|error| Invalid::fatal(None, error.to_string()))?,
@@ -54,10 +58,29 @@ impl JsonLd {
     }
 }
 
+fn check_depth(text: &[u8]) -> Result<(), Invalid> {
+    let (mut bytes, mut depth, mut in_string) = (text.iter().enumerate(), 0_usize, false);
+    while let Some((at, byte)) = bytes.next() {
+        match (byte, in_string) {
+            (b'\\', true) => _ = bytes.next(),
+            (b'"', _) => in_string = !in_string,
+            (b'{' | b'[', false) => depth += 1,
+            (b'}' | b']', false) => depth = depth.saturating_sub(1),
+            _ => {}
+        }
+        if depth > DEPTH_MAX {
+            let message = format!("objects and arrays nest deeper than {DEPTH_MAX} levels: flatten the document");
+            return Err(Invalid::fatal(Some(Place::START.after(&text[..at])), message));
+        }
+    }
+    Ok(())
+}
+
 /// Reads a context that the document refers to. Beam opens no connections for it.
 fn context(url: &str, directory: Option<&PathBuf>) -> Result<LoadedDocument, Box<dyn Error + Send + Sync>> {
+    let directory = directory.ok_or("contexts are not fetched: write the context into the document")?;
     let file = url::Url::parse(url).ok().filter(|url| url.scheme() == "file").and_then(|url| url.to_file_path().ok());
-    let Some(file) = file.filter(|file| directory.is_some_and(|directory| file.starts_with(directory))) else {
+    let Some(file) = file.filter(|file| file.starts_with(directory)) else {
         return Err(
             "only contexts beside the document are read: save it there, and refer to it by its file name".into()
         );

@@ -142,7 +142,8 @@ fn other_encodings_must_be_named() {
         let error = quads(*bytes, format).unwrap_err();
         assert!(error.message.contains("--encoding windows-1252"), "{error}");
         let options = Options { encoding: Encoding::from_name("windows-1252"), ..Options::default() };
-        let mut quads = options.read(io::Cursor::new(bytes), "data", format, None, Labels::new(1.into())).unwrap();
+        let mut quads =
+            options.read(io::Cursor::new(bytes), "data", format, Origin::Stream, Labels::new(1.into())).unwrap();
         assert_eq!(quads.next().unwrap().unwrap().fact[2], Term::string("café"));
     }
 }

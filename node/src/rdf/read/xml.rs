@@ -7,12 +7,14 @@
 //! Not checked: whether two descriptions have the same `rdf:ID`.
 
 mod description;
+mod entities;
 
 use super::text::Place;
 use super::unnamed::Unnamed;
 use super::{Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, Quad, check, nesting, too_large};
 use beam_wire::term::{DEPTH_MAX, Term};
 use description::{Description, Elements};
+use entities::{ENTITIES_BYTES_MAX, Entities};
 use oxrdf::GraphName;
 use oxrdfxml::RdfXmlParser;
 use quick_xml::Reader;
@@ -30,6 +32,7 @@ pub(super) struct Xml {
     before: Vec<u8>,
     /// What each part needs after it: the end tag of `rdf:RDF`.
     after: Vec<u8>,
+    entities: Entities,
     root: Root,
     elements: Elements,
     base: Option<String>,
@@ -60,6 +63,7 @@ impl Xml {
             reader: Reader::from_reader(Placed { input, place: Place::START }),
             before: Vec::new(),
             after: Vec::new(),
+            entities: Entities::default(),
             root: Root::Before,
             elements: Elements::default(),
             base,
@@ -94,7 +98,11 @@ impl Xml {
                 Event::Eof if is_between && is_root => return Ok(None),
                 Event::Eof => return Err(Invalid::fatal(Some(place), "the file ends before its last end tag".into())),
                 Event::Decl(_) | Event::PI(_) | Event::Comment(_) => {}
-                Event::DocType(text) => self.before = tag("<!DOCTYPE ", &text, ">"),
+                Event::DocType(text) => {
+                    let message = || format!("these entities stand for more than {} MiB", ENTITIES_BYTES_MAX >> 20);
+                    self.entities = Entities::of(&text).ok_or_else(|| Invalid::fatal(Some(place), message()))?;
+                    self.before = tag("<!DOCTYPE ", &text, ">");
+                }
                 Event::Start(_) | Event::Empty(_) if is_between && self.root == Root::After => {
                     return Err(Invalid::fatal(Some(place), "another document follows: split the file".into()));
                 }
@@ -179,6 +187,9 @@ impl Xml {
     /// The facts if all are valid, or where the first error is, in bytes, and its message. None: in the tag of `rdf:RDF`.
     fn parse_text(&self, text: &[u8]) -> Result<Vec<Quad>, (Option<usize>, String)> {
         let document = [&self.before, text, &self.after].concat();
+        if self.entities.expanded(&document) - document.len() > PART_BYTES_MAX {
+            return Err((None, too_large("description, with its entities,")));
+        }
         let parser = self.base.iter().try_fold(RdfXmlParser::new(), |parser, base| parser.with_base_iri(base));
         let mut parser = parser.map_err(|error| (None, error.to_string()))?.for_slice(&document);
         let mut quads = Vec::new();
@@ -239,7 +250,7 @@ impl Parser for Xml {
         while bytes < PART_BYTES && matches!(self.next, Next::Descriptions) {
             match self.description() {
                 Ok(Some(description)) => {
-                    bytes += description.text.len();
+                    bytes += self.entities.expanded(&description.text);
                     descriptions.push(description);
                 }
                 Ok(None) => self.next = Next::End,

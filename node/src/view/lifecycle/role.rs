@@ -161,7 +161,7 @@ impl ViewRole {
     }
 
     /// The state of all views. Watchers get no sizes, which change with every compaction.
-    async fn reply(&self, sizes: bool) -> ViewInstancesReply {
+    pub async fn reply(&self, sizes: bool) -> ViewInstancesReply {
         let mut instances = Vec::new();
         for (number, instance) in self.instances() {
             let disk_bytes = match instance.service().filter(|_| sizes) {

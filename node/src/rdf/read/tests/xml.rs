@@ -59,7 +59,7 @@ fn valid_files_are_read_as_by_the_library() {
     let found = |text: &str| {
         let options = Options { base: Some("http://base/".into()), ..Options::default() };
         let input = io::Cursor::new(text.to_owned());
-        let quads = options.read(input, "data", Format::RdfXml, None, Labels::new(1.into())).unwrap();
+        let quads = options.read(input, "data", Format::RdfXml, Origin::Stream, Labels::new(1.into())).unwrap();
         let fact = |quad: Quad| without_labels(&convert::to_quad(&quad).unwrap().to_string());
         let mut facts: Vec<String> = quads.map(|quad| fact(quad.unwrap_or_else(|error| panic!("{error}")))).collect();
         facts.sort_unstable();
@@ -88,7 +88,8 @@ fn an_invalid_property_costs_only_itself() {
     );
     let (mut values, mut errors) = (Vec::new(), Vec::new());
     let options = Options { base: Some("http://base/".into()), ..Options::default() };
-    let quads = options.read(io::Cursor::new(text), "data", Format::RdfXml, None, Labels::new(1.into())).unwrap();
+    let quads =
+        options.read(io::Cursor::new(text), "data", Format::RdfXml, Origin::Stream, Labels::new(1.into())).unwrap();
     for quad in quads {
         match quad {
             Ok(Quad { fact: [_, Term::Iri(predicate), Term::LangLiteral { lexical, .. }], .. }) => {
@@ -124,4 +125,20 @@ fn what_is_no_rdf_xml_is_refused_at_once() {
     assert!(says(&document("<e:A/>").repeat(2)).contains("another document follows"));
     let deep = document(&"<e:A><e:p rdf:parseType=\"Triple\">".repeat(2000));
     assert!(says(&deep).contains("nested deeper than 64"));
+}
+
+#[test]
+fn entities_do_not_grow_without_limit() {
+    let read = |levels: usize, uses: usize| {
+        let nested: String =
+            (0..levels).map(|n| format!("<!ENTITY e{} \"{}\">", n + 1, format!("&e{n};").repeat(10))).collect();
+        let text = document(&format!(
+            "<rdf:Description rdf:about=\"urn:a\" e:p=\"{}\"/>",
+            format!("&e{levels};").repeat(uses)
+        ));
+        facts(text.replacen('\n', &format!("<!DOCTYPE r [<!ENTITY e0 \"x\">{nested}]>"), 1), Format::RdfXml)
+    };
+    assert_eq!(read(1, 1).unwrap(), ["<urn:a> <urn:e:p> \"xxxxxxxxxx\"@en"]);
+    assert!(read(8, 1).unwrap_err().to_string().contains("these entities stand for more than 1 MiB"));
+    assert!(read(4, 1000).unwrap_err().to_string().contains("with its entities"));
 }

@@ -1,0 +1,41 @@
+//! A process as a service: what it tells systemd, and its limits. Without systemd, nothing is sent.
+
+use beam_wire::env::{Env, Task};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use sd_notify::NotifyState;
+
+/// Reports that the process serves.
+pub fn ready() {
+    notify(NotifyState::Ready);
+}
+
+/// Reports that it has begun to stop.
+pub fn stopping() {
+    notify(NotifyState::Stopping);
+}
+
+/// Feeds the watchdog, if there is one. That ends when the threads that serve requests hang. Other nodes play no part in it: a restart
+/// does not bring them back.
+pub fn watchdog(env: &Env) -> Option<Task> {
+    let (limit, clock) = (sd_notify::watchdog_enabled()?, env.clone());
+    Some(env.tasks().serve("service.watchdog", async move {
+        loop {
+            notify(NotifyState::Watchdog);
+            clock.sleep(limit / 3).await;
+        }
+    }))
+}
+
+fn notify(state: NotifyState<'_>) {
+    if let Err(error) = sd_notify::notify(&[state]) {
+        tracing::warn!("cannot notify systemd: {error}");
+    }
+}
+
+/// Raises the limit of open files as far as allowed. An HTTP connection takes two, and the usual limit is 1,024.
+pub fn allow_many_files() {
+    let limit = getrlimit(Resource::Nofile);
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {
+        tracing::info!("the limit of open files stays as it is: {error}");
+    }
+}

@@ -1,0 +1,170 @@
+//! `beam token`: creates, lists and revokes the tokens of gateways.
+
+use super::http::LimitArgs;
+use super::{Output, runtime};
+use crate::http::tls::certificates;
+use crate::http::tokens::{self, Credential, Token, TokenLimits};
+use crate::rdf::convert::check_iri;
+use anyhow::{Context, Result, bail, ensure};
+use beam_wire::env::Env;
+use beam_wire::env::dns::Resolver;
+use beam_wire::message::scope::{GRAPHS_MAX, GraphSet};
+use beam_wire::{ClientRole, Name};
+use comfy_table::{Table, presets};
+use indicatif::HumanBytes;
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// The file of tokens. Copy it to each gateway after a change
+    #[arg(long, global = true, env = "BEAM_TOKENS", default_value = "tokens.json", value_name = "FILE")]
+    tokens: PathBuf,
+    #[command(subcommand)]
+    command: Command,
+}
+
+#[derive(clap::Subcommand)]
+enum Command {
+    /// Create a token, and print its secret, which is not stored
+    Create(Create),
+    /// List all tokens with their rights and limits
+    List {
+        /// Output format
+        #[arg(long, value_enum, default_value_t = Output::Table)]
+        output: Output,
+    },
+    /// Revoke a token: gateways refuse it a second after they have the file
+    Revoke {
+        /// The name of the token
+        name: Name,
+    },
+}
+
+#[derive(clap::Args)]
+struct Create {
+    /// A name for the token: a-z, 0-9 and -
+    name: Name,
+    /// reader, writer or admin
+    #[arg(long, default_value = "reader")]
+    role: ClientRole,
+    /// Only this graph can be read: an IRI, `default` or `none`; may be repeated. Graphs of --write can be read, too
+    #[arg(long, value_name = "GRAPH")]
+    read: Vec<String>,
+    /// Only this graph can be written, instead of all that can be read; may be repeated
+    #[arg(long, value_name = "GRAPH")]
+    write: Vec<String>,
+    /// Accept this client certificate, in PEM, instead of a secret
+    #[arg(long, value_name = "FILE")]
+    certificate: Option<PathBuf>,
+    #[command(flatten, next_help_heading = "Limits (by default those of the gateway)")]
+    limits: LimitArgs,
+    /// Time limit of a request
+    #[arg(long = "timeout", value_name = "SECONDS", value_parser = milliseconds)]
+    timeout_ms: Option<NonZero<u32>>,
+}
+
+pub fn run(Args { tokens: file, command }: Args) -> Result<()> {
+    match command {
+        Command::Create(args) => create(&file, args),
+        Command::List { output } => list(&tokens::read(&file)?, output),
+        Command::Revoke { name } => {
+            tokens::change(&file, |tokens| {
+                ensure!(
+                    tokens.iter().any(|token| token.name == name),
+                    "{} has no token {name}: see `beam token list`",
+                    file.display()
+                );
+                tokens.retain(|token| token.name != name);
+                Ok(())
+            })?;
+            eprintln!("The token {name} is revoked. Copy {} to gateways on other machines.", file.display());
+            Ok(())
+        }
+    }
+}
+
+fn create(file: &Path, Create { name, role, mut read, write, certificate, limits, timeout_ms }: Create) -> Result<()> {
+    ensure!(write.is_empty() || role >= ClientRole::Writer, "a reader writes no graph: add --role writer");
+    if !read.is_empty() {
+        read.extend(write.clone());
+    }
+    let (credential, secret) = match certificate {
+        Some(file) => (Credential::of_certificate(&certificates(&file)?[0]), None),
+        None => {
+            let secret = runtime()?
+                .block_on(async { anyhow::Ok(tokens::new_secret(&Env::real(Arc::new(Resolver::new(&[])?)))) })?;
+            (Credential::of_secret(secret.as_bytes()), Some(secret))
+        }
+    };
+    let LimitArgs { queries, memory_bytes, body_bytes } = limits;
+    let limits = TokenLimits { queries, timeout_ms, memory_bytes, body_bytes };
+    let token = Token { name: name.clone(), credential, role, read: graphs(read)?, write: graphs(write)?, limits };
+    tokens::change(file, |tokens| {
+        if let Some(Token { name, .. }) =
+            tokens.iter().find(|other| other.name == name || other.credential == token.credential)
+        {
+            bail!("the token {name} exists already: to replace it, first run `beam token revoke {name}`");
+        }
+        tokens.push(token);
+        Ok(())
+    })?;
+    eprintln!("The token {name} is in {0}, for `beam http --tokens {0}`.", file.display());
+    if let Some(secret) = secret {
+        eprintln!("Its secret is shown only now:");
+        println!("{secret}");
+    }
+    Ok(())
+}
+
+/// None, for all graphs, if none is named.
+fn graphs(names: Vec<String>) -> Result<Option<GraphSet>> {
+    let mut graphs = GraphSet::default();
+    for name in &names {
+        match name.as_str() {
+            "none" => {}
+            "default" => graphs.default = true,
+            iri => _ = graphs.named.insert(check_iri(iri).map_err(anyhow::Error::msg)?.into_string()),
+        }
+    }
+    ensure!(graphs.named.len() <= GRAPHS_MAX, "a token names at most {GRAPHS_MAX} graphs");
+    Ok((!names.is_empty()).then_some(graphs))
+}
+
+fn milliseconds(seconds: &str) -> Result<NonZero<u32>> {
+    let ms = seconds.parse::<f64>().ok().and_then(|seconds| NonZero::new((seconds * 1e3) as u32));
+    ms.context("write a number of seconds, at least 0.001")
+}
+
+fn list(tokens: &[Token], output: Output) -> Result<()> {
+    if output == Output::Json {
+        println!("{}", serde_json::to_string_pretty(&serde_json::json!({ "version": 1, "tokens": tokens }))?);
+        return Ok(());
+    }
+    let mut table = Table::new();
+    table
+        .load_style(presets::NOTHING)
+        .set_header(["TOKEN", "KIND", "ROLE", "READS", "WRITES", "QUERIES", "TIMEOUT", "MEMORY", "BODY"]);
+    for Token { name, credential, role, read, write, limits } in tokens {
+        let kind = if matches!(credential, Credential::SecretHash(_)) { "secret" } else { "certificate" };
+        let writes = if *role == ClientRole::Reader { "none".into() } else { listed(write.as_ref().or(read.as_ref())) };
+        let size = |bytes: NonZero<u64>| HumanBytes(bytes.get()).to_string();
+        let limits = [
+            limits.queries.map(|count| count.to_string()),
+            limits.timeout_ms.map(|ms| format!("{} s", f64::from(ms.get()) / 1e3)),
+            limits.memory_bytes.map(size),
+            limits.body_bytes.map(size),
+        ];
+        let rights = [name.to_string(), kind.into(), role.to_string(), listed(read.as_ref()), writes];
+        table.add_row(rights.into_iter().chain(limits.map(|limit| limit.unwrap_or("-".into()))));
+    }
+    println!("{table}");
+    Ok(())
+}
+
+fn listed(graphs: Option<&GraphSet>) -> String {
+    let Some(GraphSet { default, named }) = graphs else { return "all".into() };
+    let names: Vec<&str> = default.then_some("default").into_iter().chain(named.iter().map(String::as_str)).collect();
+    if names.is_empty() { "none".into() } else { names.join("\n") }
+}

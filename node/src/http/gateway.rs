@@ -1,0 +1,258 @@
+//! Starts a gateway, and takes each request through its checks to its handler.
+
+use super::access::{Access, Caller, Limits};
+use super::body::{Request, Response, header, whole};
+use super::monitor::Monitor;
+use super::page::{self, Controls};
+use super::parameters::Parameters;
+use super::problem::Problem;
+use super::server::{Connection, Server};
+use super::site::{self, Site};
+use super::tokens::TokensError;
+use super::{sparql, store};
+use crate::telemetry::traces::{self, Span};
+use beam_client::Client;
+use beam_wire::env::Env;
+use beam_wire::topology::Topology;
+use beam_wire::{Code, Position};
+use futures::FutureExt;
+use hyper::header::{IF_MATCH, IF_NONE_MATCH};
+use hyper::http::request::Parts;
+use hyper::{Method, StatusCode};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit};
+
+/// Uploads at once. Each has a thread, and some 10 MB on their way.
+const UPLOADS_MAX: usize = 64;
+/// How long the cluster may take to show that it can be read.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How a gateway runs.
+#[derive(Clone)]
+pub struct GatewayOptions {
+    /// Where it listens.
+    pub listen: SocketAddr,
+    /// Its names and its certificate, and the pages that may use it.
+    pub site: Site,
+    /// The file of tokens. Without one, every request may do what the gateway's certificate may.
+    pub tokens: Option<PathBuf>,
+    /// The limits of tokens that have none of their own.
+    pub limits: Limits,
+    /// For a cluster in this process.
+    pub controls: Option<Controls>,
+}
+
+impl GatewayOptions {
+    /// Without TLS and tokens.
+    pub fn new(listen: SocketAddr) -> GatewayOptions {
+        GatewayOptions { listen, site: Site::default(), tokens: None, limits: Limits::default(), controls: None }
+    }
+
+    /// Refuses to serve other machines without TLS and tokens.
+    pub fn check(&self) -> Result<(), GatewayError> {
+        let is_guarded = self.site.tls.is_some() && self.tokens.is_some();
+        if is_guarded || self.listen.ip().to_canonical().is_loopback() {
+            Ok(())
+        } else {
+            Err(GatewayError::Exposed(self.listen))
+        }
+    }
+}
+
+/// How a gateway reaches its cluster.
+#[derive(Clone)]
+pub struct Upstream {
+    /// The cluster.
+    pub topology: Topology,
+    /// For queries and updates.
+    pub client: Client,
+    /// For status and metrics. They wait for dead nodes, which would teach the other client to hedge late.
+    pub monitoring: Client,
+}
+
+/// Why a gateway does not start.
+#[derive(Debug, thiserror::Error)]
+pub enum GatewayError {
+    /// Other machines could use it without a token, or read tokens on the way.
+    #[error(
+        "{0} is not a loopback address, so it needs TLS and tokens: run `beam http` with --tls-cert, --tls-key and --tokens"
+    )]
+    Exposed(SocketAddr),
+    /// The file of tokens is unusable.
+    #[error(transparent)]
+    Tokens(#[from] TokensError),
+    /// The address is not available.
+    #[error("cannot listen for HTTP on {0}")]
+    Listen(SocketAddr, #[source] std::io::Error),
+}
+
+/// Starts a gateway.
+pub async fn start(upstream: Upstream, options: GatewayOptions) -> Result<Server, GatewayError> {
+    options.check()?;
+    let GatewayOptions { listen, site, tokens, limits, controls } = options;
+    let Upstream { topology, client, monitoring } = upstream;
+    let (env, tls) = (client.env().clone(), site.tls.clone());
+    let (access, monitor) = (Access::start(&env, tokens, limits)?, Monitor::new(monitoring, topology));
+    let gateway = Arc::new(Gateway { client, site, access, monitor, controls, parsers: Semaphore::new(UPLOADS_MAX) });
+    let handler = Arc::new(move |request, connection| gateway.clone().answer(request, connection).boxed());
+    Server::start(&env, listen, tls, handler).await.map_err(|error| GatewayError::Listen(listen, error))
+}
+
+/// What all requests share.
+pub(super) struct Gateway {
+    client: Client,
+    pub site: Site,
+    access: Access,
+    pub monitor: Monitor,
+    pub controls: Option<Controls>,
+    parsers: Semaphore,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Route {
+    Sparql,
+    Store,
+    Api,
+    Metrics,
+    Health,
+    Page,
+}
+
+impl Route {
+    /// The route of a path, and its name in metrics and traces.
+    fn of(path: &str) -> (Route, &'static str) {
+        match path.trim_end_matches('/') {
+            "/sparql" => (Route::Sparql, "/sparql"),
+            "/metrics" => (Route::Metrics, "/metrics"),
+            "/health" => (Route::Health, "/health"),
+            path if path == "/store" || path.starts_with("/store/") => (Route::Store, "/store"),
+            path if path.starts_with("/api/") => (Route::Api, "/api"),
+            _ => (Route::Page, "/"),
+        }
+    }
+}
+
+impl Gateway {
+    async fn answer(self: Arc<Self>, request: Request, connection: Arc<Connection>) -> Response {
+        let (env, (route, name)) = (self.client.env(), Route::of(request.uri().path()));
+        let (began, method, origin) =
+            (env.now(), request.method().clone(), self.site.allowed_origin(request.headers()));
+        let parent = header(request.headers(), "traceparent").and_then(traces::parse_traceparent);
+        let is_traced = matches!(route, Route::Sparql | Route::Store);
+        let mut span = if is_traced { Span::of_request(method.as_str(), name, parent) } else { Span::default() };
+        let routed = span.within(Box::pin(self.route(route, request, &connection))).await;
+        let mut response = routed.unwrap_or_else(Problem::into_response);
+        site::protect(response.headers_mut(), origin);
+        let (status, took) = (response.status().as_u16(), env.now() - began);
+        span.responded(status);
+        self.monitor.count(name, status, took);
+        tracing::debug!(%method, route = name, status, seconds = took.as_secs_f64(), "request");
+        response
+    }
+
+    async fn route(&self, route: Route, request: Request, connection: &Connection) -> Result<Response, Problem> {
+        let (head, body) = request.into_parts();
+        let own = self.site.check_host(&head)?;
+        // Other sites may link to the page, which has no data.
+        if route == Route::Page {
+            return page::asset(&head);
+        }
+        self.site.check_origin(&head.headers, &own)?;
+        if head.method == Method::OPTIONS {
+            return Ok(site::preflight());
+        }
+        if route == Route::Health {
+            return Box::pin(self.health()).await;
+        }
+        let caller = self.access.identify(&head.headers, connection.certificate.as_ref())?;
+        let Limits { timeout, transfer_timeout, .. } = caller.limits;
+        // Once for the body, once for the cluster.
+        connection
+            .keep_until(self.client.env().now() + 2 * if route == Route::Store { transfer_timeout } else { timeout });
+        let mut parameters = Parameters::default();
+        parameters.add(head.uri.query().unwrap_or_default().as_bytes())?;
+        let exchange =
+            Exchange { gateway: self, head, parameters, caller, base: self.site.url.as_ref().unwrap_or(&own).as_str() };
+        match route {
+            Route::Sparql => sparql::serve(exchange, body).await,
+            Route::Store => Box::pin(store::serve(exchange, body)).await,
+            Route::Metrics => Box::pin(self.monitor.prometheus(&exchange)).await,
+            _ => Box::pin(page::api(exchange, body)).await,
+        }
+    }
+
+    /// For load balancers, so it needs no token and tells no details.
+    async fn health(&self) -> Result<Response, Problem> {
+        match self.client.within(HEALTH_TIMEOUT).query_all("ASK {}", Position::Recent).await {
+            Ok(_) => Ok(whole("text/plain; charset=utf-8", "ok\n")),
+            Err(_) => Err(Problem::of_code(Code::Unavailable, "the cluster cannot be read: run `beam status`")),
+        }
+    }
+
+    /// Admits an upload.
+    pub fn parser(&self) -> Result<SemaphorePermit<'_>, Problem> {
+        let busy = |_| {
+            Problem::of_code(Code::Overloaded, format!("too many requests: {UPLOADS_MAX} uploads run on this gateway"))
+        };
+        self.parsers.try_acquire().map_err(busy)
+    }
+}
+
+/// A request of a known caller.
+pub(super) struct Exchange<'g> {
+    pub gateway: &'g Gateway,
+    pub head: Parts,
+    pub parameters: Parameters,
+    pub caller: Arc<Caller>,
+    base: &'g str,
+}
+
+impl Exchange<'_> {
+    pub fn env(&self) -> &Env {
+        self.gateway.client.env()
+    }
+
+    /// The public URL of a path, which begins without a slash.
+    pub fn url(&self, path: &str) -> String {
+        format!("{}/{path}", self.base.trim_end_matches('/'))
+    }
+
+    /// The caller's time limit, or a shorter one that the request names.
+    pub fn timeout(&self) -> Result<Duration, Problem> {
+        let limit = self.caller.limits.timeout;
+        let Some(text) = self.parameters.one("timeout")?.filter(|text| !text.is_empty()) else { return Ok(limit) };
+        match text.parse().map(Duration::try_from_secs_f64) {
+            Ok(Ok(asked)) => Ok(if asked.is_zero() { limit } else { asked.min(limit) }),
+            _ => Err(Problem::invalid(format!("`timeout` must be a number of seconds, not {text:?}"))),
+        }
+    }
+
+    /// The client, with that time limit.
+    pub fn client(&self) -> Result<Client, Problem> {
+        Ok(self.gateway.client.within(self.timeout()?))
+    }
+
+    /// Waits for the body, or a part of it.
+    pub async fn receive<T>(
+        &self,
+        within: Duration,
+        receiving: impl Future<Output = Result<T, Problem>>,
+    ) -> Result<T, Problem> {
+        self.env().timeout(within, receiving).await.unwrap_or_else(|_| {
+            let detail = format!("receiving the body timed out after {} s. Nothing was changed", within.as_secs_f64());
+            Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "request_timeout", detail))
+        })
+    }
+
+    /// Refuses a write with a precondition. Ignoring it could overwrite what the client wants to keep.
+    pub fn unconditional(&self) -> Result<(), Problem> {
+        if [IF_MATCH, IF_NONE_MATCH].iter().all(|name| !self.head.headers.contains_key(name)) {
+            return Ok(());
+        }
+        let detail = "writes do not support If-Match and If-None-Match: put the condition into the WHERE of an update";
+        Err(Problem::new(StatusCode::PRECONDITION_FAILED, "precondition_failed", detail))
+    }
+}

@@ -1,0 +1,34 @@
+//! The HTTP gateway: SPARQL 1.1 Protocol, Graph Store Protocol, the web page and metrics. It is a client of the SDK.
+//!
+//! A request passes [`server`] (connections), [`site`] (Host, Origin, CORS), [`access`] (token, role, limits), and then the handler
+//! that [`gateway`] chooses: [`sparql`], [`store`], [`page`] or [`monitor`]. Results leave through [`results`], errors as a
+//! [`problem`].
+//!
+//! What it promises:
+//! - a result is of one version, which it names. One that is not complete never ends like one that is;
+//! - memory does not grow with a result or an upload;
+//! - a request whose client has left is dropped, which cancels its calls to the cluster;
+//! - without TLS and tokens it listens on loopback only, and pages of other sites cannot use it.
+//!
+//! What it never does: it stores nothing, and it does not change the text of a query. Api nodes enforce the rights on graphs.
+
+pub mod access;
+mod body;
+mod description;
+mod encoding;
+pub mod gateway;
+mod monitor;
+mod negotiate;
+pub mod page;
+mod parameters;
+mod problem;
+mod results;
+pub mod scrape;
+pub mod server;
+pub mod site;
+mod sparql;
+mod store;
+pub mod tls;
+pub mod tokens;
+mod upload;
+mod version;

@@ -1,0 +1,165 @@
+//! The SPARQL 1.1 Protocol: queries and updates.
+
+use super::access::Slot;
+use super::body::{self, Response, SizeLimit, empty, header, json};
+use super::encoding::Coding;
+use super::gateway::Exchange;
+use super::problem::Problem;
+use super::version::{Reading, Session};
+use super::{description, results};
+use crate::query::{Request, decode, parse_query, parse_update};
+use beam_client::{ClientError, Dataset, Scope, Statement};
+use beam_wire::{ClientRole, Code};
+use futures::TryStreamExt;
+use hyper::body::Incoming;
+use hyper::{Method, StatusCode};
+use serde_json::json;
+
+/// A query or an update travels in one frame.
+const TEXT_BYTES_MAX: u64 = 1_000_000;
+
+/// Functions whose results do not depend on the version alone.
+const VOLATILE: [&str; 4] = ["now", "rand", "uuid", "struuid"];
+
+/// Answers a request to the SPARQL endpoint.
+pub async fn serve(mut exchange: Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
+    let slot = exchange.caller.enter()?;
+    match exchange.head.method {
+        Method::GET | Method::HEAD => {}
+        Method::POST => read_body(&mut exchange, body).await?,
+        _ => return Err(Problem::method("GET, HEAD, POST")),
+    }
+    let is_post = exchange.head.method == Method::POST;
+    match operation(&exchange)? {
+        Some((Request::Query, text)) => query(&exchange, text, slot).await,
+        Some((Request::Update, text)) if is_post => Box::pin(update(&exchange, text)).await,
+        Some((Request::Update, _)) => Err(Problem::method("POST")),
+        None if is_post => Err(no_operation()),
+        None => description::respond(&exchange.head.headers, &exchange.url("sparql")),
+    }
+}
+
+/// Parses a query or an update without running it.
+pub async fn check(mut exchange: Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
+    let _slot = exchange.caller.enter()?;
+    read_body(&mut exchange, body).await?;
+    let (request, text) = operation(&exchange)?.ok_or_else(no_operation)?;
+    parse(&exchange, request, text).await.map(|()| empty(StatusCode::NO_CONTENT))
+}
+
+/// Adds the body to the parameters.
+async fn read_body(exchange: &mut Exchange<'_>, body: Incoming) -> Result<(), Problem> {
+    let media_type = body::media_type(&exchange.head.headers);
+    let parameter = match media_type.as_ref().map(mime::Mime::essence_str) {
+        Some("application/sparql-query") => Some("query"),
+        Some("application/sparql-update") => Some("update"),
+        Some("application/x-www-form-urlencoded") => None,
+        _ => {
+            let types = "application/sparql-query, application/sparql-update or application/x-www-form-urlencoded";
+            return Err(Problem::media_type(format!("Content-Type must be {types}. RDF goes to /store")));
+        }
+    };
+    let charset = media_type.as_ref().and_then(|media_type| media_type.get_param(mime::CHARSET));
+    if let Some(charset) = charset
+        .filter(|charset| parameter.is_some() && !["utf-8", "utf8", "us-ascii"].iter().any(|name| charset == name))
+    {
+        return Err(Problem::media_type(format!("SPARQL must be sent as UTF-8, not as {charset}")));
+    }
+    // A form may have three bytes for each one of the text.
+    let bytes = TEXT_BYTES_MAX * if parameter.is_some() { 1 } else { 3 };
+    let limit =
+        SizeLimit { bytes: bytes.min(exchange.caller.limits.body_bytes), advice: "split it, or send data to /store" };
+    let coding = Coding::of_request(&exchange.head.headers)?;
+    let reading = body::chunks(body, limit)?.map_ok(Vec::from).try_concat();
+    let content = coding.decode(exchange.receive(exchange.timeout()?, reading).await?, limit)?;
+    let Some(parameter) = parameter else { return exchange.parameters.add(&content) };
+    let not_text = |line| Problem::invalid(format!("line {line}: this is not UTF-8 text. Send it as UTF-8"));
+    exchange.parameters.push(parameter, decode(content).map_err(not_text)?);
+    Ok(())
+}
+
+fn operation<'e>(exchange: &'e Exchange<'_>) -> Result<Option<(Request, &'e str)>, Problem> {
+    match (exchange.parameters.one("query")?, exchange.parameters.one("update")?) {
+        (Some(_), Some(_)) => Err(Problem::invalid("the request has a query and an update: send only one")),
+        (Some(query), None) => Ok(Some((Request::Query, query))),
+        (None, update) => Ok(update.map(|update| (Request::Update, update))),
+    }
+}
+
+fn no_operation() -> Problem {
+    Problem::invalid(
+        "the form has no `query` or `update`. For plain SPARQL, set Content-Type to application/sparql-query or application/sparql-update",
+    )
+}
+
+async fn query(exchange: &Exchange<'_>, text: &str, slot: Slot) -> Result<Response, Problem> {
+    let statement = statement(exchange, text, "default-graph-uri", "named-graph-uri");
+    let reading = Reading::of(exchange, (!is_volatile(text)).then_some((text, &statement.scope.dataset))).await?;
+    if let Some(response) = reading.not_modified(exchange).await? {
+        return Ok(response);
+    }
+    let answer = match exchange.client()?.query_statement(&statement, reading.position).await {
+        Ok(answer) => answer,
+        Err(error) => return Err(explain(exchange, Request::Query, text, error).await),
+    };
+    let version = answer.version();
+    Ok(reading.label(results::respond(&exchange.head.headers, answer, slot).await?, version))
+}
+
+async fn update(exchange: &Exchange<'_>, text: &str) -> Result<Response, Problem> {
+    exchange.caller.require(ClientRole::Writer)?;
+    exchange.unconditional()?;
+    let (statement, session) =
+        (statement(exchange, text, "using-graph-uri", "using-named-graph-uri"), Session::of(exchange)?);
+    let counted =
+        header(&exchange.head.headers, "prefer").is_some_and(|prefer| prefer.contains("return=representation"));
+    let (outcome, effect) = match exchange.client()?.update_statement(&statement, session.0, counted).await {
+        Ok(updated) => updated,
+        Err(error) => return Err(explain(exchange, Request::Update, text, error).await),
+    };
+    let response = match counted {
+        true => json(&json!({
+            "version": outcome.version.to_string(), "inserted": effect.map(|effect| effect.inserted),
+            "deleted": effect.map(|effect| effect.deleted), "exact": effect.is_some_and(|effect| effect.exact),
+        })),
+        false => empty(StatusCode::NO_CONTENT),
+    };
+    Ok(session.label(response, outcome.version))
+}
+
+/// The text with the dataset in these two parameters, and with the caller's rights.
+fn statement(exchange: &Exchange<'_>, text: &str, default: &'static str, named: &'static str) -> Statement {
+    // Forms send their empty fields, too.
+    let graphs = |name| exchange.parameters.all(name).filter(|iri| !iri.is_empty()).map(str::to_owned).collect();
+    let dataset =
+        Some(Dataset { default: graphs(default), named: graphs(named) }).filter(|given| *given != Dataset::default());
+    let caller = &exchange.caller;
+    let scope = Scope {
+        dataset,
+        read: caller.read.clone(),
+        write: caller.write.clone(),
+        memory_bytes: caller.limits.memory_bytes,
+    };
+    Statement::new(text).base_iri(exchange.url("sparql")).scope(scope)
+}
+
+/// The same words in a string or a name count, too: that only costs caching.
+fn is_volatile(text: &str) -> bool {
+    text.split(|c: char| !c.is_ascii_alphabetic())
+        .any(|word| VOLATILE.iter().any(|name| word.eq_ignore_ascii_case(name)))
+}
+
+/// Adds the place to an error of syntax. Valid texts are parsed by api nodes only.
+async fn explain(exchange: &Exchange<'_>, request: Request, text: &str, error: ClientError) -> Problem {
+    let mistake = if error.code() == Some(Code::Invalid) { parse(exchange, request, text).await.err() } else { None };
+    mistake.unwrap_or_else(|| error.into())
+}
+
+async fn parse(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<(), Problem> {
+    let (text, base) = (text.to_owned(), exchange.url("sparql"));
+    let parse = move || match request {
+        Request::Query => parse_query(&text, Some(&base)).map(drop),
+        Request::Update => parse_update(&text, Some(&base)).map(drop),
+    };
+    Ok(exchange.env().blocking(parse).await?)
+}

@@ -1,0 +1,169 @@
+//! The roles that a node runs: which of them serves a call, and what they report together.
+
+use crate::api::ApiRole;
+use crate::log::LogRole;
+use crate::telemetry::calls::Calls;
+use crate::trust::Trust;
+use crate::view::ViewRole;
+use beam_wire::env::Env;
+use beam_wire::message::Kind;
+use beam_wire::message::hello::Hello;
+use beam_wire::message::metrics::{NodeMetrics, NodeMetricsReply};
+use beam_wire::quic::{Incoming, Peers, Service};
+use beam_wire::topology::{self, Topology};
+use beam_wire::{CallError, Code, Name};
+use futures::future::{BoxFuture, FutureExt, OptionFuture};
+use std::collections::BTreeMap;
+use std::sync::{Arc, RwLock, RwLockReadGuard};
+use std::time::Duration;
+
+/// How long a stopping view may take to save its state.
+const STOP_WITHIN: Duration = Duration::from_secs(5);
+
+/// Dispatches each call to its role.
+pub struct Roles {
+    env: Env,
+    /// In Unix time.
+    started: Duration,
+    calls: Arc<Calls>,
+    hello: Hello,
+    trust: Arc<Trust>,
+    running: RwLock<Running>,
+}
+
+/// Roles hold the node's peers, which hold the roles as their service: [`Roles::clear`] breaks this reference cycle.
+#[derive(Clone, Default)]
+pub struct Running {
+    pub peers: Option<Peers>,
+    pub log: Option<Arc<LogRole>>,
+    pub view: Option<Arc<ViewRole>>,
+    pub api: Option<Arc<ApiRole>>,
+}
+
+impl Roles {
+    pub fn new(env: &Env, topology: &Topology, node: &topology::Node, format: u16, trust: Arc<Trust>) -> Roles {
+        let hello = Hello {
+            cluster: topology.cluster.clone(),
+            epoch: None,
+            name: node.name.clone(),
+            datacenter: Some(node.datacenter.clone()),
+            roles: topology.identity(node).role_names(),
+            software: env!("CARGO_PKG_VERSION").to_owned(),
+            format,
+            serves: node.serves.clone(),
+            boot: env.random_u64(),
+        };
+        let calls = Calls::new(env, node.name.clone(), node.datacenter.clone());
+        Roles { env: env.clone(), started: env.unix_time(), calls, hello, trust, running: RwLock::default() }
+    }
+
+    pub fn running(&self) -> RwLockReadGuard<'_, Running> {
+        self.running.read().expect("nothing panics while it holds this")
+    }
+
+    pub fn start(&self, with: impl FnOnce(&mut Running)) {
+        with(&mut self.running.write().expect("nothing panics while it holds this"))
+    }
+
+    /// Drops the roles, which closes their files.
+    pub fn clear(&self) {
+        self.start(|running| *running = Running::default());
+    }
+
+    /// The state and the counters of all roles.
+    pub fn metrics(&self) -> impl Future<Output = Result<NodeMetricsReply, CallError>> + use<> {
+        let Running { peers, log, view, api } = self.running().clone();
+        let Hello { software, roles, .. } = self.hello.clone();
+        let (started, panics, calls) = (self.started, self.env.tasks().panics(), self.calls.report());
+        async move {
+            let peers =
+                peers.ok_or_else(|| CallError::elsewhere(Code::Unavailable, "the node is starting or stopping"))?;
+            let tls = peers.endpoint().tls();
+            Ok(NodeMetricsReply {
+                software,
+                roles,
+                started,
+                not_before: tls.not_before,
+                not_after: tls.not_after,
+                panics,
+                round_trips: round_trips(&peers),
+                calls,
+                log: OptionFuture::from(log.as_ref().map(|log| log.status())).await,
+                views: OptionFuture::from(view.as_ref().map(|view| view.reply(true))).await,
+                api: api.map(|api| api.own_load()),
+            })
+        }
+    }
+
+    /// Stops the roles that have state, which save it.
+    pub async fn stop(&self) {
+        let (log, view) = {
+            let running = self.running();
+            (running.log.clone(), running.view.clone())
+        };
+        if let Some(view) = view
+            && let Err(error) = view.stop(STOP_WITHIN).await
+        {
+            tracing::error!("the view did not stop cleanly: {error}");
+        }
+        if let Some(log) = log {
+            log.stop().await;
+        }
+    }
+}
+
+/// The shortest round trip to each datacenter.
+fn round_trips(peers: &Peers) -> Vec<(Name, Duration)> {
+    let mut shortest = BTreeMap::new();
+    for peer in peers.nodes() {
+        if let Some(datacenter) = &peer.info().hello.datacenter {
+            let known = shortest.entry(datacenter.clone()).or_insert(Duration::MAX);
+            *known = peer.rtt().min(*known);
+        }
+    }
+    shortest.into_iter().collect()
+}
+
+impl Service for Roles {
+    fn hello(&self) -> Hello {
+        let mut hello = self.hello.clone();
+        if let Some(view) = &self.running().view {
+            hello.serves = view.serves();
+        }
+        hello
+    }
+
+    fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
+        let starting = || {
+            CallError::elsewhere(
+                Code::Unavailable,
+                format!("node {} is starting, or doesn't have the role for this call", self.hello.name),
+            )
+        };
+        use Kind::*;
+        let served = match call.kind {
+            Hello => None,
+            NodeRevocations => {
+                let trust = self.trust.clone();
+                return async move { trust.serve(call).await }.boxed();
+            }
+            Kind::NodeMetrics => {
+                let metrics = self.metrics();
+                return async move { call.open::<self::NodeMetrics>()?.reply(&metrics.await?).await }.boxed();
+            }
+            LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover | RaftPipe
+            | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat => {
+                self.running().log.as_ref().map(|log| log.serve(call))
+            }
+            ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
+            | ViewCheckpoint | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop | ViewVerify => {
+                self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call)))
+            }
+            ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus
+            | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics => {
+                self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call)))
+            }
+        };
+        served.unwrap_or_else(|| futures::future::ready(Err(starting())).boxed())
+    }
+}

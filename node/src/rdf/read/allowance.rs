@@ -1,0 +1,45 @@
+//! Limits the text of input that others send: a small compressed body may hold gigabytes.
+
+use std::io::{self, BufRead, BufReader, Read};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// How many bytes some documents may have together, after decompression. Clones share it.
+#[derive(Clone, Debug)]
+pub struct Allowance {
+    bytes_max: u64,
+    used: Arc<AtomicU64>,
+}
+
+impl Allowance {
+    /// Nothing is used yet.
+    pub fn new(bytes_max: u64) -> Allowance {
+        Allowance { bytes_max, used: Arc::default() }
+    }
+
+    /// The bytes so far: more than allowed if reading has failed for that reason.
+    pub fn used(&self) -> u64 {
+        self.used.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn limit(self, text: Box<dyn BufRead + Send>) -> Box<dyn BufRead + Send> {
+        Box::new(BufReader::new(Limited { text, allowance: self }))
+    }
+}
+
+struct Limited {
+    text: Box<dyn BufRead + Send>,
+    allowance: Allowance,
+}
+
+impl Read for Limited {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let count = self.text.read(into)?;
+        self.allowance.used.fetch_add(count as u64, Ordering::Relaxed);
+        if self.allowance.used() > self.allowance.bytes_max {
+            Err(io::ErrorKind::FileTooLarge.into())
+        } else {
+            Ok(count)
+        }
+    }
+}

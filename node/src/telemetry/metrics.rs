@@ -1,0 +1,155 @@
+//! The name and the meaning of each metric. Names and labels are promises: only add.
+
+use super::prometheus::{Exposition, Labels};
+use crate::health::{Health, Severity};
+use crate::partitions::describe;
+use beam_wire::message::api::{ApiLoadReply, NodeStatus};
+use beam_wire::message::log::LogStatusReply;
+use beam_wire::message::metrics::{Histogram, NodeMetricsReply};
+use beam_wire::message::view::{ViewInstancesReply, ViewState};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Adds what `beam status` concludes; `health` is none if no api node answers.
+pub fn of_cluster(to: &mut Exposition, health: Option<&Health>) {
+    to.add("cluster_up", "Whether an api node answers the gateway.", &[], u8::from(health.is_some()));
+    let Some(health) = health else { return };
+    for severity in [Severity::Degraded, Severity::Unavailable] {
+        let count = health.findings.iter().filter(|finding| finding.severity == severity).count();
+        to.add("cluster_findings", "Findings of beam status.", &[("severity", &severity.to_string())], count);
+    }
+    for (datacenter, ranges) in &health.replicas {
+        let fewest = ranges.iter().map(|range| range.serving.len()).min().unwrap_or(0);
+        to.add(
+            "cluster_replicas",
+            "Serving replicas of the range that has the fewest.",
+            &[("datacenter", datacenter.as_str())],
+            fewest,
+        );
+    }
+}
+
+/// Adds the responses of a gateway, by route and status.
+pub fn of_gateway(to: &mut Exposition, responses: &BTreeMap<(&'static str, u16), Histogram>) {
+    for ((route, status), durations) in responses {
+        let labels = [("route", *route), ("status", &status.to_string())];
+        to.histogram(
+            "http_request_duration_seconds",
+            "Time until a response of this gateway begins.",
+            &labels,
+            durations,
+        );
+    }
+}
+
+/// Adds when a certificate of a gateway expires.
+pub fn of_certificate(to: &mut Exposition, certificate: &str, expiry: Duration) {
+    let help = "When a certificate of this gateway expires, in Unix time.";
+    to.add("http_certificate_expiry_time_seconds", help, &[("certificate", certificate)], expiry.as_secs());
+}
+
+/// Adds what nodes report.
+pub fn of_nodes(to: &mut Exposition, nodes: &[NodeStatus<NodeMetricsReply>]) {
+    for NodeStatus { node, datacenter, status } in nodes {
+        let labels = [("datacenter", datacenter.as_str()), ("node", node.as_str())];
+        to.add("node_up", "Whether the node reports its metrics.", &labels, u8::from(status.is_ok()));
+        let Ok(report) = status else { continue };
+        of_node(to, &labels, report);
+        report.log.iter().for_each(|log| of_log(to, &labels, log));
+        report.views.iter().for_each(|views| of_views(to, &labels, views));
+        report.api.iter().for_each(|api| of_api(to, &labels, api));
+    }
+}
+
+fn of_node(to: &mut Exposition, node: &Labels<'_>, report: &NodeMetricsReply) {
+    let roles = report.roles.join(",");
+    to.add(
+        "node_info",
+        "Release and roles of the node.",
+        &[node, &[("version", &report.software), ("roles", &roles)]].concat(),
+        1,
+    );
+    to.add("node_start_time_seconds", "When the node started, in Unix time.", node, report.started.as_secs());
+    to.add(
+        "node_certificate_expiry_time_seconds",
+        "When its certificate expires, in Unix time.",
+        node,
+        report.not_after.as_secs(),
+    );
+    to.add("node_panics_total", "Tasks and calls that ended with an internal error.", node, report.panics);
+    for (datacenter, round_trip) in &report.round_trips {
+        let labels = [node, &[("to", datacenter.as_str())]].concat();
+        to.add(
+            "node_round_trip_seconds",
+            "Round trip to the nearest node of a datacenter.",
+            &labels,
+            round_trip.as_secs_f64(),
+        );
+    }
+    for calls in &report.calls {
+        let labels = [node, &[("call", &calls.call)]].concat();
+        to.histogram("call_duration_seconds", "Time of successful calls.", &labels, &calls.durations);
+        for (outcome, count) in &calls.outcomes {
+            to.add("calls_total", "Calls that have ended.", &[&labels[..], &[("outcome", outcome)]].concat(), count);
+        }
+    }
+}
+
+fn of_log(to: &mut Exposition, node: &Labels<'_>, status: &LogStatusReply) {
+    let info = &status.info;
+    let mut add = |name, help, value: u64| to.add(name, help, node, value);
+    add(
+        "log_is_leader",
+        "Whether the node considers itself the leader.",
+        (info.leader.as_ref() == Some(&info.node)).into(),
+    );
+    add("log_term", "The Raft term, which each election raises.", info.term);
+    add("log_epoch", "The epoch, which each recovery raises.", info.epoch.map_or(0, |epoch| epoch.0));
+    add("log_voters", "Voters of the log.", info.members.iter().filter(|member| member.voter).count() as u64);
+    add("log_first_index", "The oldest index that is retained.", info.first.0);
+    add("log_committed_index", "The newest index that is known to be committed.", info.committed.unwrap_or_default().0);
+    add("log_size_bytes", "Size of the log on disk.", info.bytes);
+    add("log_disk_full", "Whether the disk is too full to accept entries.", status.full.into());
+    if let Some(free) = status.free_bytes {
+        add("log_disk_free_bytes", "Free space on the disk of the log.", free);
+    }
+}
+
+fn of_views(to: &mut Exposition, node: &Labels<'_>, views: &ViewInstancesReply) {
+    if let Some(free) = views.free_bytes {
+        to.add("view_disk_free_bytes", "Free space on the disk of the views.", node, free);
+    }
+    for view in &views.instances {
+        let (status, number, partition) = (&view.status, view.number.to_string(), describe(&view.status.serves));
+        let labels = [node, &[("view", &number), ("partition", &partition)]].concat();
+        let mut add = |name, help, value: u64| to.add(name, help, &labels, value);
+        add("view_serving", "Whether the view serves and does not drain.", (status.state == ViewState::Serving).into());
+        add(
+            "view_damaged",
+            "Whether the view has found its data damaged.",
+            (status.state == ViewState::Damaged).into(),
+        );
+        add("view_applied_index", "The newest index that can be read.", status.applied.0);
+        add("view_durable_index", "The newest index that is on disk.", status.durable.0);
+        add(
+            "view_lag_entries",
+            "Entries that it knows of and has not applied.",
+            status.committed.0.saturating_sub(status.applied.0),
+        );
+        add("view_facts", "Live facts in its range of the subject space.", status.facts);
+        add("view_calls_running", "Calls in progress.", status.calls.into());
+        if let Some(bytes) = view.disk_bytes {
+            add("view_size_bytes", "Size of the view on disk.", bytes);
+        }
+    }
+}
+
+fn of_api(to: &mut Exposition, node: &Labels<'_>, load: &ApiLoadReply) {
+    let mut add = |name, help, value: u64| to.add(name, help, node, value);
+    add("api_queries_running", "Queries and updates that are being evaluated.", load.running.into());
+    add("api_queries_waiting", "Queries and updates in the queue.", load.waiting.into());
+    add("api_refused_total", "Calls that were refused because of overload.", load.refused);
+    add("api_view_requests_total", "Requests to views.", load.requests);
+    add("api_hedges_total", "Hedged requests to views.", load.hedges);
+    add("api_ejected_views", "Views that are ejected.", load.out.len() as u64);
+}

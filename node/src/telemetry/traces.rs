@@ -1,0 +1,155 @@
+//! OpenTelemetry traces, exported by OTLP over HTTP if the standard variables name a collector.
+//!
+//! The header of each call has the trace and the span of its caller. All processes sample by the trace's id alone, so with the same
+//! ratio a trace is whole or absent.
+
+use beam_wire::Name;
+use beam_wire::quic::TraceContext;
+use futures::future::Either;
+use opentelemetry::trace::{
+    Span as _, SpanContext, SpanKind, Status, TraceContextExt, TraceState, Tracer, TracerProvider,
+};
+use opentelemetry::{Context, KeyValue, TraceFlags};
+use opentelemetry_sdk::Resource;
+use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider};
+use std::sync::OnceLock;
+
+/// One for the process, as with logs.
+static TRACER: OnceLock<SdkTracer> = OnceLock::new();
+
+/// Exports spans. Dropping it sends the last ones.
+pub struct Exporter(SdkTracerProvider);
+
+/// The configuration of traces is wrong.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot export traces: {0}")]
+pub struct TracesError(String);
+
+impl Exporter {
+    /// Starts to export, if that is configured. It must not be called within a runtime.
+    pub fn start(service: &'static str) -> Result<Option<Exporter>, TracesError> {
+        let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
+        let is_off = variable("OTEL_SDK_DISABLED").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+        let endpoint = variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT").or(variable("OTEL_EXPORTER_OTLP_ENDPOINT"));
+        let Some(endpoint) = endpoint.filter(|_| !is_off) else { return Ok(None) };
+        if !endpoint.starts_with("http://") {
+            return Err(TracesError(
+                "the OTLP endpoint must be a collector's http:// URL, such as http://localhost:4318".into(),
+            ));
+        }
+        let ratio = variable("OTEL_TRACES_SAMPLER_ARG").map_or(Some(1.0), |ratio| ratio.parse().ok());
+        let ratio = ratio.filter(|ratio| (0.0..=1.0).contains(ratio));
+        let ratio = ratio.ok_or_else(|| TracesError("OTEL_TRACES_SAMPLER_ARG must be a number from 0 to 1".into()))?;
+        let exporter = opentelemetry_otlp::SpanExporter::builder().with_http().build();
+        let provider = SdkTracerProvider::builder()
+            .with_batch_exporter(exporter.map_err(|error| TracesError(error.to_string()))?)
+            .with_sampler(Sampler::TraceIdRatioBased(ratio))
+            .with_resource(
+                Resource::builder().with_service_name(variable("OTEL_SERVICE_NAME").unwrap_or(service.into())).build(),
+            )
+            .build();
+        TRACER.get_or_init(|| provider.tracer("beam"));
+        Ok(Some(Exporter(provider)))
+    }
+}
+
+impl Drop for Exporter {
+    fn drop(&mut self) {
+        if let Err(error) = self.0.shutdown() {
+            tracing::warn!("the last traces were not exported: {error}");
+        }
+    }
+}
+
+/// The context in a `traceparent` header (W3C Trace Context). An invalid one is to be ignored.
+pub fn parse_traceparent(header: &str) -> Option<TraceContext> {
+    let [version, trace, span, flags, ..] = header.split('-').collect::<Vec<_>>()[..] else { return None };
+    let context =
+        TraceContext { trace: u128::from_str_radix(trace, 16).ok()?, span: u64::from_str_radix(span, 16).ok()? };
+    let is_valid =
+        [version, trace, span, flags].map(str::len) == [2, 32, 16, 2] && context.trace != 0 && context.span != 0;
+    is_valid.then_some(context)
+}
+
+/// The work for one request or call. It ends when it is dropped. Without an exporter, it only passes its parent on.
+#[derive(Default)]
+pub struct Span {
+    recorded: Option<Box<opentelemetry_sdk::trace::Span>>,
+    context: Option<TraceContext>,
+}
+
+impl Span {
+    /// That of an HTTP request.
+    pub fn of_request(method: &str, route: &'static str, parent: Option<TraceContext>) -> Span {
+        Span::start(parent, || {
+            (
+                format!("{method} {route}"),
+                [KeyValue::new("http.request.method", method.to_owned()), KeyValue::new("http.route", route)],
+            )
+        })
+    }
+
+    /// That of a call to a node.
+    pub fn of_call(call: &'static str, node: &Name, datacenter: &Name, parent: TraceContext) -> Span {
+        Span::start(Some(parent), || {
+            (
+                call.to_owned(),
+                [
+                    KeyValue::new("beam.node", node.to_string()),
+                    KeyValue::new("beam.datacenter", datacenter.to_string()),
+                ],
+            )
+        })
+    }
+
+    fn start(parent: Option<TraceContext>, describe: impl FnOnce() -> (String, [KeyValue; 2])) -> Span {
+        let Some(tracer) = TRACER.get() else { return Span { recorded: None, context: parent } };
+        let above = parent.map_or_else(Context::new, |TraceContext { trace, span }| {
+            Context::new().with_remote_span_context(SpanContext::new(
+                trace.into(),
+                span.into(),
+                TraceFlags::SAMPLED,
+                true,
+                TraceState::NONE,
+            ))
+        });
+        let (name, attributes) = describe();
+        let span = tracer
+            .span_builder(name)
+            .with_kind(SpanKind::Server)
+            .with_attributes(attributes)
+            .start_with_context(tracer, &above);
+        let own = span.span_context();
+        let context = TraceContext {
+            trace: u128::from_be_bytes(own.trace_id().to_bytes()),
+            span: u64::from_be_bytes(own.span_id().to_bytes()),
+        };
+        Span { recorded: span.is_recording().then(|| Box::new(span)), context: Some(context) }
+    }
+
+    /// Makes this span the parent of the calls of `work`.
+    pub fn within<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        match self.context {
+            Some(context) => Either::Left(context.scope(work)),
+            None => Either::Right(work),
+        }
+    }
+
+    /// Records the status of an HTTP response.
+    pub fn responded(&mut self, status: u16) {
+        self.record(KeyValue::new("http.response.status_code", i64::from(status)), status >= 500);
+    }
+
+    /// Records the outcome of a call.
+    pub fn ended(&mut self, outcome: &'static str, has_failed: bool) {
+        self.record(KeyValue::new("beam.outcome", outcome), has_failed);
+    }
+
+    fn record(&mut self, outcome: KeyValue, has_failed: bool) {
+        let Some(span) = &mut self.recorded else { return };
+        if has_failed {
+            span.set_status(Status::error(outcome.value.to_string()));
+        }
+        span.set_attribute(outcome);
+    }
+}

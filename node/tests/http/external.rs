@@ -1,0 +1,90 @@
+//! Other programs against the gateway: RDF clients, a browser, Prometheus. Each is skipped if it is not installed.
+
+use crate::cluster::{BEAM, Expect, Home, Server, is_installed, skip, source};
+use std::net::TcpListener;
+use std::process::Command;
+
+/// The exit code of a script that lacks what it tests.
+const SKIPPED: i32 = 77;
+
+fn run(what: &str, command: &mut Command) {
+    let output = command.output().unwrap();
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    match output.status.code() {
+        Some(SKIPPED) => skip(what, &text),
+        code => assert_eq!(code, Some(0), "{what}:\n{text}"),
+    }
+}
+
+fn with_sample(home: &Home) -> Server {
+    let cluster = home.dev();
+    cluster.put("default", std::fs::read(source("node/src/demo/sample.ttl")).unwrap()).expect(204);
+    cluster
+}
+
+fn script(path: &str) {
+    let home = Home::small();
+    let (_cluster, token) = (with_sample(&home), home.token("client --role writer"));
+    let origin = format!("http://{}", TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap());
+    let beam = home.gateway(&format!("--tokens tokens.json --allow-origin {origin}"));
+    run(
+        path,
+        Command::new(source(path)).envs([("BEAM_URL", &beam.url), ("BEAM_TOKEN", &token), ("BEAM_ORIGIN", &origin)]),
+    );
+}
+
+#[test]
+fn curl() {
+    script("tests/clients/curl.sh");
+}
+
+#[test]
+fn rdflib() {
+    script("tests/clients/rdflib.sh");
+}
+
+#[test]
+fn sparqlwrapper() {
+    script("tests/clients/sparqlwrapper.sh");
+}
+
+#[test]
+fn comunica() {
+    script("tests/clients/comunica.sh");
+}
+
+#[test]
+fn yasgui() {
+    script("tests/clients/yasgui.sh");
+}
+
+#[test]
+fn jena() {
+    script("tests/clients/jena.sh");
+}
+
+#[test]
+fn prometheus() {
+    script("tests/deploy/monitoring.sh");
+}
+
+#[test]
+fn debian_package() {
+    run("the Debian package", Command::new(source("tests/deploy/package.sh")).env("BEAM", BEAM));
+}
+
+#[test]
+fn web_page() {
+    if !is_installed("node") || !is_installed(&std::env::var("CHROMIUM").unwrap_or("chromium".into())) {
+        return skip("the web page", "it needs node and chromium");
+    }
+    let home = Home::replicated();
+    let beam = with_sample(&home);
+    let files = std::fs::read_dir(source("tests/browser")).unwrap().map(|entry| entry.unwrap().path());
+    let tests: Vec<_> = files.filter(|file| file.to_string_lossy().ends_with(".test.mjs")).collect();
+    assert!(!tests.is_empty());
+    run(
+        "the web page",
+        Command::new("node").args(["--test", "--test-concurrency=1"]).args(tests).env("BEAM_URL", &beam.url),
+    );
+}

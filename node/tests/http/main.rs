@@ -1,0 +1,11 @@
+//! The gateway as users meet it: real processes, real sockets, and the clients that are installed.
+
+#![allow(clippy::disallowed_methods, reason = "these tests run processes, in real time")]
+
+mod access;
+mod cluster;
+mod external;
+mod protocol;
+mod store;
+mod telemetry;
+mod w3c;

@@ -1,0 +1,74 @@
+//! Graphs as a whole.
+
+use crate::cluster::{Expect, Home, numbers};
+use std::io::Write;
+use std::net::{Shutdown, TcpStream};
+
+const COUNT: &str = "SELECT (COUNT(*) AS ?n) { GRAPH <urn:g> { ?s ?p ?o } }";
+
+#[test]
+fn put_replaces_all_or_nothing() {
+    let home = Home::small();
+    let beam = home.dev();
+    beam.put("graph=urn:g", "<urn:old> <urn:p> 1 .").expect(201);
+    // Several entries of the log.
+    let large = numbers(3000).replace("urn:s:", &format!("urn:{}:", "s".repeat(1000)));
+    assert_eq!(
+        beam.put("graph=urn:g", format!("{large}oops .")).refused(400, "Nothing was changed").json()["line"],
+        3001
+    );
+
+    let mut cut = TcpStream::connect(beam.address()).unwrap();
+    let head =
+        "PUT /store?graph=urn:g HTTP/1.1\r\nHost: localhost\r\nContent-Type: text/turtle\r\nContent-Length: 9999";
+    write!(cut, "{head}\r\n\r\n{}", numbers(5)).unwrap();
+    cut.shutdown(Shutdown::Write).unwrap();
+    assert!(!std::io::read_to_string(cut).unwrap().starts_with("HTTP/1.1 2"));
+    assert_eq!(beam.query(COUNT).rows(), "1");
+
+    let index: u64 = beam.put("graph=urn:g", large).expect(204).header("beam-version")[2..].parse().unwrap();
+    assert_eq!([index - 1, index].map(|at| beam.query(COUNT).header("beam-at", at).rows()), ["1", "3000"]);
+    let triples = |at: u64| beam.get(&format!("/store?graph=urn:g&at={at}")).header("accept", "application/n-triples");
+    assert_eq!([index - 1, index].map(|at| triples(at).expect(200).text().lines().count()), [1, 3000]);
+}
+
+#[test]
+fn every_format_is_read_as_it_is_written() {
+    let home = Home::small();
+    let beam = home.dev();
+    beam.put("default", r#"<urn:a> <http://a.test/p> "<b>&\"é\n"@fr, 01, <urn:b> ."#).expect(204);
+    let expected = beam.query("SELECT ?o { ?s ?p ?o }").rows();
+    for name in [
+        "text/turtle",
+        "application/n-triples",
+        "application/n-quads",
+        "application/trig",
+        "application/rdf+xml",
+        "application/ld+json",
+    ] {
+        let written = beam.get("/store?default").header("accept", name).expect(200);
+        assert!(written.header("content-type").starts_with(name));
+        beam.post(&format!("/store/{name}"), name, written.body).expect(201);
+        assert_eq!(
+            beam.query(&format!("SELECT ?o {{ GRAPH <store/{name}> {{ ?s ?p ?o }} }}")).rows(),
+            expected,
+            "{name}"
+        );
+    }
+
+    let latin = &b"<urn:a> <urn:q> 'caf\xE9' .\r\n"[..];
+    beam.post("/store?default", "text/turtle", latin).refused(400, "charset=windows-1252");
+    beam.post("/store?default", "text/turtle; charset=windows-1252", latin).expect(204);
+    assert_eq!(beam.query("SELECT ?o { ?s <urn:q> ?o }").rows(), "café");
+
+    let quad = "<urn:a> <urn:p> <urn:b> <urn:g> .";
+    beam.post("/store?default", "application/n-quads", quad).refused(400, "another graph");
+    beam.post("/store", "application/n-quads", quad).expect(204);
+    assert_eq!(beam.query(COUNT).rows(), "1");
+    beam.post("/store?default", "image/png", quad).refused(415, "text/turtle");
+    beam.post("/store?default", "application/ld+json", r#"{"@context": "other.jsonld", "a": 1}"#)
+        .refused(400, "not fetched");
+    let nested = |levels| format!("{}1{}", r#"{"urn:p":"#.repeat(levels), "}".repeat(levels));
+    beam.post("/store?default", "application/ld+json", nested(128)).expect(204);
+    beam.post("/store?default", "application/ld+json", nested(50_000)).refused(400, "128 levels");
+}
