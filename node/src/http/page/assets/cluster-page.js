@@ -20,7 +20,7 @@ export function clusterPage(hasControls) {
     intervalMs: 2000,
     staleMs: 12_000,
   });
-  const activity = new Feed({ path: "api/activity", shows: "Nodes and curves", intervalMs: 1000, staleMs: 5000 });
+  const activity = new Feed({ path: "api/activity", shows: "Nodes and curves", intervalMs: 1000, staleMs: 8000 });
   const rates = new Rates();
   const curves = new Curves(byId("curves"));
   const datacenters = new Datacenters(byId("datacenters"), hasControls);
@@ -35,6 +35,7 @@ export function clusterPage(hasControls) {
     drawBanner(cluster, activity.staleness ? "stale" : cluster.health);
     datacenters.draw(cluster.datacenters);
     refresh(byId("round-trips"), roundTripsView(cluster.datacenters, activity.document?.links ?? []));
+    refresh(byId("findings-title"), "Findings", cluster.findings.length > 0 && ` (${cluster.findings.length})`);
     refresh(byId("findings"), findingsView(cluster.findings, cluster.health));
     curves.draw(rates.samples, byId("span").value * 1000, Boolean(activity.staleness));
   }

@@ -37,6 +37,7 @@ export function describeCluster(status, activity, isStatusStale) {
 
   let health = status?.health ?? "connecting";
   if (health === "healthy" && down.length > 0) health = "degraded";
+  if (health === "unavailable" && !findings.some(failsRequests)) health = "degraded";
   if (isStatusStale) health = "stale";
   if (nodes.length > 0 && apiFindings(nodes)[0]?.severity === "unavailable") health = "unavailable";
   const figures = {
@@ -46,6 +47,11 @@ export function describeCluster(status, activity, isStatusStale) {
     "Nodes up": activity ? `${nodes.length - down.length} of ${nodes.length}` : "–",
   };
   return { health, figures, datacenters, findings };
+}
+
+/** The banner speaks for the whole cluster, which still serves a partition that only one datacenter has lost. */
+function failsRequests({ severity, cause }) {
+  return severity === "unavailable" && !(cause.kind === "missing_replica" && cause.elsewhere.length > 0);
 }
 
 /** The status comes from one api node, and says nothing of the others. */

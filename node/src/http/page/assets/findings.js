@@ -16,23 +16,15 @@ export function findingsView(findings, health) {
 }
 
 function findingView({ severity, message, remedy }) {
-  const advice = remedy && withoutCommands(remedy);
-  return html(
-    "article",
-    { class: "finding", "data-state": severity },
-    html("p", {}, html("strong", {}, severity.toUpperCase()), " ", message),
-    advice ? html("p", { class: "muted" }, advice) : null,
-    remedy?.commands.map(commandView),
-  );
+  const cause = html("p", {}, html("strong", {}, severity.toUpperCase()), " ", message);
+  return html("article", { class: "finding", "data-state": severity }, cause, remedy && remedyView(remedy));
 }
 
-/** A line of the message that ends in the commands need not repeat them: they follow it. */
-function withoutCommands({ message, commands }) {
-  const lines = message.split("\n").map((line) => {
-    const start = line.indexOf(`: ${commands[0]}`);
-    return start >= 0 && commands.some((command) => line.endsWith(command)) ? line.slice(0, start) : line;
-  });
-  return lines.join("\n");
+/** The commands follow the line that ends in them, which then need not spell them out. */
+function remedyView({ message, commands }) {
+  const advice = (text) => (text.trim() ? html("p", { class: "muted" }, text.trim()) : null);
+  const [before, ...after] = `${message}\n`.split(`: ${commands.join(", or ")}\n`);
+  return [advice(before), commands.map(commandView), after.map(advice)];
 }
 
 function commandView(command) {
