@@ -1,0 +1,92 @@
+# Every gateway reports every node, and a node may be scraped itself. So each rule first reduces the reports of a node to one.
+# A gateway that is cut off sees failures that the others do not: the best report counts.
+groups:
+  - name: beam
+    rules:
+      - alert: BeamUnreachable
+        # The range remembers a cluster whose gateways are all down.
+        expr: |
+          (group by (cluster) (last_over_time(beam_cluster_up[1d])) unless on (cluster) beam_cluster_up == 1)
+          or absent_over_time(beam_cluster_up[1d])
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: No gateway reaches the cluster. Check gateways and api nodes.
+
+      - alert: BeamNoLeader
+        # A leader without a majority may still consider itself the leader.
+        expr: |
+          (group by (cluster) (beam_node_up) unless on (cluster) beam_log_is_leader == 1)
+          or 2 * count by (cluster) (group by (cluster, node) (beam_log_voters)) <= max by (cluster) (beam_log_voters)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The log has no leader or no quorum, so writes fail. Start the log nodes.
+
+      - alert: BeamUnavailable
+        expr: min by (cluster) (beam_cluster_findings{severity="unavailable"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A datacenter cannot serve some data, or writes fail. Run `beam status`.
+
+      - alert: BeamCallsFail
+        # The other outcomes are caused by the client.
+        expr: |
+          sum by (cluster, call) (max by (cluster, node, call, outcome) (rate(beam_calls_total{
+            call=~"query|update|transact|graph",
+            outcome=~"internal|deadline|overloaded|unavailable|no_quorum|outcome_unknown|storage"}[5m])))
+          / sum by (cluster, call) (max by (cluster, node, call, outcome) (rate(beam_calls_total{outcome!="cancelled"}[5m])))
+          > 0.05
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of {{ $labels.call }} calls fail. See their outcomes on the dashboard."
+
+      - alert: BeamDegraded
+        expr: min by (cluster) (beam_cluster_findings{severity="degraded"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The next failure may cause an outage, or requests are slower. Run `beam status`.
+
+      - alert: BeamNodeDown
+        expr: max by (cluster, datacenter, node) (beam_node_up) == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} does not respond. Check its machine and its log."
+
+      - alert: BeamGatewayDown
+        expr: group by (instance) (up{job="beam"} == 0 or beam_cluster_up == 0)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped, or reaches no api node. Check its log and the token."
+
+      - alert: BeamCallsSlow
+        expr: |
+          histogram_quantile(0.99, sum by (cluster, datacenter, call, le) (max by (cluster, datacenter, node, call, le) (
+            rate(beam_call_duration_seconds_bucket{call=~"query|update|transact"}[5m])))) > 2.5
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The p99 of {{ $labels.call }} calls is above 2.5 s. Check queues, lag and round trips.
+
+      - alert: BeamDiskLow
+        expr: |
+          min by (cluster, datacenter, node) (beam_log_disk_free_bytes) < 5 * 2^30
+          or min by (cluster, datacenter, node) (beam_view_disk_free_bytes) < 5 * 2^30
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node }} has {{ $value | humanize1024 }}B free. Enlarge its disk, or see `beam log info`."
+
+      - alert: BeamCertificateExpires
+        expr: |
+          max by (cluster, datacenter, node) (beam_node_certificate_expiry_time_seconds) - time() < 14 * 86400
+          or max by (cluster, instance, certificate) (beam_http_certificate_expiry_time_seconds) - time() < 14 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A certificate of {{ or $labels.node $labels.instance }} expires within 14 days. Renew it, and copy it there.

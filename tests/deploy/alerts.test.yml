@@ -1,0 +1,164 @@
+# promtool test rules tests/deploy/alerts.test.yml. Samples are a minute apart; g1 and g2 are gateways.
+rule_files: [../../deploy/monitoring/alerts.yml]
+tests:
+  - name: one gateway is cut off, then the other is down, while another cluster works
+    interval: 1m
+    input_series:
+      - { series: 'beam_cluster_up{cluster="c",instance="g1"}', values: 0x20 }
+      - { series: 'beam_cluster_up{cluster="c",instance="g2"}', values: 1x9 stale }
+      - { series: 'up{job="beam",instance="g2"}', values: 1x9 0x10 }
+      - { series: 'beam_cluster_up{cluster="other",instance="g3"}', values: 1x20 }
+    alert_rule_test:
+      - { alertname: BeamUnreachable, eval_time: 9m, exp_alerts: [] }
+      - alertname: BeamGatewayDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: g1 }
+            exp_annotations: { summary: "g1 cannot be scraped, or reaches no api node. Check its log and the token." }
+      - alertname: BeamUnreachable
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c }
+            exp_annotations: { summary: "No gateway reaches the cluster. Check gateways and api nodes." }
+      - alertname: BeamGatewayDown
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: g1 }
+            exp_annotations: { summary: "g1 cannot be scraped, or reaches no api node. Check its log and the token." }
+          - exp_labels: { severity: warning, instance: g2 }
+            exp_annotations: { summary: "g2 cannot be scraped, or reaches no api node. Check its log and the token." }
+
+  - name: nothing is scraped
+    interval: 1m
+    alert_rule_test:
+      - alertname: BeamUnreachable
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: { summary: "No gateway reaches the cluster. Check gateways and api nodes." }
+
+  - name: an election is no alert, but a lasting lack of a leader is
+    interval: 1m
+    input_series:
+      - { series: 'beam_node_up{cluster="c",instance="g1",node="a"}', values: 1x10 }
+      - { series: 'beam_log_is_leader{cluster="c",instance="g1",node="a"}', values: 1 0 1 0x7 }
+    alert_rule_test:
+      - { alertname: BeamNoLeader, eval_time: 1m, exp_alerts: [] }
+      - alertname: BeamNoLeader
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c }
+            exp_annotations: { summary: "The log has no leader or no quorum, so writes fail. Start the log nodes." }
+
+  - name: a leader that is reported twice is no majority
+    interval: 1m
+    input_series:
+      - { series: 'beam_node_up{cluster="c",instance="g1",node="a"}', values: 1x10 }
+      - { series: 'beam_log_is_leader{cluster="c",instance="g1",node="a"}', values: 1x10 }
+      - { series: 'beam_log_voters{cluster="c",instance="g1",node="a"}', values: 3x10 }
+      - { series: 'beam_log_voters{cluster="c",instance="g2",node="a"}', values: 3x10 }
+      - { series: 'beam_log_voters{cluster="c",instance="g1",node="b"}', values: 3x4 stale }
+    alert_rule_test:
+      - { alertname: BeamNoLeader, eval_time: 4m, exp_alerts: [] }
+      - alertname: BeamNoLeader
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c }
+            exp_annotations: { summary: "The log has no leader or no quorum, so writes fail. Start the log nodes." }
+
+  - name: failures count once, and only when all gateways see them
+    interval: 1m
+    input_series:
+      - { series: 'beam_cluster_findings{cluster="c",instance="g1",severity="unavailable"}', values: 1x40 }
+      - { series: 'beam_cluster_findings{cluster="c",instance="g2",severity="unavailable"}', values: 0x19 1x20 }
+      - { series: 'beam_cluster_findings{cluster="c",instance="g1",severity="degraded"}', values: 1x40 }
+      - { series: 'beam_cluster_findings{cluster="c",instance="g2",severity="degraded"}', values: 0x19 1x20 }
+      - { series: 'beam_node_up{cluster="c",instance="g1",node="a"}', values: 0x40 }
+      - { series: 'beam_node_up{cluster="c",instance="g2",node="a"}', values: 1x19 0x20 }
+    alert_rule_test:
+      - { alertname: BeamUnavailable, eval_time: 19m, exp_alerts: [] }
+      - { alertname: BeamNodeDown, eval_time: 19m, exp_alerts: [] }
+      - { alertname: BeamDegraded, eval_time: 34m, exp_alerts: [] }
+      - alertname: BeamUnavailable
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c }
+            exp_annotations: { summary: "A datacenter cannot serve some data, or writes fail. Run `beam status`." }
+      - alertname: BeamNodeDown
+        eval_time: 22m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c, node: a }
+            exp_annotations: { summary: "a does not respond. Check its machine and its log." }
+      - alertname: BeamDegraded
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c }
+            exp_annotations: { summary: "The next failure may cause an outage, or requests are slower. Run `beam status`." }
+
+  - name: failed calls count once; mistakes of clients and hedged requests do not
+    interval: 1m
+    input_series:
+      - { series: 'beam_calls_total{cluster="c",instance="g1",node="a",call="query",outcome="ok"}', values: 0+90x20 }
+      - { series: 'beam_calls_total{cluster="c",instance="g1",node="a",call="query",outcome="cancelled"}', values: 0+50x20 }
+      - { series: 'beam_calls_total{cluster="c",instance="g1",node="b",call="query",outcome="overloaded"}', values: 0+10x20 }
+      - { series: 'beam_calls_total{cluster="c",instance="g2",node="b",call="query",outcome="overloaded"}', values: 0+10x20 }
+      - { series: 'beam_calls_total{cluster="c",instance="g1",node="a",call="update",outcome="invalid"}', values: 0+50x20 }
+      - { series: 'beam_calls_total{cluster="c",instance="g1",node="a",call="lookup",outcome="deadline"}', values: 0+50x20 }
+    alert_rule_test:
+      - alertname: BeamCallsFail
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c, call: query }
+            exp_annotations: { summary: "10% of query calls fail. See their outcomes on the dashboard." }
+
+  - name: queries are slow, and updates are not
+    interval: 1m
+    input_series:
+      - { series: 'beam_call_duration_seconds_bucket{cluster="c",instance="g1",call="query",le="2.5"}', values: 0+980x20 }
+      - { series: 'beam_call_duration_seconds_bucket{cluster="c",instance="g1",call="query",le="5"}', values: 0+1000x20 }
+      - { series: 'beam_call_duration_seconds_bucket{cluster="c",instance="g1",call="query",le="+Inf"}', values: 0+1000x20 }
+      - { series: 'beam_call_duration_seconds_bucket{cluster="c",instance="g2",call="query",le="2.5"}', values: 0+980x20 }
+      - { series: 'beam_call_duration_seconds_bucket{cluster="c",instance="g2",call="query",le="5"}', values: 0+1000x20 }
+      - { series: 'beam_call_duration_seconds_bucket{cluster="c",instance="g2",call="query",le="+Inf"}', values: 0+1000x20 }
+      - { series: 'beam_call_duration_seconds_bucket{cluster="c",instance="g1",call="update",le="2.5"}', values: 0+995x20 }
+      - { series: 'beam_call_duration_seconds_bucket{cluster="c",instance="g1",call="update",le="5"}', values: 0+1000x20 }
+      - { series: 'beam_call_duration_seconds_bucket{cluster="c",instance="g1",call="update",le="+Inf"}', values: 0+1000x20 }
+    alert_rule_test:
+      - alertname: BeamCallsSlow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c, call: query }
+            exp_annotations: { summary: "The p99 of query calls is above 2.5 s. Check queues, lag and round trips." }
+
+  - name: one alert for each node with a low disk
+    interval: 1m
+    input_series:
+      - { series: 'beam_log_disk_free_bytes{cluster="c",instance="g1",node="a"}', values: 1073741824x10 }
+      - { series: 'beam_log_disk_free_bytes{cluster="c",instance="g2",node="a"}', values: 1073741824x10 }
+      - { series: 'beam_view_disk_free_bytes{cluster="c",instance="g1",node="a"}', values: 1073741824x10 }
+      - { series: 'beam_view_disk_free_bytes{cluster="c",instance="g1",node="b"}', values: 2147483648x10 }
+      - { series: 'beam_log_disk_free_bytes{cluster="c",instance="g1",node="c"}', values: 6442450944x10 }
+    alert_rule_test:
+      - alertname: BeamDiskLow
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c, node: a }
+            exp_annotations: { summary: "a has 1GiB free. Enlarge its disk, or see `beam log info`." }
+          - exp_labels: { severity: warning, cluster: c, node: b }
+            exp_annotations: { summary: "b has 2GiB free. Enlarge its disk, or see `beam log info`." }
+
+  - name: a certificate has 13 days left, and is renewed
+    interval: 1m
+    input_series:
+      - { series: 'beam_node_certificate_expiry_time_seconds{cluster="c",instance="g1",node="a"}', values: 1123200x9 7776000x5 }
+      - { series: 'beam_node_certificate_expiry_time_seconds{cluster="c",instance="g2",node="a"}', values: 1123200x9 7776000x5 }
+      - { series: 'beam_http_certificate_expiry_time_seconds{cluster="c",instance="g1",certificate="https"}', values: 1123200x9 7776000x5 }
+    alert_rule_test:
+      - alertname: BeamCertificateExpires
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c, node: a }
+            exp_annotations: { summary: "A certificate of a expires within 14 days. Renew it, and copy it there." }
+          - exp_labels: { severity: warning, cluster: c, instance: g1, certificate: https }
+            exp_annotations: { summary: "A certificate of g1 expires within 14 days. Renew it, and copy it there." }
+      - { alertname: BeamCertificateExpires, eval_time: 10m, exp_alerts: [] }
