@@ -1,0 +1,40 @@
+#!/usr/bin/env bash
+# Installs the clients into a directory outside the checkout, and prints the exports with which the tests find them.
+set -euo pipefail
+[[ $# -eq 1 ]] || { echo "usage: eval \"\$($0 DIR)\"" >&2; exit 2; }
+mkdir -p "$1/bin"
+cd "$1"
+
+if command -v python3 >/dev/null; then
+    python3 -m venv python >&2
+    python/bin/pip install --quiet --disable-pip-version-check 'rdflib==7.*' 'SPARQLWrapper==2.*' >&2
+    printf 'export BEAM_PYTHON=%q\n' "$PWD/python/bin/python"
+else
+    echo "rdflib and SPARQLWrapper are not installed: they need python3" >&2
+fi
+
+if command -v npm >/dev/null; then
+    # Comunica 5 needs Node.js 22.19.
+    if printf '%s\n' v22.19 "$(node --version)" | sort -CV; then comunica=5; else comunica=4; fi
+    npm install --prefix . --no-audit --no-fund --ignore-scripts @comunica/query-sparql@$comunica @zazuko/yasgui@4 >&2
+    printf 'export BEAM_NODE_MODULES=%q\n' "$PWD/node_modules"
+else
+    echo "Comunica and YASGUI are not installed: they need npm" >&2
+fi
+
+# Debian has the classes of Jena's commands, but no scripts that start them.
+if [[ -e /usr/share/java/jena-cmds.jar ]]; then
+    jars=$(printf '/usr/share/java/%s.jar:' jena-{arq,base,cmds,core,iri} commons-{cli,codec,compress,csv,io,lang3} \
+        dexx.collection gson guava http{client,client-cache,core} jackson-{annotations,core,databind} jakarta.json-api \
+        jcl-over-slf4j jsonld-java protobuf slf4j-{api,nop} thrift titanium-json-ld)
+    # Its version 4.5.0-2 has moved the classes of Xerces without their messages, and does not start without them.
+    unzip -qo /usr/share/java/jena-core.jar '*.properties' -d jena
+    jars+=$PWD/jena/org/apache/jena/ext
+    for command in rsparql rupdate; do
+        printf '#!/bin/sh\nexec java -XX:TieredStopAtLevel=1 -cp %q arq.%s "$@"\n' "$jars" $command >bin/$command
+        chmod +x bin/$command
+    done
+    printf 'export BEAM_JENA=%q\n' "$PWD/bin"
+elif ! command -v rsparql >/dev/null; then
+    echo "Jena is not installed: apt-get install libapache-jena-java default-jre-headless unzip, and run this again" >&2
+fi

@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+source "$(dirname "$0")/lib.sh"
+needs_python rdflib
+
+snippet clients.md rdflib >example.py
+prints '^urn:moon$' "$python" example.py
+"$python" "$here/with_rdflib.py"
