@@ -1,0 +1,22 @@
+#!/usr/bin/env bash
+# Builds the Debian package of $BEAM, unpacks it and runs its program. three-machines.sh installs it.
+source "$(dirname "$0")/lib.sh"
+needs dpkg-deb dpkg-shlibdeps strip
+
+package=$(DPKG_DEB_COMPRESSOR_TYPE=none "$repository/deploy/debian/build.sh" "$BEAM" .)
+dpkg-deb --raw-extract "$package" root
+prints "^beam $(dpkg-deb --field "$package" Version | tr '~' -)$" root/usr/bin/beam --version
+prints 'libc6 \(>= ' dpkg-deb --field "$package" Depends
+prints '^/etc/beam/beam.env$' cat root/DEBIAN/conffiles
+dpkg-deb --contents "$package" | prints '^$' sed '\|^.rw.r-.r-. root/root |d'
+(cd root && md5sum --check --quiet DEBIAN/md5sums)
+for script in postinst prerm postrm; do sh -n "root/DEBIAN/$script"; done
+has_manuals_and_completions root/usr/share
+
+for unit in root/lib/systemd/system/beam-{node@,http}.service; do
+    sed -i "s|=/usr/bin/|=$work/root/usr/bin/|" "$unit"
+    # The program accepts the arguments of the unit, and gets as far as its topology.
+    command=$(sed -n 's/%i/a/g; s/^ExecStart=//p' "$unit")
+    refuses missing.toml env -i BEAM_TOPOLOGY=missing.toml sh -c "$command"
+    if command -v systemd-analyze >/dev/null; then systemd-analyze verify --man=no "$unit"; fi
+done
