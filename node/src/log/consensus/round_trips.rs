@@ -5,6 +5,7 @@ use super::network::{Network, QUICK};
 use super::timers::TimerWarning;
 use crate::log::types::LogNode;
 use beam_wire::env::Env;
+use beam_wire::error::Code;
 use beam_wire::ids::Name;
 use beam_wire::message::log::{LogInfo, RoundTrip};
 use beam_wire::quic::Peer;
@@ -45,22 +46,22 @@ pub(in crate::log) async fn measure(
             };
             quickest(env, &peer, deadline).await
         });
-        (other.node.clone(), measured.await.ok())
+        (other.node.clone(), measured.await.ok().flatten())
     });
     join_all(measuring).await.into_iter().collect()
 }
 
-/// The quickest answer of several. A refusal takes a round trip, too.
-async fn quickest(env: &Env, peer: &Peer, deadline: Instant) -> Duration {
-    let mut quickest = Duration::MAX;
+/// The quickest answer of several; none without any. A refusal takes a round trip, too, but a question that is cut short does not.
+async fn quickest(env: &Env, peer: &Peer, deadline: Instant) -> Option<Duration> {
+    let mut times = Vec::new();
     for _ in 0..QUESTIONS {
         let asked = env.now();
-        if let Err(e) = peer.ask(&LogInfo, deadline).await {
-            tracing::debug!("a log node is starting: {e}");
+        match peer.ask(&LogInfo, deadline).await {
+            Err(e) if matches!(e.code, Code::Deadline | Code::Disconnected) => break,
+            _ => times.push(env.now() - asked),
         }
-        quickest = quickest.min(env.now() - asked);
     }
-    quickest
+    times.into_iter().min()
 }
 
 /// The timers that do not fit the round trips to the voters.
@@ -109,7 +110,7 @@ pub(in crate::log) async fn watch(group: Group, network: Network, warnings: Arc<
         let until = group.env.now() + WATCH_EVERY;
         let others = group.other_voters().into_values().map(|voter| async {
             let peer = group.env.timeout(CONNECTED_WITHIN, network.peer(&voter.node, QUICK)).await.ok()?.ok()?;
-            let quickest = group.env.timeout_at(until, quickest(&group.env, &peer, until)).await.ok()?;
+            let quickest = group.env.timeout_at(until, quickest(&group.env, &peer, until)).await.ok()??;
             Some((voter.node, quickest))
         });
         let sample = join_all(others).await.into_iter().flatten().collect();

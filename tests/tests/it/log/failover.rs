@@ -126,3 +126,21 @@ fn packet_loss_causes_no_election() {
         });
     }
 }
+
+/// The measurement at the start ends before its last question.
+#[test]
+fn timers_fit_round_trips_that_take_long_to_measure() {
+    SimWorld::run(580, |world| async move {
+        let hosts = ["log-1", "log-2", "log-3"].map(|host| (host.to_owned(), "va"));
+        let mut cluster = Cluster::of(&world, &hosts, disk(), wan());
+        let addresses: Vec<_> = cluster.machines.values().map(|machine| machine.address).collect();
+        for (a, b) in addresses.iter().zip(addresses.iter().cycle().skip(1)) {
+            world.net().set_link(*a, *b, Link::of(ms(90)));
+        }
+        cluster.start_all().await;
+        let client = cluster.client("va");
+        cluster.env.sleep(ms(1_000)).await;
+        let status = client.status(&name("log-3"), cluster.env.now() + ms(1_000)).await.unwrap();
+        assert!(status.heartbeat_ms > 180, "{} ms", status.heartbeat_ms);
+    });
+}
