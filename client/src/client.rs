@@ -99,6 +99,9 @@ pub(crate) struct Inner {
 /// The default of [`ClientOptions::timeout`].
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The bytes of a result that are fetched before they are read: enough for 35 MB/s from an api node that is 60 ms away.
+const RESULT_WINDOW: u32 = 2 << 20;
+
 /// The timeout for discovering the first api node.
 const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -117,7 +120,7 @@ impl Client {
             Directory::start(&env, &options.zone, options.datacenters.clone(), &[Role::Api], options.directory.clone());
         directory.ready(&env, DISCOVERY_TIMEOUT.min(options.timeout)).await?;
         let bind = options.bind.unwrap_or_else(|| any_address(&directory.nodes_everywhere(Role::Api)));
-        let endpoint = Endpoint::open(&env, bind, options.tls.clone(), EndpointOptions::wan(env.random()))?;
+        let endpoint = Endpoint::open(&env, bind, options.tls.clone(), endpoint_options(&env))?;
         let service = Arc::new(NoService { hello: Hello::of(&options.tls.identity, env.random_u64()) });
         let peers = Peers::start(env.clone(), endpoint.clone(), service);
         let (began, timeout) = (env.now(), options.timeout);
@@ -253,6 +256,16 @@ impl Drop for Inner {
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no panic while it is locked")
+}
+
+/// The window of a connection has room for all of its streams, so that results which are not read hold up no other call.
+fn endpoint_options(env: &Env) -> EndpointOptions {
+    let usual = EndpointOptions::wan(env.random());
+    EndpointOptions {
+        stream_window: RESULT_WINDOW,
+        connection_window: RESULT_WINDOW.saturating_mul(usual.streams_max),
+        ..usual
+    }
 }
 
 /// Any local address from which all nodes can be reached: that of IPv6 reaches IPv4, too.

@@ -85,6 +85,17 @@ fn large_results_are_streamed_and_compressed() {
     assert!(response.and_then(|response| response.bytes()).is_err(), "a part must not look like the whole");
 }
 
+/// All requests of a gateway share one connection to their api node, and its flow control.
+#[test]
+fn clients_that_do_not_read_hold_up_no_other() {
+    let home = Home::small();
+    let (_cluster, beam) = (home.dev(), home.gateway("--timeout 1000"));
+    beam.put("default", format!("{}<urn:a> <urn:text> '{}' .", numbers(300), "x".repeat(100_000))).expect(204);
+    let large = || beam.query("SELECT ?text { ?s <urn:p> ?o . <urn:a> <urn:text> ?text }").send().unwrap();
+    let _unread = [large(), large(), large()];
+    assert!(large().bytes().unwrap().len() > 30_000_000);
+}
+
 #[test]
 fn a_client_that_leaves_ends_its_query() {
     let home = Home::small();
