@@ -116,7 +116,7 @@ impl Client {
         .await
     }
 
-    /// The metrics of all nodes. It takes a second if one of them does not respond.
+    /// The metrics of all nodes. It takes up to a second if one of them does not respond.
     ///
     /// # Errors
     /// As [`Client::api_load`].

@@ -6,24 +6,43 @@ use beam_wire::message::metrics::{ApiMetricsReply, NodeMetrics};
 use beam_wire::quic::{Directory, Lane, NodeAddress, Peers};
 use beam_wire::{Name, Role};
 use futures::future::join_all;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// A node that takes longer is reported as down. A connection around the world and a call fit into it.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Asks every node that DNS names.
-pub(super) async fn collect(env: &Env, peers: &Peers, directory: &Directory) -> ApiMetricsReply {
-    let deadline = env.now() + TIMEOUT;
-    let nodes = [Role::Log, Role::View, Role::Api].into_iter().flat_map(|role| directory.nodes_everywhere(role));
-    let nodes: BTreeMap<Name, NodeAddress> = nodes.map(|address| (address.node.clone(), address)).collect();
-    let asked = nodes.into_values().map(|address| async move {
-        let asking = async { peers.peer(&address.target(), Lane::Calls).await?.ask(&NodeMetrics, deadline).await };
-        let status = match env.timeout_at(deadline, asking).await {
-            Ok(answer) => answer.map_err(|error| error.to_string()),
-            Err(_) => Err(format!("no answer within {} s", TIMEOUT.as_secs())),
-        };
-        NodeStatus { node: address.node, datacenter: address.datacenter, status }
-    });
-    ApiMetricsReply { nodes: join_all(asked).await }
+/// How long to wait for a connection to a node that did not answer last time. Connecting goes on afterwards.
+const RECONNECT_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// Collects metrics. A node that stays down does not delay those of the others.
+#[derive(Default)]
+pub(super) struct Collector {
+    silent: Mutex<BTreeSet<Name>>,
+}
+
+impl Collector {
+    /// Asks every node that DNS names.
+    pub async fn collect(&self, env: &Env, peers: &Peers, directory: &Directory) -> ApiMetricsReply {
+        let began = env.now();
+        let nodes = [Role::Log, Role::View, Role::Api].into_iter().flat_map(|role| directory.nodes_everywhere(role));
+        let nodes: BTreeMap<Name, NodeAddress> = nodes.map(|address| (address.node.clone(), address)).collect();
+        let asked = nodes.into_values().map(|address| async move {
+            let within = if self.silent().contains(&address.node) { RECONNECT_TIMEOUT } else { TIMEOUT };
+            let status = match env.timeout(within, peers.peer(&address.target(), Lane::Calls)).await {
+                Ok(Ok(peer)) => peer.ask(&NodeMetrics, began + TIMEOUT).await.map_err(|error| error.message),
+                Ok(Err(error)) => Err(error.message),
+                Err(_) => Err("connecting timed out".to_owned()),
+            };
+            NodeStatus { node: address.node, datacenter: address.datacenter, status }
+        });
+        let nodes = join_all(asked).await;
+        *self.silent() = nodes.iter().filter(|node| node.status.is_err()).map(|node| node.node.clone()).collect();
+        ApiMetricsReply { nodes, age: env.now() - began }
+    }
+
+    fn silent(&self) -> MutexGuard<'_, BTreeSet<Name>> {
+        self.silent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }

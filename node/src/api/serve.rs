@@ -1,7 +1,7 @@
 //! Reads requests, calls what answers them, and writes the replies.
 
+use crate::api::ApiRole;
 use crate::api::query::UNRESTRICTED;
-use crate::api::{ApiRole, metrics};
 use beam_wire::message::Kind;
 use beam_wire::message::api::{
     ApiCommitted, ApiLoad, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch,
@@ -89,7 +89,7 @@ impl ApiRole {
                 Kind::ApiMetrics => {
                     let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiMetrics>()?;
-                    call.reply(&metrics::collect(&api.env, &api.peers, &api.directory).await).await
+                    call.reply(&api.metrics.collect(&api.env, &api.peers, &api.directory).await).await
                 }
                 other => Err(CallError::never(Code::UnknownKind, format!("api nodes do not serve {other:?}"))),
             }

@@ -1,6 +1,6 @@
 //! `beam http`: runs a gateway.
 
-use super::connect::Connection;
+use super::connect::{Connection, topology_at};
 use super::logging::note;
 use super::node::StopSignals;
 use super::{runtime, service, with_port_hint};
@@ -78,11 +78,14 @@ pub fn run(args: Args) -> Result<()> {
     service::allow_many_files();
     runtime()?.block_on(async {
         let mut signals = StopSignals::listen()?;
-        let ((client, topology), (monitoring, _)) = tokio::try_join!(args.connection.open(), args.connection.open())?;
-        for client in [&client, &monitoring] {
-            client.watch_certificate(&args.connection.certs, &args.connection.client)?;
-        }
-        let (env, defaults) = (client.env().clone(), Limits::default());
+        let connection = &args.connection;
+        let open = async || {
+            let (client, _) = connection.open().await?;
+            client.watch_certificate(&connection.certs, &connection.client)?;
+            anyhow::Ok(client)
+        };
+        let upstream = Upstream::connect(topology_at(&connection.topology)?, open).await?;
+        let (env, defaults) = (upstream.env().clone(), Limits::default());
         let files = args.tls_cert.zip(args.tls_key).map(|(certificate, key)| TlsFiles {
             certificate,
             key,
@@ -101,7 +104,7 @@ pub fn run(args: Args) -> Result<()> {
             body_bytes: args.limits.body_bytes.map_or(defaults.body_bytes, NonZero::get),
         };
         let options = GatewayOptions { listen: args.listen, site, tokens: args.tokens, limits, controls: None };
-        let started = gateway::start(Upstream { topology, client, monitoring }, options).await;
+        let started = gateway::start(upstream, options).await;
         let server = started.map_err(|error| with_port_hint(error.into(), "Choose another port with --listen"))?;
         note(format_args!("Web page: {0}/   SPARQL endpoint: {0}/sparql", server.url()));
         let _watchdog = service::watchdog(&env);

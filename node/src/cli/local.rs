@@ -81,8 +81,8 @@ impl LocalGateway {
     async fn start(&self, cluster: &Local, controls: Controls) -> Result<Server> {
         super::service::allow_many_files();
         let topology = cluster.topology();
-        let connect = || cluster.connect(&topology.datacenters[0], &topology.datacenters);
-        let upstream = Upstream { topology: topology.clone(), client: connect().await?, monitoring: connect().await? };
+        let connect = async || cluster.connect(&topology.datacenters[0], &topology.datacenters).await;
+        let upstream = Upstream::connect(topology.clone(), connect).await?;
         let mut options = GatewayOptions::new(self.http.unwrap_or(super::http::DEFAULT_ADDRESS));
         (options.controls, options.site.origins) = (Some(controls), self.origins.allow_origin.clone());
         let started = match gateway::start(upstream.clone(), options.clone()).await {

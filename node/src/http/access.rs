@@ -184,10 +184,12 @@ impl Access {
         caller.cloned().ok_or_else(|| {
             let detail = format!("{otherwise}. An operator makes one with `beam token create`");
             let problem = Problem::new(StatusCode::UNAUTHORIZED, "unauthenticated", detail);
-            let problem = problem.with(WWW_AUTHENTICATE, "Bearer realm=\"beam\"");
-            // Browsers would open a dialog over the page that asks.
+            // For Basic, browsers would open a dialog over the page that asks. Jena 4 fails on a header that begins with Bearer.
             let is_page = headers.contains_key("x-requested-with");
-            if is_page { problem } else { problem.with(WWW_AUTHENTICATE, "Basic realm=\"beam\"") }
+            problem.with(
+                WWW_AUTHENTICATE,
+                if is_page { r#"Bearer realm="beam""# } else { r#"Basic realm="beam", Bearer realm="beam""# },
+            )
         })
     }
 }

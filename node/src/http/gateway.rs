@@ -65,12 +65,21 @@ impl GatewayOptions {
 /// How a gateway reaches its cluster.
 #[derive(Clone)]
 pub struct Upstream {
-    /// The cluster.
-    pub topology: Topology,
-    /// For queries and updates.
-    pub client: Client,
-    /// For status and metrics. They wait for dead nodes, which would teach the other client to hedge late.
-    pub monitoring: Client,
+    topology: Topology,
+    /// For data, status and metrics. A status waits seconds for dead nodes, which would teach a shared client to hedge late.
+    clients: [Client; 3],
+}
+
+impl Upstream {
+    /// Opens the clients that a gateway needs.
+    pub async fn connect<E>(topology: Topology, open: impl AsyncFn() -> Result<Client, E>) -> Result<Upstream, E> {
+        Ok(Upstream { topology, clients: futures::try_join!(open(), open(), open())?.into() })
+    }
+
+    /// The environment in which the gateway runs.
+    pub fn env(&self) -> &Env {
+        self.clients[0].env()
+    }
 }
 
 /// Why a gateway does not start.
@@ -93,9 +102,9 @@ pub enum GatewayError {
 pub async fn start(upstream: Upstream, options: GatewayOptions) -> Result<Server, GatewayError> {
     options.check()?;
     let GatewayOptions { listen, site, tokens, limits, controls } = options;
-    let Upstream { topology, client, monitoring } = upstream;
+    let Upstream { topology, clients: [client, status, metrics] } = upstream;
     let (env, tls) = (client.env().clone(), site.tls.clone());
-    let (access, monitor) = (Access::start(&env, tokens, limits)?, Monitor::new(monitoring, topology));
+    let (access, monitor) = (Access::start(&env, tokens, limits)?, Monitor::new(status, metrics, topology));
     let gateway = Arc::new(Gateway { client, site, access, monitor, controls, parsers: Semaphore::new(UPLOADS_MAX) });
     let handler = Arc::new(move |request, connection| gateway.clone().answer(request, connection).boxed());
     Server::start(&env, listen, tls, handler).await.map_err(|error| GatewayError::Listen(listen, error))

@@ -11,9 +11,10 @@ use crate::telemetry::{activity, metrics};
 use beam_client::{ApiLoadReply, ApiStatusReply, Client};
 use beam_wire::Name;
 use beam_wire::env::Env;
+use beam_wire::message::api::NodeStatus;
 use beam_wire::message::metrics::{ApiMetricsReply, Histogram};
-use beam_wire::topology::Topology;
-use serde_json::{Value, json};
+use beam_wire::topology::{Node, Topology};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -27,18 +28,26 @@ const FRESH_FOR: Duration = Duration::from_millis(300);
 /// See the top of this file.
 pub struct Monitor {
     client: Client,
+    metrics_client: Client,
     pub topology: Topology,
     status: Latest<(ApiStatusReply, (Name, ApiLoadReply))>,
-    /// With the Unix time at which they were asked for.
+    /// With the Unix time at which they were read.
     metrics: Latest<(Duration, ApiMetricsReply)>,
     /// The gateway's own responses, by route and status.
     responses: Mutex<BTreeMap<(&'static str, u16), Histogram>>,
 }
 
 impl Monitor {
-    pub fn new(client: Client, topology: Topology) -> Monitor {
+    pub fn new(client: Client, metrics_client: Client, topology: Topology) -> Monitor {
         let (status, metrics) = (Latest(None.into()), Latest(None.into()));
-        Monitor { client: client.within(TIMEOUT), topology, status, metrics, responses: Mutex::default() }
+        Monitor {
+            client: client.within(TIMEOUT),
+            metrics_client: metrics_client.within(TIMEOUT),
+            topology,
+            status,
+            metrics,
+            responses: Mutex::default(),
+        }
     }
 
     /// Counts a response.
@@ -72,14 +81,27 @@ impl Monitor {
     /// Nodes, round trips and counters.
     pub async fn activity(&self) -> Result<Value, Problem> {
         let (time, reply) = &*self.metrics().await?;
-        let mut document = activity::document(&self.topology, &reply.nodes);
-        document["time_ms"] = json!(time.as_millis() as u64);
-        Ok(document)
+        Ok(activity::document(&self.topology, &reply.nodes, *time))
+    }
+
+    /// The same if no node runs.
+    pub fn no_activity(&self) -> Value {
+        let stopped = |node: &Node| NodeStatus {
+            node: node.name.clone(),
+            datacenter: node.datacenter.clone(),
+            status: Err("stopped".into()),
+        };
+        let nodes: Vec<_> = self.topology.nodes.iter().map(stopped).collect();
+        activity::document(&self.topology, &nodes, self.client.env().unix_time())
     }
 
     async fn metrics(&self) -> Shared<(Duration, ApiMetricsReply)> {
         let env = self.client.env();
-        self.metrics.get(env, async { Ok((env.unix_time(), self.client.metrics().await?)) }).await
+        let asking = async {
+            let reply = self.metrics_client.metrics().await?;
+            Ok((env.unix_time().saturating_sub(reply.age), reply))
+        };
+        self.metrics.get(env, asking).await
     }
 
     async fn health<T>(&self, then: impl FnOnce(&Reports<'_>, Health) -> T) -> Result<T, Problem> {

@@ -92,11 +92,11 @@ impl<'e> Upload<'e> {
     }
 }
 
-/// The parser of forms buffers all chunks that are at hand.
-fn one_at_a_time<T>(chunks: impl Stream<Item = T>) -> impl Stream<Item = T> {
-    chunks.then(|chunk| async {
+/// The parser of forms buffers all chunks that are at hand, and may overlook a first boundary that arrives together with the end.
+fn one_at_a_time<T>(chunks: impl Stream<Item = T> + Unpin) -> impl Stream<Item = T> {
+    futures::stream::unfold(chunks, |mut chunks| async {
         tokio::task::yield_now().await;
-        chunk
+        Some((chunks.next().await?, chunks))
     })
 }
 

@@ -6,10 +6,12 @@ use beam_wire::message::metrics::{BOUNDS_US, Histogram, NodeMetricsReply};
 use beam_wire::topology::Topology;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-/// The document for these reports.
-pub fn document(topology: &Topology, nodes: &[NodeStatus<NodeMetricsReply>]) -> Value {
+/// The document for reports of this Unix time.
+pub fn document(topology: &Topology, nodes: &[NodeStatus<NodeMetricsReply>], time: Duration) -> Value {
     json!({
+        "time_ms": time.as_millis() as u64,
         "datacenters": topology.datacenters,
         "links": links(nodes),
         "bounds_s": BOUNDS_US.map(|us| us as f64 / 1e6),

@@ -58,7 +58,7 @@ fn tokens_have_roles_and_limits_until_they_are_revoked() {
     assert!(!std::fs::read_to_string(home.path("tokens.json")).unwrap().contains(&reader[5..]));
     let (_cluster, beam) = (home.dev(), home.gateway("--tokens tokens.json"));
     for path in ["/sparql", "/store?default", "/metrics", "/api/status", "/api/info"] {
-        assert!(beam.get(path).refused(401, "Bearer").header("www-authenticate").starts_with("Bearer"));
+        assert!(beam.get(path).refused(401, "Bearer").header("www-authenticate").contains("Bearer"));
         beam.get(path).bearer_auth("beam_0").refused(401, "unknown");
         beam.get(path).basic_auth("any", Some(&reader)).expect(200);
     }

@@ -29,7 +29,13 @@ fn metrics_follow_the_loss_of_a_datacenter() {
     assert_eq!(beam.query("SELECT ?o { ?s ?p ?o }").rows(), "0 1 2 3");
     eventually("its nodes are down", || beam.metric(&["beam_node_up"]) == 8.0);
     assert!(beam.metric(&["beam_cluster_findings"]) > 0.0);
-    control("va/start").expect(204);
+    for path in ["or/stop", "ie/stop"] {
+        control(path).expect(204);
+    }
+    assert_eq!(beam.get("/api/activity").expect(200).json()["stopped"], serde_json::json!(["ie", "or", "va"]));
+    for path in ["va/start", "or/start", "ie/start"] {
+        control(path).expect(204);
+    }
     eventually("it is back", is_healthy);
     control("nowhere/stop").refused(404, "no datacenter");
 }

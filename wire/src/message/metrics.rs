@@ -89,6 +89,8 @@ pub struct ApiMetrics;
 pub struct ApiMetricsReply {
     /// All nodes that discovery returns, by name.
     pub nodes: Vec<NodeStatus<NodeMetricsReply>>,
+    /// How long before this reply they were asked.
+    pub age: Duration,
 }
 
 impl Call for ApiMetrics {

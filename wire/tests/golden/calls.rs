@@ -67,7 +67,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ApiMetrics => {
             let node = NodeStatus { node: name("log-va"), datacenter: name("va"), status: Err("no answer".into()) };
             samples.add("one", ApiMetrics);
-            samples.add("one", ApiMetricsReply { nodes: vec![node] });
+            samples.add("one", ApiMetricsReply { nodes: vec![node], age: Duration::from_millis(76) });
             names::<ApiMetrics>(kind)
         }
         Kind::ApiQueryScoped => {

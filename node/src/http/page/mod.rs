@@ -72,9 +72,12 @@ pub(super) async fn api(exchange: Exchange<'_>, body: Incoming) -> Result<Respon
         }
         (&Method::GET, ["activity"]) => {
             exchange.caller.may_monitor()?;
-            let mut document = gateway.monitor.activity().await?;
-            document["stopped"] =
-                json!(gateway.controls.as_ref().map(|controls| controls.stopped.borrow().clone()).unwrap_or_default());
+            let stopped =
+                || gateway.controls.as_ref().map(|controls| controls.stopped.borrow().clone()).unwrap_or_default();
+            let none_runs = stopped().len() == gateway.monitor.topology.datacenters.len();
+            let mut document =
+                if none_runs { gateway.monitor.no_activity() } else { gateway.monitor.activity().await? };
+            document["stopped"] = json!(stopped());
             Ok(json(&document))
         }
         (&Method::POST, ["check"]) => sparql::check(exchange, body).await,
