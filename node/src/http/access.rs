@@ -44,7 +44,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The time for views to apply an upload, even at a thousand facts a second.
+    /// The time for views to reach their verdict on an upload, even at a thousand facts a second.
     pub(super) fn commit_timeout(&self, facts: u64) -> Duration {
         (self.timeout + Duration::from_millis(facts)).min(self.transfer_timeout)
     }

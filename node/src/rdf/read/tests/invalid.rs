@@ -96,5 +96,5 @@ fn a_json_document_is_read_up_to_semantic_errors_only() {
     let error = quads("{\"@id\": \"urn:a\",\n \"urn:p\": oops}", Format::JsonLd).unwrap_err();
     assert_eq!((error.line, error.skipped), (Some(2), None));
     let error = quads("{\"@context\": \"https://schema.org/\", \"name\": \"A\"}", Format::JsonLd).unwrap_err();
-    assert!(error.message.contains("https://schema.org/") && error.message.contains("beside the document"), "{error}");
+    assert!(error.message.contains("https://schema.org/") && error.message.contains("into the document"), "{error}");
 }
