@@ -1,7 +1,7 @@
 //! `beam demo`: a scripted tour of a cluster that loses a datacenter.
 
 use super::local::{LocalGateway, serve};
-use super::node::StopSignals;
+use super::signals::StopSignals;
 use super::{Exit, runtime};
 use crate::demo;
 use crate::local::wan::Lab;

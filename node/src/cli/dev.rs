@@ -3,7 +3,7 @@
 use super::connect::topology_at;
 use super::local::{LocalGateway, serve};
 use super::logging::note;
-use super::node::StopSignals;
+use super::signals::StopSignals;
 use super::{runtime, with_port_hint};
 use crate::local::Local;
 use crate::local::wan::{Lab, Wan};

@@ -1,9 +1,9 @@
 //! `beam export`: writes the database, or one graph, as an RDF file.
 
 use super::connect::{Connection, topology_at};
-use super::node::stop_signal;
 use super::plural::count;
 use super::query::position_of;
+use super::signals::stop_signal;
 use super::{Exit, runtime};
 use crate::export::output::Output;
 use crate::export::{ExportError, Progress, Wanted, export};

@@ -2,7 +2,7 @@
 
 use super::connect::{Connection, topology_at};
 use super::logging::note;
-use super::node::StopSignals;
+use super::signals::StopSignals;
 use super::{runtime, service, with_port_hint};
 use crate::http::access::Limits;
 use crate::http::gateway::{self, GatewayOptions, Upstream};

@@ -4,8 +4,8 @@ mod journal;
 mod replace;
 
 use super::connect::Connection;
-use super::node::stop_signal;
 use super::plural::count;
+use super::signals::stop_signal;
 use super::{Exit, runtime};
 use crate::load::files::find;
 use crate::load::skipped::Skipped;

@@ -1,7 +1,7 @@
 //! Keeps a cluster of this process running, with its gateway, until Ctrl-C.
 
 use super::logging::note;
-use super::node::StopSignals;
+use super::signals::StopSignals;
 use super::with_port_hint;
 use crate::http::gateway::{self, GatewayError, GatewayOptions, Upstream};
 use crate::http::page::{Controls, Order};

@@ -25,6 +25,7 @@ mod query;
 mod restoring;
 mod service;
 mod shell;
+mod signals;
 mod sparql;
 mod status;
 mod table;

@@ -2,6 +2,7 @@
 
 use super::connect::{resolver, topology_at};
 use super::logging::note;
+use super::signals::StopSignals;
 use super::{runtime_builder, service, with_port_hint};
 use crate::http::scrape;
 use crate::http::server::Server;
@@ -19,7 +20,6 @@ use std::num::NonZero;
 use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::runtime::Runtime;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -129,40 +129,4 @@ fn runtime_for(node: &TopologyNode) -> Result<Runtime> {
         builder.worker_threads(cores.div_ceil(2));
     }
     Ok(builder.build()?)
-}
-
-/// SIGINT (Ctrl-C) and SIGTERM. From the beginning on, they no longer end the process at once.
-pub struct StopSignals([Signal; 2]);
-
-impl StopSignals {
-    pub fn listen() -> Result<StopSignals> {
-        let listen = |kind| signal(kind).context("cannot listen for signals");
-        Ok(StopSignals([listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?]))
-    }
-
-    /// Waits for one of them.
-    pub async fn next(&mut self) {
-        let [interrupt, terminate] = &mut self.0;
-        tokio::select! { biased;
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
-    }
-
-    /// Waits for nodes that are stopping. Another signal ends the process at once, as a crash would: no data is lost.
-    pub async fn unless_repeated(&mut self, stopping: impl Future<Output = ()>) {
-        tokio::select! { biased;
-            () = stopping => {}
-            () = self.next() => {
-                note(format_args!("stopped at once: the next start takes longer"));
-                std::process::exit(1)
-            }
-        }
-    }
-}
-
-/// Waits for SIGINT (Ctrl-C) or SIGTERM.
-pub async fn stop_signal() -> Result<()> {
-    StopSignals::listen()?.next().await;
-    Ok(())
 }

@@ -1,7 +1,8 @@
 //! Starts a gateway, and takes each request through its checks to its handler.
 
-use super::access::{Access, Caller, Limits};
+use super::access::{Access, Limits};
 use super::body::{Request, Response, header, whole};
+use super::exchange::{Exchange, UPLOADS_MAX};
 use super::monitor::Monitor;
 use super::page::{self, Controls};
 use super::parameters::Parameters;
@@ -16,17 +17,13 @@ use beam_wire::env::Env;
 use beam_wire::topology::Topology;
 use beam_wire::{Code, Position};
 use futures::FutureExt;
-use hyper::header::{IF_MATCH, IF_NONE_MATCH};
-use hyper::http::request::Parts;
-use hyper::{Method, StatusCode};
+use hyper::Method;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::Semaphore;
 
-/// Uploads at once. Each has a thread, and some 10 MB on their way.
-const UPLOADS_MAX: usize = 64;
 /// How long the cluster may take to show that it can be read.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -111,12 +108,12 @@ pub async fn start(upstream: Upstream, options: GatewayOptions) -> Result<Server
 }
 
 /// What all requests share.
-pub(super) struct Gateway {
+struct Gateway {
     client: Client,
-    pub site: Site,
+    site: Site,
     access: Access,
-    pub monitor: Monitor,
-    pub controls: Option<Controls>,
+    monitor: Monitor,
+    controls: Option<Controls>,
     parsers: Semaphore,
 }
 
@@ -183,13 +180,19 @@ impl Gateway {
             .keep_until(self.client.env().now() + 2 * if route == Route::Store { transfer_timeout } else { timeout });
         let mut parameters = Parameters::default();
         parameters.add(head.uri.query().unwrap_or_default().as_bytes())?;
-        let exchange =
-            Exchange { gateway: self, head, parameters, caller, base: self.site.url.as_ref().unwrap_or(&own).as_str() };
+        let exchange = Exchange {
+            cluster: &self.client,
+            parsers: &self.parsers,
+            head,
+            parameters,
+            caller,
+            base: self.site.url.as_ref().unwrap_or(&own).as_str(),
+        };
         match route {
             Route::Sparql => sparql::serve(exchange, body).await,
             Route::Store => Box::pin(store::serve(exchange, body)).await,
-            Route::Metrics => Box::pin(self.monitor.prometheus(&exchange)).await,
-            _ => Box::pin(page::api(exchange, body)).await,
+            Route::Metrics => Box::pin(self.monitor.prometheus(&exchange, self.site.tls.as_deref())).await,
+            _ => Box::pin(page::api(exchange, body, &self.monitor, self.controls.as_ref())).await,
         }
     }
 
@@ -199,69 +202,5 @@ impl Gateway {
             Ok(_) => Ok(whole("text/plain; charset=utf-8", "ok\n")),
             Err(_) => Err(Problem::of_code(Code::Unavailable, "the cluster cannot be read: run `beam status`")),
         }
-    }
-
-    /// Admits an upload.
-    pub fn parser(&self) -> Result<SemaphorePermit<'_>, Problem> {
-        let busy = |_| {
-            Problem::of_code(Code::Overloaded, format!("too many requests: {UPLOADS_MAX} uploads run on this gateway"))
-        };
-        self.parsers.try_acquire().map_err(busy)
-    }
-}
-
-/// A request of a known caller.
-pub(super) struct Exchange<'g> {
-    pub gateway: &'g Gateway,
-    pub head: Parts,
-    pub parameters: Parameters,
-    pub caller: Arc<Caller>,
-    base: &'g str,
-}
-
-impl Exchange<'_> {
-    pub fn env(&self) -> &Env {
-        self.gateway.client.env()
-    }
-
-    /// The public URL of a path, which begins without a slash.
-    pub fn url(&self, path: &str) -> String {
-        format!("{}/{path}", self.base.trim_end_matches('/'))
-    }
-
-    /// The caller's time limit, or a shorter one that the request names.
-    pub fn timeout(&self) -> Result<Duration, Problem> {
-        let limit = self.caller.limits.timeout;
-        let Some(text) = self.parameters.one("timeout")?.filter(|text| !text.is_empty()) else { return Ok(limit) };
-        match text.parse().map(Duration::try_from_secs_f64) {
-            Ok(Ok(asked)) => Ok(if asked.is_zero() { limit } else { asked.min(limit) }),
-            _ => Err(Problem::invalid(format!("`timeout` must be a number of seconds, not {text:?}"))),
-        }
-    }
-
-    /// The client, with that time limit.
-    pub fn client(&self) -> Result<Client, Problem> {
-        Ok(self.gateway.client.within(self.timeout()?))
-    }
-
-    /// Waits for the body, or a part of it.
-    pub async fn receive<T>(
-        &self,
-        within: Duration,
-        receiving: impl Future<Output = Result<T, Problem>>,
-    ) -> Result<T, Problem> {
-        self.env().timeout(within, receiving).await.unwrap_or_else(|_| {
-            let detail = format!("receiving the body timed out after {} s. Nothing was changed", within.as_secs_f64());
-            Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "request_timeout", detail))
-        })
-    }
-
-    /// Refuses a write with a precondition. Ignoring it could overwrite what the client wants to keep.
-    pub fn unconditional(&self) -> Result<(), Problem> {
-        if [IF_MATCH, IF_NONE_MATCH].iter().all(|name| !self.head.headers.contains_key(name)) {
-            return Ok(());
-        }
-        let detail = "writes do not support If-Match and If-None-Match: put the condition into the WHERE of an update";
-        Err(Problem::new(StatusCode::PRECONDITION_FAILED, "precondition_failed", detail))
     }
 }

@@ -16,6 +16,7 @@ pub mod access;
 mod body;
 mod description;
 mod encoding;
+mod exchange;
 pub mod gateway;
 mod monitor;
 mod negotiate;

@@ -2,8 +2,9 @@
 
 use super::body::Response;
 use super::encoding::Coding;
-use super::gateway::Exchange;
+use super::exchange::Exchange;
 use super::problem::Problem;
+use super::tls::Tls;
 use crate::expiry::Expiring;
 use crate::health::{Health, Reports, diagnose};
 use crate::telemetry::prometheus::{Exposition, MEDIA_TYPE};
@@ -56,7 +57,7 @@ impl Monitor {
     }
 
     /// All metrics. That the cluster does not answer is one of them.
-    pub async fn prometheus(&self, exchange: &Exchange<'_>) -> Result<Response, Problem> {
+    pub async fn prometheus(&self, exchange: &Exchange<'_>, tls: Option<&Tls>) -> Result<Response, Problem> {
         exchange.caller.may_monitor()?;
         let (health, nodes) = futures::join!(self.health(|_, health| health), self.metrics());
         let mut exposition = Exposition::new(&self.topology.cluster);
@@ -66,7 +67,7 @@ impl Monitor {
             metrics::of_nodes(&mut exposition, &nodes.1.nodes);
         }
         metrics::of_certificate(&mut exposition, "client", self.client.certificate_expiry());
-        if let Some(tls) = &exchange.gateway.site.tls {
+        if let Some(tls) = tls {
             metrics::of_certificate(&mut exposition, "https", tls.expiry());
         }
         metrics::of_gateway(&mut exposition, &self.responses.lock().unwrap_or_else(PoisonError::into_inner));

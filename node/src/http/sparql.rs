@@ -3,7 +3,7 @@
 use super::access::Slot;
 use super::body::{self, Response, SizeLimit, empty, header, json};
 use super::encoding::Coding;
-use super::gateway::Exchange;
+use super::exchange::Exchange;
 use super::problem::Problem;
 use super::version::{Reading, Session};
 use super::{description, results};

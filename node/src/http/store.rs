@@ -4,7 +4,7 @@
 
 use super::access::Slot;
 use super::body::{Response, empty, streamed};
-use super::gateway::Exchange;
+use super::exchange::Exchange;
 use super::negotiate::{GRAPHS, choose};
 use super::problem::Problem;
 use super::results;

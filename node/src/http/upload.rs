@@ -2,7 +2,7 @@
 
 use super::body::{self, SizeLimit};
 use super::encoding::Coding;
-use super::gateway::Exchange;
+use super::exchange::Exchange;
 use super::negotiate::{GRAPHS, essence, list};
 use super::problem::Problem;
 use crate::rdf::read::{Allowance, Encoding, Format, Options, Quad};
@@ -74,7 +74,7 @@ impl<'e> Upload<'e> {
     pub async fn insert(self, to: &Destination, transaction: &mut BulkTransaction) -> Result<u64, Problem> {
         let Upload { reader, content, chunks } = self;
         let exchange = reader.exchange;
-        let _parser = exchange.gateway.parser()?;
+        let _parser = exchange.parser()?;
         let reading = async {
             let boundary = match content {
                 Content::Document(syntax) => return reader.insert("body", syntax, chunks, to, transaction).await,

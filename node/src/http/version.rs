@@ -1,7 +1,7 @@
 //! Which version a request reads, and how a response names it: positions, sessions, ETags and caching.
 
 use super::body::{Response, empty, header};
-use super::gateway::Exchange;
+use super::exchange::Exchange;
 use super::problem::Problem;
 use beam_wire::{Epoch, LogIndex, Position, Version};
 use hyper::StatusCode;

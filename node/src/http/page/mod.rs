@@ -4,7 +4,8 @@ mod assets;
 
 use super::body::{Response, empty, json};
 use super::encoding::Coding;
-use super::gateway::Exchange;
+use super::exchange::Exchange;
+use super::monitor::Monitor;
 use super::problem::Problem;
 use super::sparql;
 use crate::rdf::prefixes::COMMON;
@@ -59,41 +60,47 @@ pub(super) fn asset(head: &Parts) -> Result<Response, Problem> {
 }
 
 /// Answers a request below `/api`.
-pub(super) async fn api(exchange: Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
-    let (gateway, uri) = (exchange.gateway, exchange.head.uri.clone());
+pub(super) async fn api(
+    exchange: Exchange<'_>,
+    body: Incoming,
+    monitor: &Monitor,
+    controls: Option<&Controls>,
+) -> Result<Response, Problem> {
+    let uri = exchange.head.uri.clone();
     match (&exchange.head.method, &uri.path().split('/').skip(2).collect::<Vec<_>>()[..]) {
         (&Method::GET, ["info"]) => Ok(json(&json!({
-            "cluster": gateway.monitor.topology.cluster, "software": env!("CARGO_PKG_VERSION"), "role": exchange.caller.role,
-            "controls": gateway.controls.is_some(), "prefixes": COMMON.iter().copied().collect::<BTreeMap<_, _>>(),
+            "cluster": monitor.topology.cluster, "software": env!("CARGO_PKG_VERSION"), "role": exchange.caller.role,
+            "controls": controls.is_some(), "prefixes": COMMON.iter().copied().collect::<BTreeMap<_, _>>(),
         }))),
         (&Method::GET, ["status"]) => {
             exchange.caller.may_monitor()?;
-            Ok(json(&gateway.monitor.status().await?))
+            Ok(json(&monitor.status().await?))
         }
         (&Method::GET, ["activity"]) => {
             exchange.caller.may_monitor()?;
-            let stopped =
-                || gateway.controls.as_ref().map(|controls| controls.stopped.borrow().clone()).unwrap_or_default();
-            let none_runs = stopped().len() == gateway.monitor.topology.datacenters.len();
-            let mut document =
-                if none_runs { gateway.monitor.no_activity() } else { gateway.monitor.activity().await? };
+            let stopped = || controls.map(|controls| controls.stopped.borrow().clone()).unwrap_or_default();
+            let none_runs = stopped().len() == monitor.topology.datacenters.len();
+            let mut document = if none_runs { monitor.no_activity() } else { monitor.activity().await? };
             document["stopped"] = json!(stopped());
             Ok(json(&document))
         }
         (&Method::POST, ["check"]) => sparql::check(exchange, body).await,
         (&Method::POST, ["datacenters", name, verb @ ("start" | "stop")]) => {
-            control(&exchange, name, *verb == "start").await
+            exchange.caller.require(ClientRole::Admin)?;
+            control(controls, &monitor.topology.datacenters, name, *verb == "start").await
         }
         _ => Err(unknown()),
     }
 }
 
-async fn control(exchange: &Exchange<'_>, name: &str, runs: bool) -> Result<Response, Problem> {
-    exchange.caller.require(ClientRole::Admin)?;
-    let gateway = exchange.gateway;
-    let controls =
-        gateway.controls.as_ref().ok_or_else(|| Problem::not_found("only `beam dev` stops and starts datacenters"))?;
-    let datacenter = gateway.monitor.topology.datacenters.iter().find(|known| known.as_str() == name).cloned();
+async fn control(
+    controls: Option<&Controls>,
+    datacenters: &[Name],
+    name: &str,
+    runs: bool,
+) -> Result<Response, Problem> {
+    let controls = controls.ok_or_else(|| Problem::not_found("only `beam dev` stops and starts datacenters"))?;
+    let datacenter = datacenters.iter().find(|known| known.as_str() == name).cloned();
     let datacenter = datacenter.ok_or_else(|| Problem::not_found(format!("the topology has no datacenter {name}")))?;
     let (done, outcome) = oneshot::channel();
     let stopping = || Problem::of_code(Code::Unavailable, "the cluster is stopping");
