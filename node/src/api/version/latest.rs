@@ -89,6 +89,13 @@ impl Latest {
     }
 }
 
+/// A question that was never sent and the state refer to each other. It would keep the node's socket open.
+impl Drop for Latest {
+    fn drop(&mut self) {
+        let _unsent = lock(&self.state).next.take();
+    }
+}
+
 fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
     state.lock().expect("no holder panics")
 }
@@ -120,6 +127,17 @@ mod tests {
             })
         });
         (latest, questions)
+    }
+
+    #[test]
+    fn a_question_that_was_never_sent_keeps_nothing_alive() {
+        SimWorld::run(1, |world| async move {
+            let (latest, _) = log(&world.env("api"));
+            let connections = Arc::downgrade(&latest.ask);
+            drop(latest.join());
+            drop(latest);
+            assert_eq!(connections.strong_count(), 0);
+        });
     }
 
     #[test]
