@@ -132,7 +132,7 @@ impl BulkTransaction {
         if self.parts.builder.is_empty() { Ok(()) } else { self.parts.send().await }
     }
 
-    /// As [`BulkTransaction::commit`], with another timeout: views need some seconds for a million facts.
+    /// As [`BulkTransaction::commit`], with another timeout: for transactions that views take long to judge.
     ///
     /// # Errors
     /// As [`Client::write`].

@@ -12,7 +12,7 @@ use beam_wire::{CallError, Term, TermId};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Graphs that are read at once. A large one holds up to 200 MB of facts and terms.
+/// Graphs that are read at once. Each has the batches and the term cache of an export.
 const GRAPHS_MAX: usize = 16;
 /// How long views may take to respond.
 const IDLE_MAX: Duration = Duration::from_secs(30);

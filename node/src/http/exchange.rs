@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// Uploads at once. Each has a thread, and some 10 MB on their way.
+/// Uploads at once. Each takes one of the threads that may block.
 pub const UPLOADS_MAX: usize = 64;
 
 /// A request of a known caller.

@@ -6,7 +6,7 @@
 //!
 //! What it promises:
 //! - a result is of one version, which it names. One that is not complete never ends like one that is;
-//! - memory does not grow with a result or an upload;
+//! - memory does not grow with a result or an upload, but one statement or JSON-LD document is parsed whole (up to 256 MiB);
 //! - a request whose client has left is dropped, which cancels its calls to the cluster;
 //! - without TLS and tokens it listens on loopback only, and pages of other sites cannot use it.
 //!

@@ -18,7 +18,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
-/// Further connections wait in the queue of the operating system. Each takes some 30 kB.
+/// Further connections wait in the queue of the operating system.
 const CONNECTIONS_MAX: u32 = 16_384;
 /// The time for the handshake and the first request that is admitted.
 const FIRST_REQUEST_WITHIN: Duration = Duration::from_secs(10);
