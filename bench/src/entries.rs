@@ -1,7 +1,7 @@
 //! Appends to a log store without Raft.
 
 use anyhow::{Context, Result, anyhow};
-use beam_node::log::storage::disk::Directory;
+use beam_node::disk::Directory;
 use beam_node::log::storage::options::StoreOptions;
 use beam_node::log::storage::store::LogStore;
 use beam_node::log::types::{Entry, IoFlushed, LogCommand, LogId, LogTypes};

@@ -9,6 +9,7 @@ pub mod cli;
 pub mod coverage;
 pub mod demo;
 pub mod discovery;
+pub mod disk;
 pub mod expiry;
 pub mod export;
 pub mod health;

@@ -6,9 +6,9 @@
 mod roles;
 
 use crate::api::{ApiOptions, ApiRole};
+use crate::disk::{Directory as LogDirectory, Disk};
 use crate::log::consensus::options::Admission;
 use crate::log::consensus::timers::TimerSettings;
-use crate::log::storage::disk::{Directory as LogDirectory, Disk};
 use crate::log::types::LogNode;
 use crate::log::{LogOptions, LogRole};
 use crate::private;

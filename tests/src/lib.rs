@@ -12,7 +12,7 @@ use anyhow::{Context, Result};
 use beam_certs::{Authority, days};
 use beam_client::{Client, ClientOptions};
 use beam_node::demo::checks;
-use beam_node::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
+use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::node::{Ending, Node, NodeOptions};
 use beam_node::remote::log::RemoteLog;
 use beam_wire::command::FORMAT;
@@ -170,7 +170,7 @@ impl SimCluster {
             data: None,
             format: self.formats.get(name).copied().unwrap_or(FORMAT),
             listen: node.address,
-            log_disk: self.disks.get(name).map(|disk| disk.clone() as Arc<dyn beam_node::log::storage::disk::Disk>),
+            log_disk: self.disks.get(name).map(|disk| disk.clone() as Arc<dyn beam_node::disk::Disk>),
             view_directory: self.view_directory(name),
             reset_key,
         };

@@ -2,9 +2,9 @@
 
 use super::chunk;
 use super::manifest::{Manifest, ManifestError};
+use crate::disk::Disk;
 use crate::log::recovery::new_epoch::{AnnouncementBody, NewEpoch};
 use crate::log::recovery::restore::RestoredLog;
-use crate::log::storage::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::options::StoreOptions;
 use crate::log::types::LogNode;

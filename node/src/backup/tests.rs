@@ -5,7 +5,7 @@ use super::manifest::{Locked, Manifest, ManifestError};
 use super::restore::{RestoreError, Restored, Target, restore};
 use super::verify::verify;
 use super::write::Writer;
-use crate::log::storage::disk::Directory;
+use crate::disk::Directory;
 use crate::log::storage::options::StoreOptions;
 use crate::log::storage::store::LogStore;
 use crate::log::types::{LogCommand, LogNode};

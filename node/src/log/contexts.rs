@@ -7,6 +7,7 @@ use super::readiness::Readiness;
 use super::status::Status;
 use super::tail::Tail;
 use super::truncate::Truncation;
+use crate::disk::Disk;
 use crate::log::consensus::bootstrap::Bootstrapper;
 use crate::log::consensus::commits::Commits;
 use crate::log::consensus::full_disks::FullDisks;
@@ -21,7 +22,6 @@ use crate::log::consensus::round_trips::TimerWarnings;
 use crate::log::consensus::succession::Succession;
 use crate::log::consensus::transfer::Transfers;
 use crate::log::membership::change::Changes;
-use crate::log::storage::disk::Disk;
 use std::sync::Arc;
 use tokio::sync::watch;
 

@@ -53,6 +53,7 @@ pub mod types;
 pub use consensus::options::LogOptions;
 pub use start::LogError;
 
+use crate::disk::Disk;
 use beam_wire::env::Env;
 use beam_wire::error::CallError;
 use beam_wire::message::Kind;
@@ -62,7 +63,6 @@ use beam_wire::quic::{Incoming, Peers};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use std::sync::Arc;
-use storage::disk::Disk;
 
 /// One log node. It lives as long as the tasks of its [`Env`].
 pub struct LogRole {

@@ -3,6 +3,7 @@
 use super::append::{self, queue::Queue};
 use super::contexts::Log;
 use super::readiness::Readiness;
+use crate::disk::Disk;
 use crate::log::consensus::bootstrap::Bootstrap;
 use crate::log::consensus::commits::{self, Commits};
 use crate::log::consensus::full_disks::{self, FullDisks};
@@ -19,7 +20,6 @@ use crate::log::membership::removed::{self, Removed};
 use crate::log::membership::{change, rejoin};
 use crate::log::recovery::startup::{self, Outcome};
 use crate::log::recovery::superseded::{self, Superseded};
-use crate::log::storage::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::rejoin_marker::{self, RejoinMarker};
 use crate::log::storage::store::LogStore;

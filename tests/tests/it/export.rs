@@ -3,9 +3,9 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
+use beam_node::disk::sim::Loss;
 use beam_node::export::{Wanted, export};
 use beam_node::load::load;
-use beam_node::log::storage::disk_sim::Loss;
 use beam_node::rdf::batch::batches;
 use beam_node::rdf::quads::{QuadFormat, Quads};
 use beam_node::rdf::read::{Format, read};

@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use beam_client::{Client, is_serving};
 use beam_node::coverage::{self, replicas};
 use beam_node::demo::checks;
-use beam_node::log::storage::disk_sim::Loss;
+use beam_node::disk::sim::Loss;
 use beam_node::remote::view::RemoteViews;
 use beam_node::repartition::{Layout, NodeReport, Nodes, Plan, Progress, plan};
 use beam_node::verify::verify;

@@ -4,7 +4,7 @@
 use anyhow::{Context, Result, ensure};
 use beam_node::demo::checks;
 use beam_node::demo::traffic::Traffic;
-use beam_node::log::storage::disk_sim::Loss;
+use beam_node::disk::sim::Loss;
 use beam_tests::SimCluster;
 use beam_wire::ClientRole;
 use beam_wire::env::sim::{SimWorld, Trace};

@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, is_serving};
 use beam_node::coverage::ViewReport;
 use beam_node::demo::checks;
-use beam_node::log::storage::disk_sim::Loss;
+use beam_node::disk::sim::Loss;
 use beam_node::remote::log::RemoteLog;
 use beam_node::truncation::{Retention, TruncateOptions, Truncation, decide};
 use beam_tests::{SimCluster, with_large_stack};

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_node::demo::checks;
-use beam_node::log::storage::disk_sim::Loss;
+use beam_node::disk::sim::Loss;
 use beam_node::node::Ending;
 use beam_node::upgrade::{UpgradeRefused, decide, survey, upgrade};
 use beam_tests::{SimCluster, with_large_stack};

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
 use beam_node::demo::checks;
-use beam_node::log::storage::disk_sim::Loss;
+use beam_node::disk::sim::Loss;
 use beam_node::remote::view::RemoteViews;
 use beam_node::verify::compare::What;
 use beam_node::verify::{Report, verify};

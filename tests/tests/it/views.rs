@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, QueryResult, Version, is_serving};
 use beam_node::demo::checks;
-use beam_node::log::storage::disk_sim::Loss;
+use beam_node::disk::sim::Loss;
 use beam_node::remote::view::RemoteViews;
 use beam_node::verify::verify;
 use beam_node::view::storage::keys::{Order, read_live};

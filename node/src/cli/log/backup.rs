@@ -7,7 +7,7 @@ use crate::backup::write::{Added, back_up};
 use crate::cli::connect::topology_at;
 use crate::cli::plural::count;
 use crate::cli::restoring::{BackupArgs, RestoreArgs, Restoring, VerifyArgs};
-use crate::log::storage::disk::Directory;
+use crate::disk::Directory;
 use crate::log::types::LogNode;
 use crate::node::{begin_body, log_options};
 use anyhow::{Context, Result, bail, ensure};

@@ -2,8 +2,8 @@
 
 use super::super::plural::count;
 use super::super::{Exit, UNHEALTHY};
+use crate::disk::Directory;
 use crate::log::recovery::rebuild;
-use crate::log::storage::disk::Directory;
 use crate::log::storage::verify::{self, Progress};
 use anyhow::{Context, Result, bail};
 use indicatif::{ProgressBar, ProgressStyle};

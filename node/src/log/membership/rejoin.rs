@@ -1,8 +1,8 @@
 //! A node whose log was rebuilt asks to replace its old Raft id among the members, until it is a voter again.
 
+use crate::disk::Disk;
 use crate::log::consensus::group::Group;
 use crate::log::consensus::network::Network;
-use crate::log::storage::disk::Disk;
 use crate::log::storage::rejoin_marker;
 use beam_wire::error::CallError;
 use beam_wire::ids::Name;

@@ -3,7 +3,7 @@
 //! A running node accepts the order, and the next start carries it out, while nothing else uses the files. The file is
 //! removed afterwards, so that an interrupted start repeats the order.
 
-use crate::log::storage::disk::Disk;
+use crate::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::marker_file::MarkerFile;
 use beam_wire::ids::Epoch;
@@ -82,7 +82,7 @@ pub fn remove(disk: &dyn Disk) -> Result<(), StoreError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::storage::disk::Directory;
+    use crate::disk::Directory;
     use beam_wire::codec;
     use beam_wire::ids::LogIndex;
 

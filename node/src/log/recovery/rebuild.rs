@@ -2,7 +2,7 @@
 //! member with an empty log, which the others fill. It never votes again under its old Raft id, since it may have lost
 //! votes, too.
 
-use crate::log::storage::disk::Disk;
+use crate::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::files::journal::{JOURNAL, NEW_JOURNAL};
 use crate::log::storage::files::metadata::{METADATA, MetadataFile, NEW_METADATA};

@@ -1,7 +1,7 @@
 //! Builds a log from the entries of a backup, as the beginning of a new epoch.
 
 use super::new_epoch::NewEpoch;
-use crate::log::storage::disk::Disk;
+use crate::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::files::change::Change;
 use crate::log::storage::files::metadata::Metadata;

@@ -2,7 +2,7 @@
 
 use super::new_epoch::{AnnouncementBody, NewEpoch};
 use super::pending_order::{self, ArchiveLog, BeginEpoch, PendingOrder};
-use crate::log::storage::disk::Disk;
+use crate::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::files::change::Change;
 use crate::log::storage::files::metadata::Metadata;

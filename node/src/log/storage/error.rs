@@ -1,6 +1,6 @@
 //! Why a log cannot be opened or used.
 
-use super::disk::DiskSpace;
+use crate::disk::DiskSpace;
 use beam_wire::ids::Name;
 use std::io;
 

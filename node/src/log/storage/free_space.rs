@@ -4,7 +4,7 @@
 //! of the log can still be committed and free space. Below a quarter of the reserve, the writer waits. To avoid
 //! flapping, each state ends only with 1/8 of the reserve more space than it began with.
 
-use super::disk::DiskSpace;
+use crate::disk::DiskSpace;
 
 /// What the free space of a disk allows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

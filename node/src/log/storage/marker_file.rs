@@ -9,8 +9,8 @@
 //!
 //! The checksum is the first 8 bytes of BLAKE3 of the value.
 
-use super::disk::Disk;
 use super::error::StoreError;
+use crate::disk::Disk;
 use beam_wire::codec;
 use redb::StorageBackend;
 use serde::{Serialize, de::DeserializeOwned};

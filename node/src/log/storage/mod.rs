@@ -10,11 +10,9 @@
 //! It never decodes bodies, does not decide what is committed, and does not know other nodes.
 //!
 //! [`store`] is the log as openraft and readers use it; its writer task makes all changes. [`files`] holds the
-//! synchronous code below it, [`mod@format`] the encoding, [`disk`] the directory, which tests replace by a [simulated
-//! one](disk_sim). `docs/disk-log.md` specifies the files.
+//! synchronous code below it, [`mod@format`] the encoding, [`crate::disk`] the directory, which tests replace by a [simulated
+//! one](crate::disk::sim). `docs/disk-log.md` specifies the files.
 
-pub mod disk;
-pub mod disk_sim;
 pub mod error;
 pub(in crate::log) mod files;
 pub(in crate::log) mod format;

@@ -2,9 +2,9 @@
 //!
 //! The file is durable before the first file of the old log is touched, and stays until the node is a voter again.
 
-use super::disk::Disk;
 use super::error::StoreError;
 use super::marker_file::MarkerFile;
+use crate::disk::Disk;
 use beam_wire::ids::Name;
 use serde::{Deserialize, Serialize};
 
@@ -45,7 +45,7 @@ pub fn remove(disk: &dyn Disk) -> Result<(), StoreError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
+    use crate::disk::sim::{Loss, SimDisk, SimDiskOptions};
     use crate::log::types::LogTypes;
     use beam_wire::env::Env;
     use openraft::type_config::TypeConfigExt;

@@ -10,7 +10,6 @@ mod segment_reader;
 mod shared;
 mod writer;
 
-use super::disk::{Disk, DiskSpace};
 use super::error::StoreError;
 use super::files::change::Change;
 use super::files::metadata::Metadata;
@@ -19,6 +18,7 @@ use super::free_space::SpaceStatus;
 use super::machine_state::MachineState;
 use super::options::StoreOptions;
 use super::read_budget::ReadBudget;
+use crate::disk::{Disk, DiskSpace};
 use crate::log::types::{Entry, EntryContent, LogId, Vote, content};
 use beam_wire::env::Env;
 use beam_wire::ids::{Epoch, LogIndex, Name, Origin};

@@ -1,12 +1,12 @@
 //! Reads a whole log from disk, and reports all damage. The node must not run meanwhile.
 
-use super::disk::Disk;
 use super::error::StoreError;
 use super::files::journal::Journal;
 use super::files::metadata::{Metadata, MetadataFile, SealedSegment};
 use super::files::open::{check_committed, check_size, has_log, missing_file};
 use super::files::segment::Segment;
 use super::read_budget::ReadBudget;
+use crate::disk::Disk;
 use crate::log::types::LogId;
 use std::fmt;
 use std::sync::Arc;

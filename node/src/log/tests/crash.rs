@@ -5,7 +5,7 @@
 //! for example) without the earlier ones.
 
 use super::*;
-use crate::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
+use crate::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use crate::log::storage::files::segment::is_segment_name;
 use std::sync::Mutex;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //! fewer entries, or another vote, and nothing panics.
 
 use super::*;
-use crate::log::storage::disk_sim::{SimDisk, SimDiskOptions};
+use crate::disk::sim::{SimDisk, SimDiskOptions};
 use crate::log::storage::files::journal::JOURNAL;
 use crate::log::storage::files::metadata::METADATA;
 use crate::log::storage::verify::verify;

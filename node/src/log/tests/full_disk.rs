@@ -3,7 +3,7 @@
 
 use super::crash::{Model, Progress, SCRIPT, check, check_usable, look, perform};
 use super::*;
-use crate::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
+use crate::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use std::sync::Mutex;
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 use super::*;
+use crate::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use crate::log::consensus::machine::Machine;
-use crate::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
 use crate::log::types::{Course, SnapshotData, StoredMembership};
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::{RaftSnapshotBuilder, RaftStateMachine};

@@ -12,13 +12,13 @@ mod startup;
 mod store;
 mod suite;
 
-use super::storage::disk::Disk;
-use super::storage::disk_sim::SimDisk;
 use super::storage::error::StoreError;
 use super::storage::format::record::BLOCK_BYTES;
 use super::storage::options::StoreOptions;
 use super::storage::store::LogStore;
 use super::types::{Entry, IoFlushed, LogCommand, LogId, LogNode, LogTypes, Membership, Vote};
+use crate::disk::Disk;
+use crate::disk::sim::SimDisk;
 use beam_wire::env::Env;
 use openraft::EntryPayload;
 use openraft::storage::RaftLogStorage;

@@ -1,8 +1,8 @@
 //! The log of a node that has lost data is archived, and the node becomes a new member.
 
 use super::*;
+use crate::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use crate::log::recovery::rebuild::rebuild;
-use crate::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
 use crate::log::storage::files::metadata::METADATA;
 use crate::log::storage::rejoin_marker::{self, FormerIdentity, RejoinMarker};
 

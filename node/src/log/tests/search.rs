@@ -1,6 +1,6 @@
 use super::*;
+use crate::disk::sim::{SimDisk, SimDiskOptions};
 use crate::log::consensus::search::Search;
-use crate::log::storage::disk_sim::{SimDisk, SimDiskOptions};
 use openraft::raft::AppendEntriesRequest;
 
 /// Entries of these terms, from index 0 on.

@@ -1,9 +1,9 @@
 //! Orders of a recovery plan, carried out at the start of a node while power fails at every operation of the disk.
 
 use super::*;
+use crate::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use crate::log::recovery::pending_order::{self, ArchiveLog, BeginEpoch, PendingOrder};
 use crate::log::recovery::startup::{Outcome, WhyIgnored, carry_out_pending};
-use crate::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
 use beam_wire::ids::{Epoch, LogIndex};
 use beam_wire::message::log::LogEnd;
 use openraft::storage::RaftLogStorage;

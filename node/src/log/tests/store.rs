@@ -1,8 +1,8 @@
 //! The log store: appending, reading, removing, and opening logs of any state.
 
 use super::*;
-use crate::log::storage::disk::Directory;
-use crate::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
+use crate::disk::Directory;
+use crate::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use crate::log::storage::files::metadata::{METADATA, METADATA_FORMAT};
 use crate::log::storage::files::segment_rows::{RUNS, SINGLES};
 use crate::log::storage::format::entry::encode_single;

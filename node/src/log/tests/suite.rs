@@ -1,9 +1,9 @@
 //! openraft's own test suite for log storage.
 
 use super::{options, run};
+use crate::disk::sim::{SimDisk, SimDiskOptions};
+use crate::disk::{Directory, Disk};
 use crate::log::consensus::machine::Machine;
-use crate::log::storage::disk::{Directory, Disk};
-use crate::log::storage::disk_sim::{SimDisk, SimDiskOptions};
 use crate::log::storage::store::LogStore;
 use crate::log::types::LogTypes;
 use beam_wire::env::Env;

@@ -8,7 +8,7 @@ use super::cluster::{Cluster, name};
 use super::members::{add, promote, remove, replace};
 use super::readers::{Witness, watch_tails};
 use super::{ms, wan};
-use beam_node::log::storage::disk_sim::{Loss, SimDiskOptions};
+use beam_node::disk::sim::{Loss, SimDiskOptions};
 use beam_node::remote::log::RemoteLog;
 use beam_tests::seeds;
 use beam_wire::LogIndex;

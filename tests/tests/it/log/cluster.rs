@@ -1,7 +1,7 @@
 //! A simulated cluster of log nodes. Their disks survive restarts.
 
 use beam_certs::{Authority, Credentials, days};
-use beam_node::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
+use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::log::storage::rejoin_marker;
 use beam_node::log::types::LogNode;
 use beam_node::log::{LogOptions, LogRole};

@@ -2,8 +2,8 @@
 
 use super::cluster::Cluster;
 use super::{disk, ms, wan};
+use beam_node::disk::sim::Loss;
 use beam_node::log::recovery::rebuild::rebuild;
-use beam_node::log::storage::disk_sim::Loss;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::error::Retry;
 use beam_wire::{Code, LogIndex};

@@ -2,7 +2,7 @@
 
 use super::cluster::Cluster;
 use super::{disk, ms, story, wan};
-use beam_node::log::storage::disk_sim::Loss;
+use beam_node::disk::sim::Loss;
 use beam_tests::seeds;
 use beam_wire::CallError;
 use beam_wire::env::sim::{Link, SimWorld};

@@ -2,7 +2,7 @@
 
 use super::cluster::Cluster;
 use super::{ms, story};
-use beam_node::log::storage::disk_sim::Loss;
+use beam_node::disk::sim::Loss;
 use beam_node::remote::log::RemoteLog;
 use beam_wire::env::Env;
 use beam_wire::message::log::Entry;

@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, name};
 use super::round_trips::assert_one_round_trip;
 use super::{disk, ms, story, wan};
-use beam_node::log::storage::disk_sim::Loss;
+use beam_node::disk::sim::Loss;
 use beam_node::remote::log::RemoteLog;
 use beam_tests::seeds;
 use beam_wire::env::Task;

@@ -3,7 +3,7 @@
 
 use super::cluster::{Cluster, FIRST_ENTRY};
 use super::{disk, ms, story, wan};
-use beam_node::log::storage::disk_sim::{Loss, SimDisk, SimDiskOptions};
+use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::remote::log::RemoteLog;
 use beam_wire::LogIndex;
 use beam_wire::env::sim::SimWorld;

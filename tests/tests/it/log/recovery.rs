@@ -2,8 +2,8 @@
 
 use super::cluster::{Cluster, name};
 use super::{disk, ms, wan};
+use beam_node::disk::sim::Loss;
 use beam_node::log::recovery::plan::{NoRecovery, Plan, plan};
-use beam_node::log::storage::disk_sim::Loss;
 use beam_node::recovery::{carry_out, survey};
 use beam_node::remote::log::RemoteLog;
 use beam_tests::seeds;
@@ -144,7 +144,7 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
         for host in ["log-or", "log-ie"] {
             assert_eq!(cluster.info(host).unwrap().last, None);
             let kept = cluster.machines[host].disk.clone();
-            let names = beam_node::log::storage::disk::Disk::list(&kept).unwrap();
+            let names = beam_node::disk::Disk::list(&kept).unwrap();
             assert!(names.iter().any(|file| file.ends_with("-meta") && file.starts_with("aside-")), "{names:?}");
         }
         assert!(matches!(

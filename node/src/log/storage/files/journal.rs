@@ -7,7 +7,7 @@
 //! Each record names the one before it, so remains of earlier records are told from the end. Entries are only removed from the log after
 //! the journal was cleared ([`Journal::clear`]): whatever is left of it otherwise is also in the segments.
 
-use crate::log::storage::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile};
 use crate::log::storage::error::StoreError;
 use crate::log::storage::format::record::{BLOCK_BYTES, Checksum, Record, decode_record, encode_records};
 use crate::log::storage::read_budget::entry_bytes;

@@ -6,7 +6,7 @@ use super::change::EpochMetadata;
 use super::journal::Journal;
 use super::metadata::{Metadata, MetadataFile, SealedSegment, SegmentRecord};
 use super::segment::{Segment, is_segment_name};
-use crate::log::storage::disk::Disk;
+use crate::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::machine_state::MachineState;
 use crate::log::types::{Entry, LogId};

@@ -7,7 +7,7 @@
 
 use super::leaders::Leaders;
 use super::redb_guard::{At, guarded};
-use crate::log::storage::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile};
 use crate::log::storage::error::StoreError;
 use crate::log::storage::format::raft_state::{StoredLogId, StoredMembers, StoredVote};
 use crate::log::storage::machine_state::MachineState;

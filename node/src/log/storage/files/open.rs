@@ -7,7 +7,7 @@ use super::log_files::LogFiles;
 use super::metadata::{METADATA, Metadata, MetadataFile, NEW_METADATA, SealedSegment};
 use super::segment::{Segment, is_segment_name};
 use super::write_queue::WriteQueue;
-use crate::log::storage::disk::Disk;
+use crate::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::options::StoreOptions;
 use crate::log::storage::read_budget::ReadBudget;

@@ -5,7 +5,7 @@
 use super::metadata::SegmentRecord;
 use super::redb_guard::{At, guarded};
 use super::segment_rows::{self, Rows};
-use crate::log::storage::disk::Disk;
+use crate::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::read_budget::ReadBudget;
 use crate::log::types::Entry;
@@ -274,7 +274,7 @@ impl std::fmt::Debug for Segment {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::storage::disk_sim::{SimDisk, SimDiskOptions};
+    use crate::disk::sim::{SimDisk, SimDiskOptions};
     use crate::log::types::LogId;
     use beam_wire::env::sim::SimWorld;
     use openraft::EntryPayload;

@@ -6,7 +6,7 @@
 use super::change::Change;
 use super::log_files::LogFiles;
 use super::segment::Segment;
-use crate::log::storage::disk::{Disk, DiskSpace};
+use crate::disk::{Disk, DiskSpace};
 use crate::log::storage::error::StoreError;
 use crate::log::storage::free_space::{SpaceStatus, reserve};
 use crate::log::storage::machine_state::MachineState;

@@ -3,7 +3,7 @@
 use super::entry_cache::EntryCache;
 use super::memberships::Memberships;
 use super::segment_reader::SegmentReader;
-use crate::log::storage::disk::DiskSpace;
+use crate::disk::DiskSpace;
 use crate::log::storage::files::leaders::Leaders;
 use crate::log::storage::files::segment::Segment;
 use crate::log::storage::files::write_queue::WriteQueue;

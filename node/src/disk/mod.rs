@@ -1,4 +1,6 @@
-//! The directory of the log's files: a real one, or one in memory that simulates crashes ([`super::disk_sim`]).
+//! The directory of a log's files, or of a view's segments: a real one, or one in memory that simulates crashes ([`sim`]).
+
+pub mod sim;
 
 use futures::future::BoxFuture;
 use redb::{BackendError, StorageBackend};
@@ -22,7 +24,7 @@ impl fmt::Display for DiskSpace {
     }
 }
 
-/// A flat directory of files, as redb and the log's writer need it.
+/// A flat directory of files.
 pub trait Disk: Debug + Send + Sync + 'static {
     /// The names of all files, sorted.
     fn list(&self) -> io::Result<Vec<String>>;
@@ -104,7 +106,7 @@ impl Disk for Directory {
     fn list(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
         for entry in self.at("", fs::read_dir(&self.path))? {
-            // The log's own file names are Unicode.
+            // Our own file names are Unicode.
             if let Ok(name) = self.at("", entry)?.file_name().into_string()
                 && name != LOCK
             {

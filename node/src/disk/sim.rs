@@ -8,7 +8,7 @@ mod state;
 
 pub use state::Loss;
 
-use super::disk::{Disk, DiskFile, DiskSpace};
+use crate::disk::{Disk, DiskFile, DiskSpace};
 use beam_wire::env::Env;
 use futures::future::BoxFuture;
 use redb::StorageBackend;
