@@ -6,6 +6,7 @@
 use crate::entries::Appended;
 use crate::facts::{fact, terms};
 use crate::figures::Figures;
+use crate::usage::{cpu_seconds, now};
 use anyhow::{Context, Result, bail, ensure};
 use beam_node::log::storage::store::LogStore;
 use beam_node::log::types::{EntryContent, LogTypes};
@@ -25,7 +26,7 @@ use futures::{StreamExt, stream};
 use openraft::type_config::TypeConfigExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Facts per batch when a view catches up.
 const BATCH: usize = 25_000;
@@ -191,7 +192,7 @@ impl Case {
             Either::Left((ended, _)) => bail!("the view has stopped: {ended:?}"),
             Either::Right((reached, _)) => reached?,
         }
-        let progress = store.progress()?;
+        let progress = store.progress();
         let all = self.transactions * self.facts;
         ensure!(progress.facts == all || range != Range::ALL, "{} of {all} facts were applied", progress.facts);
         Ok(store.persist()?)
@@ -247,21 +248,7 @@ async fn read(log: &LogStore, from: LogIndex) -> Result<Option<Entries>> {
 }
 
 async fn timed(work: impl Future<Output = Result<()>>) -> Result<Took> {
-    let (began, cpu) = (now(), cpu_seconds()?);
+    let (began, cpu) = (now(), cpu_seconds(std::process::id())?);
     work.await?;
-    Ok(Took { seconds: began.elapsed().as_secs_f64(), cpu_seconds: cpu_seconds()? - cpu })
-}
-
-/// CPU time of this process, on all cores.
-fn cpu_seconds() -> Result<f64> {
-    let stat = std::fs::read_to_string("/proc/self/stat")?;
-    // The name, in brackets, may hold spaces.
-    let (_, fields) = stat.rsplit_once(") ").context("/proc/self/stat has a name")?;
-    let ticks = fields.split(' ').skip(11).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()?;
-    Ok(ticks / rustix::param::clock_ticks_per_second() as f64)
-}
-
-#[allow(clippy::disallowed_methods, reason = "a benchmark measures real time")]
-fn now() -> Instant {
-    Instant::now()
+    Ok(Took { seconds: began.elapsed().as_secs_f64(), cpu_seconds: cpu_seconds(std::process::id())? - cpu })
 }

@@ -2,6 +2,7 @@
 //! writing the encoded transactions to one file with a sync after each batch.
 
 use crate::figures::Figures;
+use crate::usage::{allocated_bytes, now};
 use anyhow::{Context, Result};
 use beam_client::{Client, ClientOptions, LOADS_IN_FLIGHT};
 use beam_node::demo::checks;
@@ -91,11 +92,6 @@ fn write_synced(file: &Path, home: &Path) -> Result<f64> {
     Ok(began.elapsed().as_secs_f64())
 }
 
-#[allow(clippy::disallowed_methods, reason = "a benchmark measures real time")]
-fn now() -> std::time::Instant {
-    std::time::Instant::now()
-}
-
 struct Measured {
     acknowledged_seconds: f64,
     applied_seconds: f64,
@@ -131,12 +127,12 @@ async fn measure(args: &Args, home: &Path) -> Result<Measured> {
     cluster.stop().await;
     let nodes = home.join("nodes");
     let log = topology.nodes_with(Role::Log).next().context("no log node")?;
-    let log_bytes = size(&nodes.join(log.name.as_str()))?;
+    let log_bytes = allocated_bytes(&nodes.join(log.name.as_str()))?;
     // One copy of all data: the views of the first datacenter, divided by the number of replicas.
     let mut view_bytes = 0;
     let views: Vec<_> = topology.nodes_with(Role::View).filter(|n| n.datacenter == topology.datacenters[0]).collect();
     for view in &views {
-        view_bytes += size(&nodes.join(view.name.as_str()))? / args.instances as u64;
+        view_bytes += allocated_bytes(&nodes.join(view.name.as_str()))? / args.instances as u64;
     }
     let peak_mib = peak_mib()?;
     Ok(Measured { acknowledged_seconds, applied_seconds, log_bytes, view_bytes, peak_mib })
@@ -162,16 +158,6 @@ fn topology(args: &Args) -> Result<Topology> {
         held.push(socket);
     }
     Ok(topology)
-}
-
-fn size(directory: &Path) -> Result<u64> {
-    let mut bytes = 0;
-    for entry in std::fs::read_dir(directory).with_context(|| directory.display().to_string())? {
-        let entry = entry?;
-        let kind = entry.metadata()?;
-        bytes += if kind.is_dir() { size(&entry.path())? } else { kind.len() };
-    }
-    Ok(bytes)
 }
 
 /// Peak memory of this process.

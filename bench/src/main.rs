@@ -16,6 +16,7 @@
 //!     cargo run --release -p beam-bench -- bulk
 //!     cargo run --release -p beam-bench -- wan
 //!     cargo run --release -p beam-bench -- http FILE
+//!     cargo run --release -p beam-bench -- segments FILE
 
 /// The same allocator as in `beam`.
 #[global_allocator]
@@ -27,6 +28,7 @@ mod bulk;
 mod catch_up;
 mod cluster;
 mod cores;
+mod dataset;
 mod entries;
 mod etcd;
 mod facts;
@@ -35,13 +37,16 @@ mod hedge;
 mod http;
 mod load;
 mod overload;
+mod peers;
 mod processes;
 mod prune;
 mod read;
 mod repartition;
 mod restart;
+mod segments;
 mod shared_scan;
 mod store;
+mod usage;
 mod views;
 mod wan;
 
@@ -94,6 +99,8 @@ enum Bench {
     Wan(wan::Args),
     /// Query over HTTP: small queries a second and MB/s of a large result, compared with the SDK and with oxigraph
     Http(http::Args),
+    /// Load, restart, copy and read one view at several sizes, compared with Virtuoso and oxigraph
+    Segments(segments::Args),
 }
 
 fn main() -> ExitCode {
@@ -130,6 +137,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Repartition(args) => repartition::run(args)?,
         Bench::Bulk(args) => bulk::run(args)?,
         Bench::Http(args) => http::run(args)?,
+        Bench::Segments(args) => segments::run(args)?,
         Bench::Wan(args) => return wan::run(args, arguments.json),
     };
     if figures.figures.is_empty() {

@@ -3,6 +3,7 @@
 use crate::cores::Cores;
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
+use beam_client::Client;
 use beam_node::discovery::DnsServer;
 use beam_node::remote::log::RemoteLog;
 use beam_node::remote::view::RemoteViews;
@@ -49,7 +50,7 @@ pub struct Processes {
 }
 
 /// The highest rate that a topology allows: faster than any machine.
-const UNLIMITED_MIB: u32 = 1 << 20;
+pub const UNLIMITED_MIB: u32 = 1 << 20;
 
 impl Processes {
     /// Starts three log nodes, and waits until they accept appends.
@@ -89,6 +90,16 @@ impl Processes {
         Ok(Processes { env, topology, cores: None, home, running: BTreeMap::new(), _dns: dns })
     }
 
+    /// Waits until a view has folded and merged all that it will: it has hardly used the CPU for five seconds.
+    pub async fn wait_for_rest(&self, view: &Name) -> Result<()> {
+        let mut used = vec![];
+        while !matches!(used[..], [.., before, _, _, _, _, now] if now - before < 0.2) {
+            self.env.sleep(Duration::from_secs(1)).await;
+            used.push(self.cpu_seconds(view)?);
+        }
+        Ok(())
+    }
+
     /// Waits until the log accepts appends.
     pub async fn wait_for_leader(&self) -> Result<()> {
         wait_for_first_leader(&self.env, &self.log(0)?, &self.topology).await.map(drop)
@@ -102,6 +113,11 @@ impl Processes {
     /// The log directory of a node.
     pub fn log_directory(&self, node: &Name) -> PathBuf {
         self.home.path().join(node.as_str()).join("log")
+    }
+
+    /// The view directory of a node.
+    pub fn view_directory(&self, node: &Name) -> PathBuf {
+        self.home.path().join(node.as_str()).join("view")
     }
 
     /// The directory with the certificates.
@@ -150,6 +166,17 @@ impl Processes {
             child.wait()?;
         }
         Ok(())
+    }
+
+    /// The CPU time of one node.
+    pub fn cpu_seconds(&self, name: &Name) -> Result<f64> {
+        crate::usage::cpu_seconds(self.running.get(name).with_context(|| format!("{name} is not running"))?.id())
+    }
+
+    /// An SDK client of an operator.
+    pub async fn client(&self, timeout: Duration) -> Result<Client> {
+        let builder = Client::builder().topology(self.home.path().join("topology.toml")).certs(self.certs());
+        Ok(builder.client("admin").timeout(timeout).open().await?)
     }
 
     /// The peak memory of one node.

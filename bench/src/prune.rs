@@ -164,7 +164,7 @@ fn count(store: &Store, round: u64, facts: u64) -> Result<u64> {
     for key in 0..KEYS {
         let number = mix(round * KEYS + key) % facts;
         let pair = Key::prefix(&[fact(number).subject, predicate(number % PER_SUBJECT)]);
-        for row in snapshot.live_prefix(Order::Spog, &pair) {
+        for row in snapshot.live_prefix(Order::Spog, &pair)? {
             row?;
             count += 1;
         }

@@ -16,6 +16,7 @@ use crate::remote::log::RemoteLog;
 use crate::truncation::TruncateOptions;
 use crate::trust::{self, Trust};
 use crate::upgrade;
+use crate::view::storage::StoreOptions;
 use crate::view::{ClusterContext, ViewOptions, ViewRole};
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
@@ -48,6 +49,8 @@ pub struct NodeOptions {
     pub log_disk: Option<Arc<dyn Disk>>,
     /// Where the view role stores its data.
     pub view_directory: PathBuf,
+    /// How it stores it, unless the topology says otherwise.
+    pub view_store: StoreOptions,
     /// The directory that is watched for a renewed certificate; `None` if there won't be one.
     pub certs: Option<PathBuf>,
     /// The directory for revocations that come from other nodes; `None` to forget them at the next start.
@@ -84,6 +87,7 @@ impl NodeOptions {
             listen: node.bind(),
             log_disk,
             view_directory: directory.join("view"),
+            view_store: StoreOptions::default(),
             reset_key: reset_key(env, &directory.join("reset.key"))?,
             credentials,
             certs: Some(certs.to_owned()),
@@ -169,7 +173,7 @@ impl Node {
             roles.start(|running| running.log = Some(role));
         }
         if node.has_role(Role::View) {
-            let mut view_options = view_options(&topology, node, options.view_directory);
+            let mut view_options = view_options(&topology, node, options.view_directory, options.view_store);
             view_options.format = options.format;
             let cluster = ClusterContext {
                 node: node.name.clone(),
@@ -270,9 +274,11 @@ pub fn log_options(topology: &Topology, node: &topology::Node) -> LogOptions {
 }
 
 /// View settings of the topology, else the view's defaults.
-fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf) -> ViewOptions {
+fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf, store: StoreOptions) -> ViewOptions {
     let mut options = ViewOptions::new(topology.cluster.clone(), node.serves.clone(), directory);
-    let topology::View { history, checkpoint, copy_mib_per_second, scan_hours, calls } = topology.view;
+    let topology::View { history, checkpoint, copy_mib_per_second, scan_hours, calls, cache_mib } = topology.view;
+    let cache_bytes = cache_mib.map_or(store.cache_bytes, |mib| u64::from(mib) << 20);
+    options.store = StoreOptions { cache_bytes, ..store };
     options.history = history.unwrap_or(options.history);
     options.checkpoint_indexes = checkpoint.unwrap_or(options.checkpoint_indexes);
     if let Some(hours) = scan_hours {

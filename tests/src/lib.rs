@@ -1,12 +1,13 @@
 //! Whole clusters for tests: every node real, the world around them simulated.
 //!
 //! [`SimCluster`] runs the nodes of a topology in one thread on virtual time. Its network is in memory, with latency and packet
-//! loss; the disks of its log nodes lose unsynced writes when they crash.
+//! loss; its logs, and the tiny segments of its views, lose unsynced writes when they crash.
 
 pub mod appends;
 pub mod checked;
 pub mod model;
 pub mod recover;
+mod segment_disks;
 
 use anyhow::{Context, Result};
 use beam_certs::{Authority, days};
@@ -15,6 +16,7 @@ use beam_node::demo::checks;
 use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::node::{Ending, Node, NodeOptions};
 use beam_node::remote::log::RemoteLog;
+use beam_node::view::storage::StoreOptions;
 use beam_wire::command::FORMAT;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
@@ -24,6 +26,7 @@ use beam_wire::topology::{self, Topology};
 use beam_wire::{CallError, ClientRole, Code, Identity, LogIndex, Name, Role};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use segment_disks::SegmentDisks;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -50,6 +53,7 @@ pub struct SimCluster {
     authority: Authority,
     disks: BTreeMap<Name, Arc<SimDisk>>,
     views: tempfile::TempDir,
+    segments: Arc<SegmentDisks>,
     running: BTreeMap<Name, Node>,
     /// How long new certificates are valid.
     pub lifetime: Duration,
@@ -88,6 +92,7 @@ impl SimCluster {
             topology: Arc::new(topology),
             disks: BTreeMap::new(),
             views: tempfile::tempdir()?,
+            segments: Arc::new(SegmentDisks::new(world.env("segments"))),
             running: BTreeMap::new(),
             formats: BTreeMap::new(),
             lifetime: CERTIFICATE_LIFETIME,
@@ -172,6 +177,7 @@ impl SimCluster {
             listen: node.address,
             log_disk: self.disks.get(name).map(|disk| disk.clone() as Arc<dyn beam_node::disk::Disk>),
             view_directory: self.view_directory(name),
+            view_store: self.store_options(),
             reset_key,
         };
         let started = env.scope(Node::start(env.clone(), options)).await?;
@@ -194,13 +200,24 @@ impl SimCluster {
         self.views.path().join(name.as_str())
     }
 
-    /// Kills a node. The disk of a log node loses unsynced writes as `loss` says.
+    /// The options with which its views are opened.
+    pub fn store_options(&self) -> StoreOptions {
+        StoreOptions { disks: self.segments.clone(), ..StoreOptions::tiny() }
+    }
+
+    /// The disks with the segments of a node's views.
+    pub fn segment_disks(&self, name: &Name) -> Vec<SimDisk> {
+        self.segments.below(&self.view_directory(name))
+    }
+
+    /// Kills a node. Its simulated disks lose unsynced writes as `loss` says.
     pub async fn kill_node(&mut self, name: &Name, loss: Loss) {
         let Some(node) = self.running.remove(name) else { return };
         self.world.kill(name.as_str());
         if let Some(disk) = self.disks.get(name) {
             disk.crash(loss);
         }
+        self.segment_disks(name).iter().for_each(|disk| disk.crash(loss));
         node.gone().await;
     }
 
@@ -343,6 +360,7 @@ impl SimCluster {
     /// Deletes the data of a view, which must not be running.
     pub fn wipe_view(&self, name: &Name) -> Result<()> {
         anyhow::ensure!(!self.running.contains_key(name), "{name} is running");
+        self.segments.remove_below(&self.view_directory(name));
         Ok(std::fs::remove_dir_all(self.view_directory(name))?)
     }
 

@@ -5,14 +5,16 @@
 mod servers;
 mod way;
 
+use crate::dataset::Dataset;
 use crate::figures::Figures;
+use crate::peers::Peer;
 use anyhow::{Context, Result, ensure};
 use beam_node::rdf::read::{Quad, open};
 use beam_wire::Term;
 use beam_wire::env::Env;
 use futures::future::try_join_all;
 use hdrhistogram::Histogram;
-use servers::{Beam, Oxigraph};
+use servers::Beam;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use way::Way;
@@ -44,7 +46,8 @@ pub struct Args {
 
 pub fn run(args: Args) -> Result<Figures> {
     let queries = queries(&args.file)?;
-    let oxigraph = args.oxigraph.as_deref().map(|binary| Oxigraph::start(binary, &args.file)).transpose()?;
+    let oxigraph =
+        args.oxigraph.as_deref().map(|binary| Peer::oxigraph(binary, &Dataset::write(&args.file, 1)?)).transpose()?;
     // One thread, as each client of a server would have.
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let beam = Beam::start(&args.file).await?;

@@ -41,7 +41,9 @@ pub trait Engine: Send + Sync {
 pub fn open(engine: super::Name, directory: &Path, cache_bytes: u64) -> Result<Box<dyn Engine>> {
     Ok(match engine {
         super::Name::Fjall => {
-            let options = StoreOptions { cache_bytes, ..StoreOptions::default() };
+            // Without segments, and with all of the cache for the engine.
+            let options =
+                StoreOptions { cache_bytes: 8 * cache_bytes, direct_rows: u64::MAX, ..StoreOptions::default() };
             let serves = [Space::Subject, Space::Object].map(|space| Served { space, range: Range::ALL });
             let store = Store::open(directory, &"bench".parse()?, &serves, &options)?;
             Box::new(View { store, deletions: Mutex::new(DeletionCounter::new()) })
@@ -66,7 +68,7 @@ impl Engine for View {
     fn live(&self, order: Order, facts: &[Fact]) -> Result<usize> {
         let mut live = 0;
         for fact in facts {
-            live += usize::from(self.store.find(order, fact)?.live.is_some());
+            live += usize::from(self.store.snapshot().find(order, fact)?.live.is_some());
         }
         Ok(live)
     }
@@ -84,7 +86,7 @@ impl Engine for View {
 
     fn change(&self, fact: &Fact, live: Option<LogIndex>, past: Option<(LogIndex, LogIndex)>) -> Result<()> {
         let mut deletions = self.deletions.lock().expect("not poisoned");
-        let heat = match self.store.find(Order::Spog, fact)?.hot {
+        let heat = match self.store.snapshot().find(Order::Spog, fact)?.hot {
             true => Heat::Hot,
             false if past.is_some() && deletions.count(1) => Heat::Rising,
             false => Heat::Cold,
@@ -106,7 +108,7 @@ impl Engine for View {
         let snapshot = self.store.snapshot();
         let mut count = 0;
         for prefix in prefixes {
-            for row in snapshot.live_prefix(order, prefix) {
+            for row in snapshot.live_prefix(order, prefix)? {
                 row?;
                 count += 1;
             }

@@ -1,11 +1,13 @@
 //! The base of a database backup: all facts and terms at one version, and the verdict state, in files.
 //!
-//! It is copied by the same code as a new replica ([`Target`]), for all ranges. Each piece is a compressed file; the manifest has
-//! its hash and the progress of the copy. Facts are stored once, by subject; other orders and partitionings are derived from them.
+//! It is copied by the same code as a new replica ([`Target`]), for all ranges. Live facts and terms are segments,
+//! other pieces compressed postcard. The manifest has the hash of each,
+//! and the progress of the copy. Facts are stored once, by subject; other orders and partitionings are derived from them.
 //! After an interrupted copy, a piece may exist twice.
 
-use super::chunk::{read_packed, write_packed};
+use super::chunk::{read_hashed, read_packed, write_hashed, write_packed};
 use super::manifest::{ManifestError, at, read_sealed, write_sealed};
+use super::segment;
 use crate::private;
 use crate::view::bootstrap::progress::Unfinished;
 use crate::view::bootstrap::target::{FactVersion, Target};
@@ -18,8 +20,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// The format that this version writes, and the only one that it reads.
-pub const FORMAT: u32 = 1;
+/// The format that this version writes, and the newest that it reads. Format 1 has no segments.
+pub const FORMAT: u32 = 2;
 
 /// All facts and all terms.
 pub const EVERYTHING: [Served; 2] =
@@ -104,8 +106,11 @@ impl BaseManifest {
 
 /// Reads a piece. The error says what is wrong with the file.
 pub fn read(directory: &Path, record: &PieceRecord) -> Result<Piece, String> {
-    let plain = read_packed(&directory.join(&record.file), record.bytes, &record.blake3)?;
-    let piece: Piece = codec::decode(&plain).map_err(|e| e.to_string())?;
+    let path = directory.join(&record.file);
+    let piece = match record.file.ends_with(SEGMENT) {
+        true => segment::read(read_hashed(&path, record.bytes, &record.blake3)?).map_err(|e| e.to_string())?,
+        false => codec::decode(&read_packed(&path, record.bytes, &record.blake3)?).map_err(|e| e.to_string())?,
+    };
     match (piece.kind(), piece.records()) == (record.of, record.records) {
         true => Ok(piece),
         false => Err(format!(
@@ -188,10 +193,17 @@ impl Base {
             state.next_file += 1;
             state.next_file - 1
         };
-        let file = format!("{PREFIX}{number:08}{SUFFIX}");
-        let (bytes, blake3) = write_packed(&self.shared.directory.join(&file), &codec::encode(&piece))?;
+        let directory = &self.shared.directory;
+        let segment = at(directory, segment::write(&piece).map_err(std::io::Error::other))?;
+        let file = format!("{PREFIX}{number:08}{}", if segment.is_some() { SEGMENT } else { PACKED });
+        let (bytes, blake3) = match segment {
+            Some(segment) => write_hashed(&directory.join(&file), &segment)?,
+            None => write_packed(&directory.join(&file), &codec::encode(&piece))?,
+        };
         let record = PieceRecord { file, of: piece.kind(), records: piece.records(), bytes, blake3 };
         let mut state = self.state();
+        // An older release may have begun this base.
+        state.manifest.format = FORMAT;
         state.manifest.pieces.push(record);
         state.unlisted += 1;
         Ok(())
@@ -204,10 +216,11 @@ impl Base {
 }
 
 const PREFIX: &str = "base-";
-const SUFFIX: &str = ".zst";
+const PACKED: &str = ".zst";
+const SEGMENT: &str = ".segment";
 
 fn number_of(file: &str) -> Option<u64> {
-    file.strip_prefix(PREFIX)?.strip_suffix(SUFFIX)?.parse().ok()
+    file.strip_suffix(PACKED).or(file.strip_suffix(SEGMENT))?.strip_prefix(PREFIX)?.parse().ok()
 }
 
 impl Target for Base {
@@ -242,13 +255,15 @@ impl Target for Base {
     }
 
     fn put(&self, _: Space, facts: &[FactVersion], mut terms: Vec<(TermId, Bytes)>) -> Result<(), ManifestError> {
-        if !facts.is_empty() {
-            let mut facts = facts.to_vec();
+        let (live, past): (Vec<_>, _) = facts.iter().copied().partition(|(_, _, deleted)| deleted.is_none());
+        for mut facts in [live, past].into_iter().filter(|facts| !facts.is_empty()) {
             facts.sort_unstable();
+            facts.dedup();
             self.add(Piece::Facts(facts))?;
         }
         if !terms.is_empty() {
             terms.sort_unstable();
+            terms.dedup();
             self.add(Piece::Terms(terms))?;
         }
         Ok(())

@@ -38,13 +38,22 @@ pub fn write(directory: &Path, first: LogIndex, entries: Vec<Entry>) -> Result<C
 
 /// Writes compressed bytes to a file. Returns its size, and its hash in hex.
 pub(super) fn write_packed(path: &Path, plain: &[u8]) -> Result<(u64, String), ManifestError> {
-    let bytes = at(path, zstd::bulk::compress(plain, LEVEL))?;
-    write_file(path, &bytes)?;
-    Ok((bytes.len() as u64, blake3::hash(&bytes).to_hex().to_string()))
+    write_hashed(path, &at(path, zstd::bulk::compress(plain, LEVEL))?)
+}
+
+/// As [`write_packed`], without compression.
+pub(super) fn write_hashed(path: &Path, bytes: &[u8]) -> Result<(u64, String), ManifestError> {
+    write_file(path, bytes)?;
+    Ok((bytes.len() as u64, blake3::hash(bytes).to_hex().to_string()))
 }
 
 /// Reads what [`write_packed`] wrote. The error says what is wrong with the file.
 pub(super) fn read_packed(path: &Path, length: u64, blake3: &str) -> Result<Vec<u8>, String> {
+    zstd::bulk::decompress(&read_hashed(path, length, blake3)?, DECODED_BYTES_MAX).map_err(|e| e.to_string())
+}
+
+/// As [`read_packed`], for what [`write_hashed`] wrote.
+pub(super) fn read_hashed(path: &Path, length: u64, blake3: &str) -> Result<Vec<u8>, String> {
     let bytes = fs::read(path).map_err(|e| match e.kind() {
         std::io::ErrorKind::NotFound => "it is missing".to_owned(),
         _ => e.to_string(),
@@ -55,7 +64,7 @@ pub(super) fn read_packed(path: &Path, length: u64, blake3: &str) -> Result<Vec<
     if blake3::hash(&bytes).to_hex().as_str() != blake3 {
         return Err("its checksum is wrong".into());
     }
-    zstd::bulk::decompress(&bytes, DECODED_BYTES_MAX).map_err(|e| e.to_string())
+    Ok(bytes)
 }
 
 /// Reads the entries of a chunk. The error says what is wrong with the file.

@@ -4,7 +4,8 @@
 use super::base::{self, Piece};
 use super::database::{DatabaseError, base_in, check};
 use crate::view::bootstrap::target::{FactVersion, Target};
-use crate::view::storage::{OpenError, StorageError, Store, StoreOptions};
+use crate::view::storage::keys::Order;
+use crate::view::storage::{OpenError, StorageError, Store, StoreOptions, orders};
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;
 use beam_wire::{Name, Point, Space, Version};
@@ -88,21 +89,22 @@ fn put(store: &Store, serves: &[Served], piece: Piece) -> Result<u64, StorageErr
         Piece::Checkpoint(pieces) => store.put_checkpoint(&pieces).map(|()| 0),
         Piece::Terms(mut terms) => {
             terms.retain(|(id, _)| held(Space::Term, id.point()));
-            store.ingest_terms(terms).map(|()| 0)
+            store.ingest(std::iter::empty(), &terms).map(|()| 0)
         }
         Piece::Facts(facts) => {
-            for space in [Space::Subject, Space::Object] {
-                let here = facts.iter().filter(|(fact, ..)| held(space, fact.point(space)));
-                let here: Vec<_> = here.copied().collect();
-                // The view may not hold this space.
-                if !here.is_empty() {
-                    Target::put(store, space, &here, Vec::new())?;
+            let mut live = 0;
+            let mut orders_of = |(fact, _, deleted): &FactVersion| {
+                let spaces = [Space::Subject, Space::Object].map(|space| held(space, fact.point(space)));
+                live += u64::from(spaces[0] && deleted.is_none());
+                match spaces {
+                    [true, true] => &Order::ALL,
+                    [true, false] => orders(Space::Subject),
+                    [false, true] => orders(Space::Object),
+                    [false, false] => &[],
                 }
-            }
-            let live = |(fact, _, deleted): &&FactVersion| {
-                deleted.is_none() && held(Space::Subject, fact.point(Space::Subject))
             };
-            Ok(facts.iter().filter(live).count() as u64)
+            store.ingest(facts.iter().map(|version| (orders_of(version), version)), &[])?;
+            Ok(live)
         }
     }
 }

@@ -82,13 +82,13 @@ pub enum ManifestError {
         why: String,
     },
     /// The backup has an unsupported format.
-    #[error("{} has format {found}, but this version of Beam reads only format {known}: use the version that wrote it", .path.display())]
+    #[error("{} has format {found}, but this version of Beam reads formats up to {known}: use the version that wrote it", .path.display())]
     UnknownFormat {
         /// The file.
         path: PathBuf,
         /// Its format.
         found: u32,
-        /// The supported format.
+        /// The newest supported format.
         known: u32,
     },
     /// Another process uses the directory.
@@ -145,7 +145,7 @@ impl Manifest {
     }
 }
 
-/// Reads the manifest of a directory, if there is one; it must be of this format.
+/// Reads the manifest of a directory, if there is one; it must not be of a newer format.
 pub(super) fn read_sealed<M: Serialize + DeserializeOwned>(
     directory: &Path,
     format: u32,
@@ -158,7 +158,7 @@ pub(super) fn read_sealed<M: Serialize + DeserializeOwned>(
     };
     let damaged = |why: String| ManifestError::Damaged { path: path.clone(), why };
     let json: serde_json::Value = serde_json::from_str(&text).map_err(|e| damaged(e.to_string()))?;
-    if let Some(found) = json["manifest"]["format"].as_u64().filter(|found| *found != u64::from(format)) {
+    if let Some(found) = json["manifest"]["format"].as_u64().filter(|found| !(1..=u64::from(format)).contains(found)) {
         let found = u32::try_from(found).unwrap_or(u32::MAX);
         return Err(ManifestError::UnknownFormat { path, found, known: format });
     }

@@ -19,6 +19,7 @@ pub mod database;
 pub mod fill;
 pub mod manifest;
 pub mod restore;
+mod segment;
 pub mod verify;
 pub mod write;
 

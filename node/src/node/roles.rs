@@ -156,9 +156,8 @@ impl Service for Roles {
                 self.running().log.as_ref().map(|log| log.serve(call))
             }
             ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
-            | ViewCheckpoint | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop | ViewVerify => {
-                self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call)))
-            }
+            | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop
+            | ViewVerify => self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call))),
             ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus
             | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics => {
                 self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call)))

@@ -23,7 +23,7 @@ impl Reserve {
     }
 
     /// Whether a disk has more free space than that.
-    fn is_left(self, free_bytes: u64, total_bytes: u64) -> bool {
+    pub fn is_left(self, free_bytes: u64, total_bytes: u64) -> bool {
         free_bytes > self.of(total_bytes)
     }
 

@@ -13,7 +13,7 @@
 //! | [`lookup`] | finds facts and terms as they were at one exact version |
 //! | [`serve`] | answers calls of other nodes; [`refusal`] lists why one is refused |
 //! | [`integrity`] | whether the data on disk is what was applied |
-//! | [`maintenance`] | regular scans, and removal of old versions |
+//! | [`maintenance`] | folding and merging, regular scans, and removal of old versions |
 //! | [`status`] | the state of a view, shared by its tasks |
 //!
 //! Guarantees:

@@ -108,6 +108,15 @@ pub enum Refusal {
     /// The view has not written a verdict checkpoint yet.
     #[error("this view has no verdict checkpoint yet")]
     NoCheckpoint,
+    /// Its files are not, or not yet, in the layout that the caller needs.
+    #[error("this view's files are not in layout {layout}: copy its rows instead")]
+    NoImage {
+        /// The caller's layout.
+        layout: u16,
+    },
+    /// It has no such file, or the file has no such block.
+    #[error("this view does not have that block: ask for its image again")]
+    NoBlock,
     /// The task of the shared scan has panicked.
     #[error("the shared scan of this view ended with an error: copy from another replica")]
     ScanAborted,
@@ -132,7 +141,9 @@ impl From<Refusal> for CallError {
             Overloaded { .. } => CallError::later(Code::Overloaded, OVERLOADED_MS, message),
             OtherEpoch { .. } => CallError::later(Code::WrongEpoch, EPOCH_MS, message),
             TooOld { .. } => CallError::never(Code::TooOld, message),
-            RangesChanged | RangeNotHeld { .. } | TermNotHeld(_) => CallError::never(Code::NotHere, message),
+            NoImage { .. } | NoBlock | RangesChanged | RangeNotHeld { .. } | TermNotHeld(_) => {
+                CallError::never(Code::NotHere, message)
+            }
             UnknownKind(_) => CallError::never(Code::UnknownKind, message),
             TooMany { .. } => CallError::never(Code::TooLarge, message),
             NoFactsInTermSpace | InvalidIntervals | NoEntries { .. } | NotJudged(_) => {

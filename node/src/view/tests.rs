@@ -19,9 +19,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 mod bulk;
+mod crash;
 mod faults;
 mod instance;
 pub(super) mod model;
+mod segments;
 mod versions;
 
 pub(super) fn all(range: Range) -> Vec<Served> {
@@ -38,7 +40,7 @@ pub(super) fn open_with(
     checkpoint_indexes: u64,
     history: u64,
 ) -> (Store, Applier) {
-    let options = StoreOptions { cache_bytes: 1 << 20, memtable_bytes: 1 << 20, write_bytes: 4 << 20 };
+    let options = StoreOptions::tiny();
     let store = Store::open(directory, &model::cluster(), serves, &options).unwrap();
     let applier = Applier::open(store.clone(), apply_options(serves, checkpoint_indexes, history)).unwrap();
     (store, applier)
@@ -70,6 +72,17 @@ fn look_up(store: &Store, applier: &Applier, held: &HeldRanges, request: &Reques
             return found;
         }
     }
+}
+
+/// Changes a store between the steps of a fold or a merge, if one is due. Some are abandoned before their last step.
+pub(super) fn while_folding<T>(store: &Store, chance: &mut StdRng, change: impl FnOnce() -> T) -> T {
+    let job = store.next_job(chance.random_bool(0.3)).unwrap();
+    let changed = change();
+    if let Some(written) = job.map(|job| job.write(&|| false).unwrap()).filter(|_| chance.random_bool(0.9)) {
+        written.switch().unwrap();
+    }
+    store.remove_retired().unwrap();
+    changed
 }
 
 /// Brings the rows of all cleared graphs up to date.
@@ -176,7 +189,7 @@ proptest! {
         while applier.applied().progress.applied.0 < length as u64 {
             let next = applier.next();
             let until = (next.0 + chance.random_range(0..12)).min(length as u64);
-            applier.begin(&run(&model.entries, next, until)).unwrap();
+            while_folding(&store, &mut chance, || applier.begin(&run(&model.entries, next, until)).unwrap());
             loop {
                 if chance.random_bool(0.2) {
                     // Also in the middle of a large transaction.
@@ -189,7 +202,7 @@ proptest! {
                     let index = chance.random_range(genesis..=applied);
                     compare(&model, &store, &applier, &serves, index, &mut chance);
                 }
-                if !applier.advance().unwrap() {
+                if !while_folding(&store, &mut chance, || applier.advance().unwrap()) {
                     break;
                 }
             }
@@ -272,9 +285,7 @@ proptest! {
             applier.apply(&run(&model.entries, applier.next(), until)).unwrap();
         }
         drop((store, applier));
-        let journal = directory.path().join("facts/0.jnl");
-        let bytes = std::fs::read(&journal).unwrap();
-        let end = bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1;
+        let (journal, end) = Store::journal(directory.path());
         std::fs::File::options().write(true).open(&journal).unwrap().set_len((end as f64 * kept) as u64).unwrap();
 
         let (store, mut applier) = open(directory.path(), &serves, 7);
@@ -377,7 +388,7 @@ fn counts_agree_with_the_model_up_to_the_limit() {
 fn a_reopened_store_has_the_limits_of_its_options() {
     let (directory, serves) = (tempfile::tempdir().unwrap(), all(Range::ALL));
     let open = |memtable_bytes| {
-        let options = StoreOptions { cache_bytes: 1 << 20, memtable_bytes, write_bytes: 64 << 20 };
+        let options = StoreOptions { memtable_bytes, write_bytes: 64 << 20, ..StoreOptions::tiny() };
         Store::open(directory.path(), &model::cluster(), &serves, &options).unwrap()
     };
     drop(open(64 << 20));
@@ -401,8 +412,8 @@ fn a_copy_waits_for_compactions_so_that_commits_need_not() {
     let mut most = 0;
     for piece in 0..60 {
         let fact = |n: u64| Fact { subject: term(n * 61 + piece), predicate: term(1), object: term(n), graph: term(2) };
-        let facts: Vec<_> = (0..2000).map(|n| (fact(n), LogIndex(1), None)).collect();
-        store.ingest_facts(order, &facts).unwrap();
+        let facts: Vec<_> = (0..2000).map(|n| (fact(n), LogIndex(1), Some(LogIndex(2)))).collect();
+        store.ingest(facts.iter().map(|fact| (std::slice::from_ref(&order), fact)), &[]).unwrap();
         most = most.max(store.new_tables());
     }
     println!("{most} new tables");

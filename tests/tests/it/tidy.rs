@@ -72,7 +72,7 @@ fn roles_do_not_import_one_another() {
 #[test]
 fn shared_modules_do_not_import_roles() {
     let words = ["crate::log::", "crate::view::", "crate::api::", "crate::cli::"];
-    for dir in ["node/src/remote", "node/src/query", "node/src/rdf", "node/src/discovery"] {
+    for dir in ["node/src/remote", "node/src/query", "node/src/rdf", "node/src/discovery", "node/src/disk"] {
         assert_none("shared modules do not import roles", violations(&sources(dir), &words, &[]));
     }
 }
@@ -89,6 +89,7 @@ fn crates_do_not_depend_on_higher_ones() {
         ("wire", &["beam_certs", "beam_client", "beam_node"][..]),
         ("certs", &["beam_client", "beam_node"]),
         ("client", &["beam_node"]),
+        ("segments", &["beam_client", "beam_node", "std::fs"]),
     ] {
         assert_none("crates depend only on lower ones", violations(&sources(&format!("{dir}/src")), words, &[]));
     }
@@ -111,7 +112,7 @@ fn messages_do_not_depend_on_the_runtime() {
 
 /// The product's sources, without test-only files.
 fn product() -> Vec<(String, String)> {
-    let files = ["wire/src", "certs/src", "client/src", "node/src"].into_iter().flat_map(sources);
+    let files = ["wire/src", "certs/src", "client/src", "segments/src", "node/src"].into_iter().flat_map(sources);
     files.filter(|(name, _)| !name.contains("/tests") && !name.ends_with("/testing.rs")).collect()
 }
 

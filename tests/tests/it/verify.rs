@@ -3,12 +3,13 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
 use beam_node::demo::checks;
+use beam_node::disk::Disk;
 use beam_node::disk::sim::Loss;
 use beam_node::remote::view::RemoteViews;
 use beam_node::verify::compare::What;
 use beam_node::verify::{Report, verify};
-use beam_node::view::storage::keys::{self, Order};
-use beam_node::view::storage::{Batch, Heat, Store, StoreOptions};
+use beam_node::view::storage::keys::Order;
+use beam_node::view::storage::{Batch, Heat, Store};
 use beam_tests::SimCluster;
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
@@ -16,7 +17,7 @@ use beam_wire::message::view::KeyInterval;
 use beam_wire::{Fact, LogIndex, Name, TermId};
 use bytes::Bytes;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -106,8 +107,9 @@ impl Story {
         let cluster = self.cluster.topology.cluster.clone();
         let mut serves = self.cluster.topology.node(view).expect("a node of the topology").serves.clone();
         serves.sort_unstable();
+        let options = self.cluster.store_options();
         move |directory| {
-            let store = Store::open(directory, &cluster, &serves, &StoreOptions::default())?;
+            let store = Store::open(directory, &cluster, &serves, &options)?;
             let mut batch = store.batch();
             change(&store, &mut batch);
             batch.commit()?;
@@ -151,24 +153,7 @@ impl Story {
 /// The first live fact of the subject space.
 fn first_fact(store: &Store) -> Fact {
     let everything = KeyInterval { from: Bytes::new(), to: None };
-    let row = store.snapshot().live_range(Order::Spog, &everything).next().expect("there are facts").unwrap();
-    keys::read_live(Order::Spog, &row.0).unwrap()
-}
-
-/// The largest table file below a directory.
-fn largest_table(directory: &Path) -> Result<PathBuf> {
-    let (mut open, mut largest) = (vec![directory.to_owned()], None);
-    while let Some(directory) = open.pop() {
-        for entry in std::fs::read_dir(directory)? {
-            let (path, size) = entry.map(|e| e.metadata().map(|m| (e.path(), m.len())))??;
-            if path.is_dir() {
-                open.push(path);
-            } else if path.parent().is_some_and(|parent| parent.ends_with("tables")) {
-                largest = largest.max(Some((size, path)));
-            }
-        }
-    }
-    Ok(largest.context("there are no tables")?.1)
+    store.snapshot().live_range(Order::Spog, &everything).unwrap().next().expect("there are facts").unwrap().0
 }
 
 fn name(text: &str) -> Name {
@@ -203,7 +188,7 @@ fn a_bootstrap_from_a_corrupt_replica_is_detected_and_both_are_rebuilt() {
     });
 }
 
-/// A view loses a fact on its disk; later one bit of a table flips. Each time a scan finds the damage, and the view is rebuilt from
+/// A view loses a fact on its disk; later one bit of each segment flips. Each time a scan finds the damage, and the view is rebuilt from
 /// its replicas while queries and writes continue.
 #[test]
 fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
@@ -226,16 +211,11 @@ fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
             story.write(10).await?;
             story.all_agree(true).await.context("after the rebuild and further writes")?;
 
-            // After its bootstrap, its data is in table files.
-            let flip = |directory: &Path| -> Result<()> {
-                let table = largest_table(directory)?;
-                let mut bytes = std::fs::read(&table)?;
-                let at = bytes.len() / 10;
-                bytes[at] ^= 0x10;
-                Ok(std::fs::write(&table, bytes)?)
-            };
             story.cluster.kill_node(&victim, Loss::Nothing).await;
-            flip(&story.cluster.view_directory(&victim))?;
+            let disk = &story.cluster.segment_disks(&victim)[0];
+            for segment in disk.list()?.iter().filter(|file| file.ends_with(".segment")) {
+                disk.corrupt(segment, disk.len(segment)? / 10)?;
+            }
             story.cluster.start_node(&victim).await?;
             // Opening the view may have found it already.
             let report = story.verify(true).await;
@@ -260,7 +240,7 @@ fn a_divergent_view_is_identified_by_its_replicas() {
                 let named = fact.graph != TermId::DEFAULT_GRAPH;
                 [Order::Spog, Order::Posg].into_iter().for_each(|order| batch.put_live(order, &fact, None, Heat::Cold));
                 batch.put_count(&fact.predicate, named, store.count(&fact.predicate, named).unwrap() - 1);
-                let mut progress = store.progress().unwrap();
+                let mut progress = store.progress();
                 progress.facts -= 1;
                 batch.put_progress(&progress);
                 // Forces it to compute its checksums anew.

@@ -6,7 +6,7 @@ use beam_node::demo::checks;
 use beam_node::disk::sim::Loss;
 use beam_node::remote::view::RemoteViews;
 use beam_node::verify::verify;
-use beam_node::view::storage::keys::{Order, read_live};
+use beam_node::view::storage::keys::Order;
 use beam_node::view::storage::{Heat, Store, StoreOptions};
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
@@ -135,7 +135,12 @@ fn an_interrupted_bootstrap_without_facts_is_discarded() {
                 }
             };
             cluster.kill_node(&victim, Loss::Nothing).await;
-            leave_only_the_checkpoint(&cluster.view_directory(&victim), &cluster.topology.cluster, &serves)?;
+            leave_only_the_checkpoint(
+                &cluster.view_directory(&victim),
+                &cluster.topology.cluster,
+                &serves,
+                cluster.store_options(),
+            )?;
             cluster.start_node(&victim).await?;
             checks::until_serving(&env, &clients, PATIENCE).await?;
             cluster.kill_node(&twin, Loss::Nothing).await;
@@ -147,20 +152,13 @@ fn an_interrupted_bootstrap_without_facts_is_discarded() {
 }
 
 /// Deletes the data of a view except for its verdict checkpoint.
-fn leave_only_the_checkpoint(home: &Path, cluster: &Name, serves: &[Served]) -> Result<()> {
+fn leave_only_the_checkpoint(home: &Path, cluster: &Name, serves: &[Served], options: StoreOptions) -> Result<()> {
     let directory = [home.to_path_buf()]
         .into_iter()
         .chain(std::fs::read_dir(home)?.filter_map(|entry| Some(entry.ok()?.path())))
         .find(|directory| directory.join("view.txt").exists())
         .with_context(|| format!("{} has no view", home.display()))?;
-    let options = StoreOptions::default();
-    let kept = {
-        let store = Store::open(&directory, cluster, serves, &options)?;
-        let pieces = store.snapshot().checkpoint_pieces();
-        pieces
-            .map(|row| row.map(|(key, piece)| (Bytes::copy_from_slice(&key), Bytes::copy_from_slice(&piece))))
-            .collect::<Result<Vec<_>, _>>()?
-    };
+    let kept = Store::open(&directory, cluster, serves, &options)?.snapshot().checkpoint_pieces()?.chunk(usize::MAX)?;
     ensure!(!kept.is_empty(), "it has no checkpoint");
     std::fs::remove_dir_all(&directory)?;
     let store = Store::open(&directory, cluster, serves, &options)?;
@@ -187,7 +185,8 @@ fn a_bootstrapped_view_is_verified_even_after_a_restart() {
             let mut serves = cluster.topology.node(&victim).context("the victim")?.serves.clone();
             serves.sort_unstable();
             let (directory, of) = (cluster.view_directory(&victim), cluster.topology.cluster.clone());
-            let open = || Store::open(&directory, &of, &serves, &StoreOptions::default());
+            let options = cluster.store_options();
+            let open = || Store::open(&directory, &of, &serves, &options);
             cluster.kill_node(&victim, Loss::Nothing).await;
             as_copied_without_a_fact(&open()?)?;
             cluster.start_node(&victim).await?;
@@ -206,12 +205,11 @@ fn a_bootstrapped_view_is_verified_even_after_a_restart() {
 /// Leaves the store as a bootstrap from a replica that has lost a fact of the subject space.
 fn as_copied_without_a_fact(store: &Store) -> Result<()> {
     let everything = KeyInterval { from: Bytes::new(), to: None };
-    let row = store.snapshot().live_range(Order::Spog, &everything).next().context("there are facts")??;
-    let fact = read_live(Order::Spog, &row.0)?;
+    let (fact, _) = store.snapshot().live_range(Order::Spog, &everything)?.next().context("there are facts")??;
     let mut batch = store.batch();
     [Order::Spog, Order::Posg].into_iter().for_each(|order| batch.put_live(order, &fact, None, Heat::Cold));
     // Forces it to compute its checksums anew.
     batch.put_checksums_index(LogIndex(0));
     batch.commit()?;
-    Ok(store.finish_copy(&store.progress()?)?)
+    Ok(store.finish_copy(&store.progress())?)
 }

@@ -31,7 +31,7 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // Api nodes copy facts for updates and watchers of any size.
         ViewCopy => (&[View, Api], Some(ClientRole::Admin)),
         // Views copy from replicas and compare checksums with them. Operators do so for backups and checks.
-        ViewCheckpoint | ViewVerify => (&[View], Some(ClientRole::Admin)),
+        ViewCheckpoint | ViewImage | ViewBlock | ViewVerify => (&[View], Some(ClientRole::Admin)),
         // Each entry has the signature of the certificate authority, so it does not matter who passes it on.
         NodeRevocations => (&[Log, View, Api], Some(ClientRole::Admin)),
         NodeMetrics => (&[Api], Some(ClientRole::Admin)),
@@ -84,6 +84,8 @@ mod tests {
         ViewHold       - - -  - - a
         ViewDrop       - - -  - - a
         ViewVerdicts   - - A  - - a
+        ViewImage      - V -  - - a
+        ViewBlock      - V -  - - a
         ViewVerify     - V -  - - a
         ViewLoad       - - A  - - a
         ApiQuery       - - -  r w a

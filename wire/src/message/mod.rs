@@ -47,6 +47,8 @@ pub enum Kind {
     ViewHold = 57,
     ViewDrop = 58,
     ViewVerdicts = 59,
+    ViewImage = 60,
+    ViewBlock = 61,
     ViewVerify = 62,
     ViewLoad = 63,
     ApiQuery = 64,
@@ -68,7 +70,7 @@ pub enum Kind {
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 43] = [
+    pub const ALL: [Kind; 45] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -95,6 +97,8 @@ impl Kind {
         Kind::ViewHold,
         Kind::ViewDrop,
         Kind::ViewVerdicts,
+        Kind::ViewImage,
+        Kind::ViewBlock,
         Kind::ViewVerify,
         Kind::ViewLoad,
         Kind::ApiQuery,

@@ -1,14 +1,16 @@
 //! Calls that views answer.
 //!
 //! This file has the calls that queries and transactions make: look-ups by batches of keys at an exact version, term texts,
-//! verdicts and counts, and the status of a view. `view/copy.rs` has the bootstrap of a new replica, `view/instances.rs` the
+//! verdicts and counts, and the status of a view. `view/{copy,image}.rs` have the bootstrap of a new replica, `view/instances.rs` the
 //! views of a node, and `view/verify.rs` the comparison of replicas.
 
 mod copy;
+mod image;
 mod instances;
 mod verify;
 
 pub use copy::*;
+pub use image::*;
 pub use instances::*;
 pub use verify::*;
 

@@ -7,8 +7,24 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// The id of a term: a type byte, then the value if it fits into 16 bytes, or else the first 16 bytes of a hash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TermId(pub [u8; 17]);
+
+/// The order of the bytes. Views sort and search ids all the time, and the derived comparison would call `memcmp`.
+impl Ord for TermId {
+    #[inline]
+    fn cmp(&self, other: &TermId) -> std::cmp::Ordering {
+        let ([a @ .., last_a], [b @ .., last_b]) = (self.0, other.0);
+        u128::from_be_bytes(a).cmp(&u128::from_be_bytes(b)).then(last_a.cmp(&last_b))
+    }
+}
+
+impl PartialOrd for TermId {
+    #[inline]
+    fn partial_cmp(&self, other: &TermId) -> Option<std::cmp::Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 const IRI: u8 = 0x01;
 const BLANK: u8 = 0x02;

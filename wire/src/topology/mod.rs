@@ -115,6 +115,8 @@ pub struct View {
     pub scan_hours: Option<u32>,
     /// The maximum number of concurrent calls to a view. Further calls are rejected.
     pub calls: Option<u32>,
+    /// The memory in which a view keeps parts of its data for reading, in MiB.
+    pub cache_mib: Option<u32>,
 }
 
 /// `[query]`. Api nodes have defaults for missing settings.

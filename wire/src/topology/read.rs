@@ -172,8 +172,9 @@ fn view(mut section: Section<'_>) -> View {
     let copy_mib_per_second = section.integer("copy_mib_per_second", 1..=1 << 20).map(|n| n.value as u32);
     let scan_hours = section.integer("scan_hours", 0..=100_000).map(|n| n.value as u32);
     let calls = section.integer("calls", 1..=1 << 20).map(|n| n.value as u32);
+    let cache_mib = section.integer("cache_mib", 16..=1 << 20).map(|n| n.value as u32);
     section.end();
-    View { history, checkpoint, copy_mib_per_second, scan_hours, calls }
+    View { history, checkpoint, copy_mib_per_second, scan_hours, calls, cache_mib }
 }
 
 fn query(mut section: Section<'_>) -> Query {

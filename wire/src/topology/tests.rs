@@ -80,6 +80,7 @@ checkpoint = 500
 copy_mib_per_second = 50
 scan_hours = 0
 calls = 99
+cache_mib = 64
 [query]
 memory_mib = 256
 hedge = false
@@ -107,6 +108,7 @@ writes = 500
         history: Some(1000),
         checkpoint: Some(500),
         copy_mib_per_second: Some(50),
+        cache_mib: Some(64),
         scan_hours: Some(0),
         calls: Some(99),
     };

@@ -237,6 +237,22 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", CheckpointChunk { at: version(), pieces });
             names::<ViewCheckpoint>(kind)
         }
+        Kind::ViewImage => {
+            samples.add("one", ViewImage { serves: vec![Served { space: Space::Term, range: Range::ALL }], layout: 2 });
+            let file = FileHashes { bytes: 700, block_bytes: 512, blocks: vec![1, u64::MAX] };
+            samples.add("segment", ImageChunk::Segment(file.clone()));
+            samples.add("history", ImageChunk::History(file));
+            samples.add("rows", ImageChunk::Rows { table: 5, rows: vec![("head".into(), "value".into())] });
+            samples.add("end", ImageChunk::End { progress: "progress".into() });
+            names::<ViewImage>(kind)
+        }
+        Kind::ViewBlock => {
+            let file = FileHashes { bytes: 5, block_bytes: 512, blocks: vec![1] }.id();
+            let serves = vec![Served { space: Space::Term, range: Range::ALL }];
+            samples.add("one", ViewBlock { serves, file, block: 300 });
+            samples.add("one", FileBlock { bytes: "block".into() });
+            names::<ViewBlock>(kind)
+        }
         Kind::ViewRules => {
             samples.add("one", ViewRules);
             samples.add("format", ViewRulesReply { at: LogIndex(70_000), format: Some(2) });

@@ -137,7 +137,7 @@ impl Applier {
     pub fn open(store: Store, options: ApplyOptions) -> Result<Applier, StorageError> {
         let ranges = ChecksumRanges::of(&HeldRanges::new(&options.serves));
         let checksums = load_checksums(&store, &ranges, drop)?;
-        let progress = store.progress()?;
+        let progress = store.progress();
         let (mut verdicts, outcomes) = checkpoint::load(&store.snapshot())?;
         let (judged, applied) = (verdicts.judged(), progress.applied);
         if judged > applied {

@@ -149,11 +149,16 @@ impl FactWriter {
         for row in of_subjects.live.iter().chain(&of_objects.live).filter(|row| row.heat != Heat::Cold) {
             batch.put_hot(&row.fact, row.inserted.is_some(), row.since);
         }
-        of_objects.live.extend(of_subjects.live.iter().filter(|row| row.by_object));
+        for Live { fact, inserted, heat, by_object, .. } in &of_subjects.live {
+            batch.put_fact(if *by_object { &Order::ALL } else { orders(Space::Subject) }, fact, *inserted, *heat);
+        }
+        for Live { fact, inserted, heat, .. } in &of_objects.live {
+            batch.put_fact(orders(Space::Object), fact, *inserted, *heat);
+        }
         of_objects.past.extend(of_subjects.past.iter().filter(|past| past.by_object));
-        write_order(batch, Order::Spog, &mut of_subjects);
-        write_order(batch, Order::Posg, &mut of_subjects);
-        write_order(batch, Order::Opsg, &mut of_objects);
+        write_past(batch, Order::Spog, &mut of_subjects);
+        write_past(batch, Order::Posg, &mut of_subjects);
+        write_past(batch, Order::Opsg, &mut of_objects);
         Ok([of_subjects, of_objects].map(|changes| {
             let mut deletions: Vec<Deletion> = changes.past.into_iter().map(|past| past.version).collect();
             deletions.sort_by_key(|deletion| deletion.deleted);
@@ -172,11 +177,11 @@ impl FactWriter {
         writes.sort_unstable_by(|a, b| {
             compare(order, &a.fact, &b.fact).then(a.index.cmp(&b.index)).then(a.insert.cmp(&b.insert))
         });
-        let mut changes = Changes::default();
+        let (mut changes, snapshot) = (Changes::default(), self.store.snapshot());
         for writes in writes.chunk_by(|a, b| a.fact == b.fact) {
             let Write { fact, ranges, .. } = writes[0];
             let (ranges, by_object) = (ranges.into_iter().flatten().map(|range| range as usize), ranges[1].is_some());
-            let found = self.store.find(order, &fact)?;
+            let found = snapshot.find(order, &fact)?;
             let (mut live, mut since, mut rises) = (found.live, LogIndex(0), false);
             if let Some(inserted) = found.live
                 && let Some(cleared) = unsettled.cleared_at(&fact.graph, inserted)
@@ -257,7 +262,7 @@ impl FactWriter {
         for (fact, live) in cooled {
             for (space, id) in [(Space::Subject, &fact.subject), (Space::Object, &fact.object)] {
                 if self.ranges.find(space, id.point()).is_some() {
-                    orders(space).iter().for_each(|order| batch.put_live(*order, &fact, live, Heat::Cold));
+                    batch.put_fact(orders(space), &fact, live, Heat::Cold);
                 }
             }
             batch.remove_hot(&fact);
@@ -266,12 +271,8 @@ impl FactWriter {
     }
 }
 
-/// Writes the rows of one order, sorted by their keys.
-fn write_order(batch: &mut Batch<'_>, order: Order, changes: &mut Changes) {
-    changes.live.sort_unstable_by(|a, b| compare(order, &a.fact, &b.fact));
-    for Live { fact, inserted, heat, .. } in &changes.live {
-        batch.put_live(order, fact, *inserted, *heat);
-    }
+/// Writes the past versions of one order, sorted by their keys.
+fn write_past(batch: &mut Batch<'_>, order: Order, changes: &mut Changes) {
     // Versions of one fact may be in any order: their keys differ.
     changes.past.sort_unstable_by(|a, b| compare(order, &a.version.fact, &b.version.fact));
     for Past { version: Deletion { fact, deleted, inserted }, .. } in &changes.past {

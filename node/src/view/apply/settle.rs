@@ -4,8 +4,8 @@
 //! finds these rows.
 
 use super::applier::{Applied, Applier, ApplyError};
-use crate::view::storage::keys::{Order, read_index, read_live};
-use crate::view::storage::{HeldRanges, StorageError};
+use crate::view::storage::HeldRanges;
+use crate::view::storage::keys::{Key, Order};
 use beam_wire::message::view::KeyInterval;
 use beam_wire::{LogIndex, Range, Space};
 use bytes::Bytes;
@@ -38,15 +38,13 @@ impl Applier {
         let sweep = self.sweep.take().unwrap_or_else(first);
         let (mut facts, mut next) = (Vec::new(), None);
         if self.store.orders().any(|order| order == sweep.order) {
-            let rows = self.store.snapshot().live_range(sweep.order, &KeyInterval { from: sweep.from, to: None });
+            let rows = self.store.snapshot().live_range(sweep.order, &KeyInterval { from: sweep.from, to: None })?;
             for (number, row) in rows.enumerate() {
-                let (key, value) = row?;
+                let (fact, inserted) = row?;
                 if number == ROWS || facts.len() == FACTS {
-                    next = Some(Bytes::copy_from_slice(&key));
+                    next = Some(Bytes::copy_from_slice(Key::live(sweep.order, &fact).as_ref()));
                     break;
                 }
-                let fact = read_live(sweep.order, &key).map_err(StorageError::from)?;
-                let inserted = read_index(&value).map_err(StorageError::from)?;
                 if self.progress.unsettled.cleared_at(&fact.graph, inserted).is_some() {
                     facts.push(fact);
                 }

@@ -55,8 +55,9 @@ impl TermWriter {
         // checksum.
         unknown.sort_unstable_by_key(|(id, index, ..)| (*id, *index));
         unknown.dedup_by_key(|(id, ..)| *id);
+        let snapshot = self.store.snapshot();
         for (id, index, range, term) in unknown {
-            if !self.store.has_term(id)? {
+            if !snapshot.has_term(id)? {
                 let term = codec::encode(term);
                 batch.put_term(id, &term);
                 checksums.add(index, range, hash_term(id, &term));

@@ -10,17 +10,18 @@
 //!   to compare with.
 //! - If all agree, the copy is accepted. Until then the store is marked as not compared, and a view that stops earlier
 //!   repeats the comparison after its next start.
+//!
+//! An image brings the checksums of its source along, so the view first scans its own disk.
 
 use crate::remote::view::RemoteViews;
 use crate::verify::compare::{Finding, What};
 use crate::verify::verify;
 use crate::view::error::ViewError;
 use crate::view::lifecycle::options::ClusterContext;
-use crate::view::status::SharedStatus;
-use crate::view::storage::Store;
-use beam_wire::Name;
+use crate::view::serve::service::ViewService;
 use beam_wire::env::Env;
 use beam_wire::message::view::{Served, ViewState};
+use beam_wire::{LogIndex, Name};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -59,13 +60,8 @@ impl CopyCheck {
 /// If the view's data was copied and not compared since, waits until the view serves, and compares it. If the copy is
 /// wrong, the view fails, so that it copies again. That happens only once: if the second copy is wrong, too, a third
 /// would be no better, and an operator must look.
-pub async fn compare(
-    env: Env,
-    cluster: ClusterContext,
-    status: Arc<SharedStatus>,
-    store: Store,
-    check: Arc<Mutex<CopyCheck>>,
-) {
+pub async fn compare(service: ViewService, cluster: ClusterContext, check: Arc<Mutex<CopyCheck>>) {
+    let ViewService { env, status, store, .. } = service.clone();
     match store.awaits_comparison() {
         Ok(true) => {}
         Ok(false) => return,
@@ -78,6 +74,11 @@ pub async fn compare(
             ViewState::Draining => return,
             ViewState::Booting | ViewState::Damaged => status.changed_since(version).await,
         }
+    }
+    match store.awaits_scan() {
+        Ok(true) if !scan_image(&service, &check).await => return,
+        Ok(_) => {}
+        Err(error) => return status.fail(ViewError::from(error)),
     }
     let this = Compared { env: &env, views: cluster.views(&env), node: &cluster.node, serves: status.serves() };
     let report = verify(&env, &this.views, false, env.now() + COMPARE_WITHIN).await;
@@ -112,6 +113,23 @@ pub async fn compare(
     {
         status.fail(ViewError::from(error));
     }
+}
+
+/// Compares the data of an image with the checksums that came with it. Returns whether they agree. If not, the view has failed,
+/// and its source is as damaged.
+async fn scan_image(service: &ViewService, check: &Mutex<CopyCheck>) -> bool {
+    let set = |next| std::mem::replace(&mut *check.lock().expect("no holder panics"), next);
+    // Set before the scan, because a failure of the view ends this task.
+    let before = set(CopyCheck::ScanDue);
+    while let Err(why) = service.scan(LogIndex(0), LogIndex(0)).await {
+        if service.status.damage().is_some() {
+            return false;
+        }
+        tracing::info!("the copied files will be scanned again: {why}");
+        service.env.sleep(RETRY_AFTER).await;
+    }
+    set(before);
+    true
 }
 
 /// The view that is compared.

@@ -6,12 +6,12 @@
 //! and checksums are computed at the end, from the copied data.
 
 use super::begin::begin;
-use super::error::{BootstrapError, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
+use super::error::{BootstrapError, COPY_WITHIN, NO_REPLICAS_MAX, PAUSE, SILENCE_MAX, silent};
 use super::intervals::Intervals;
 use super::progress::{Unfinished, Unit};
 use super::received::Received;
-use super::replicas::{holds, parts, usable};
-use super::target::Target;
+use super::replicas::{holds, parts, tie_break, usable};
+use super::target::{Target, wait_for_room};
 use crate::remote::view::{Asking, View, Views};
 use beam_wire::env::Env;
 use beam_wire::message::view::{INTERVALS_MAX, Served, ViewCopy};
@@ -24,15 +24,9 @@ use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// How often a copy that waits for disk space checks for it.
-const DISK_PAUSE: Duration = Duration::from_secs(1);
 /// How often replicas are asked to keep the copied version readable. They may drop it once they have applied a whole
 /// history since the last request, which takes much longer.
 const KEEP_EVERY: Duration = Duration::from_secs(5);
-/// The deadline of a copy request. It is never meant to pass: a source that sends nothing for [`SILENCE_MAX`] is given
-/// up.
-const COPY_WITHIN: Duration = Duration::from_secs(86_400);
-
 /// Units that are copied at the same time: enough for all that a view holds of two partitionings, and to use several
 /// sources at once. Each may take 16 MiB of memory, and is a subscriber of its source's shared scan.
 pub const UNITS_MAX: usize = 8;
@@ -225,12 +219,7 @@ impl<V: Views, T: Target> Bootstrap<V, T> {
     /// Writes the received records, then saves that they are no longer missing.
     async fn write(&self, unit: usize, served: Served, received: Received) -> Result<(), BootstrapError<T::Error>> {
         let Received { facts, terms, done, oldest, .. } = received;
-        if !self.target.has_room() {
-            tracing::warn!("the disk is nearly full: copying pauses until there is space");
-            while !self.target.has_room() {
-                self.env.sleep(DISK_PAUSE).await;
-            }
-        }
+        wait_for_room(&self.env, || self.target.has_room()).await;
         self.target.ready().await;
         let (target, records) = (self.target.clone(), facts.len() + terms.len());
         let written = self.env.blocking_aside(move || target.put(served.space, &facts, terms)).await;
@@ -282,11 +271,6 @@ impl<V: Views, T: Target> Bootstrap<V, T> {
     fn state(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
     }
-}
-
-/// Orders views differently for each copying node, but always in the same way for one node.
-fn tie_break(node: &Name, view: &Name) -> [u8; 32] {
-    blake3::hash(format!("{node} {view}").as_bytes()).into()
 }
 
 fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {

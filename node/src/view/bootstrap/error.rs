@@ -5,6 +5,10 @@ use std::time::Duration;
 
 /// A source that sends nothing for this long is given up.
 pub const SILENCE_MAX: Duration = Duration::from_secs(20);
+/// The deadline of a copy request. It is never meant to pass: a source that sends nothing for [`SILENCE_MAX`] is given
+/// up.
+pub const COPY_WITHIN: Duration = Duration::from_secs(86_400);
+
 /// The longest pause before the copy looks for a source again.
 pub const PAUSE: Duration = Duration::from_millis(250);
 /// The copy fails after no view has held the missing ranges for this long. The views of a restarted cluster take less

@@ -1,6 +1,9 @@
 //! Bootstrapping a view from its replicas: it copies their data as of one version, and follows the log from there.
 //!
-//! The copying side ([`copy`]) picks replicas ([`replicas`]), copies a verdict checkpoint ([`begin`]), and then all
+//! A replica with the same ranges sends its files ([`image`]). All others, and those of older releases, send rows, which
+//! become segments as they arrive.
+//!
+//! For rows, the copying side ([`copy`]) picks replicas ([`replicas`]), copies a verdict checkpoint ([`begin`]), and then all
 //! ranges of the view. It checks the received data ([`received`]), and saves its progress ([`progress`]), so that it
 //! can resume. It writes to a [`target`]: a view's store, or a backup. Once the view serves, the copied data is
 //! compared with the replicas ([`compare`]).
@@ -12,6 +15,7 @@ mod begin;
 pub mod compare;
 pub mod copy;
 pub mod error;
+pub mod image;
 pub mod intervals;
 pub mod progress;
 mod received;

@@ -2,7 +2,10 @@
 
 use crate::remote::view::View;
 use beam_wire::message::view::Served;
-use beam_wire::{LogIndex, Point, Range};
+use beam_wire::{LogIndex, Name, Point, Range};
+
+/// Applying this many facts takes seconds, however few entries they are in.
+const FACTS_WORTH_COPYING: u64 = 250_000;
 
 /// Views that a copy may come from: they answer, are not being bootstrapped themselves, and the log, which begins at
 /// `first`, continues from their position.
@@ -16,11 +19,12 @@ pub fn with_checkpoint(usable: &[View], first: LogIndex) -> impl Iterator<Item =
     usable.iter().filter(move |view| view.status.checkpoint.next() >= first)
 }
 
-/// Whether views hold all of these ranges, and one has applied more than `entries` entries: copying is then faster than
-/// reading the log.
+/// Whether views hold all of these ranges, and one has applied more than `entries` entries or has many facts:
+/// copying is then faster than reading the log.
 pub fn are_ahead(table: &[View], serves: &[Served], entries: u64) -> bool {
     let usable = usable(table, LogIndex(0));
-    hold_all(&usable, serves) && usable.iter().any(|view| view.status.applied.0 > entries)
+    hold_all(&usable, serves)
+        && usable.iter().any(|view| view.status.applied.0 > entries || view.status.facts > FACTS_WORTH_COPYING)
 }
 
 /// Whether all of these ranges can be copied, and the log, which begins at `first`, continues from the copy.
@@ -55,4 +59,20 @@ pub fn parts(served: Served, usable: &[View]) -> Option<Vec<Served>> {
         }
         first = Point(last.0 + 1);
     }
+}
+
+/// The views whose image a node can copy, best first: they hold exactly its ranges. Those of other datacenters count only if
+/// the own one does not have the data in any partitioning.
+pub fn with_image(table: &[View], node: &Name, serves: &[Served], first: LogIndex) -> Vec<View> {
+    let usable = usable(table, first);
+    let at_home = hold_all(&usable.iter().filter(|view| view.home).cloned().collect::<Vec<_>>(), serves);
+    let same = with_checkpoint(&usable, first).filter(|view| view.status.serves == serves && view.home == at_home);
+    let mut sources: Vec<View> = same.filter(|view| view.node != *node).cloned().collect();
+    sources.sort_by_cached_key(|view| tie_break(node, &view.node));
+    sources
+}
+
+/// Orders views differently for each copying node, but always in the same way for one node.
+pub fn tie_break(node: &Name, view: &Name) -> [u8; 32] {
+    blake3::hash(format!("{node} {view}").as_bytes()).into()
 }

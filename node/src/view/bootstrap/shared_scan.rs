@@ -104,6 +104,11 @@ impl SharedScan {
         Subscription { shared: self.shared.clone(), space, buffer: receiver }
     }
 
+    /// Counts bytes that are sent beside the scan towards its rate limit, and waits until that allows more.
+    pub async fn pace(&self, bytes: u64) {
+        self.shared.pace(bytes).await;
+    }
+
     /// The number of slices read so far. Many subscribers need hardly more than one does.
     pub fn slices(&self) -> u64 {
         self.shared.slices.load(Ordering::Relaxed)

@@ -7,7 +7,7 @@
 //! slices.
 
 use super::intervals::{Intervals, contains};
-use crate::view::storage::keys::{ID_BYTES, Order, read_index, read_live, read_past_key};
+use crate::view::storage::keys::{ID_BYTES, Key, Order, read_past_key};
 use crate::view::storage::{Scan, Snapshot, StorageError, StoredBytes};
 use beam_wire::message::view::{CopiedFact, CopiedTerm, CopyChunk, KeyInterval};
 use beam_wire::{LogIndex, Point, Range, Space, TermId};
@@ -59,10 +59,10 @@ pub struct Wanted {
 impl Slice {
     /// Reads records from a key on, at most up to `end`.
     pub fn read(snapshot: &Snapshot, space: Space, from: Bytes, end: Option<Bytes>) -> Result<Slice, StorageError> {
-        let oldest = snapshot.progress()?.oldest;
+        let oldest = snapshot.progress().oldest;
         let window = KeyInterval { from: from.clone(), to: end.clone() };
         let (records, next) = match space {
-            Space::Term => terms(snapshot.terms_range(&window))?,
+            Space::Term => terms(snapshot.terms_range(&window)?)?,
             Space::Subject => versions(snapshot, Order::Spog, &window)?,
             Space::Object => versions(snapshot, Order::Opsg, &window)?,
         };
@@ -185,16 +185,9 @@ fn terms(scan: Scan) -> Result<Read, StorageError> {
 
 /// Live and past versions of facts, in the order of the facts' keys.
 fn versions(snapshot: &Snapshot, order: Order, window: &KeyInterval) -> Result<Read, StorageError> {
-    let unsettled = snapshot.progress()?.unsettled;
-    let mut live = PeekableScan::new(snapshot.live_range(order, window), move |key, value| {
-        if key.len() < ID_BYTES {
-            return Err(StorageError::Damaged(format!("a key of {} bytes is no key of a fact", key.len())));
-        }
-        let inserted = read_index(&value)?;
-        let deleted = match unsettled.clears.is_empty() {
-            true => None,
-            false => unsettled.cleared_at(&read_live(order, &key)?.graph, inserted),
-        };
+    let unsettled = snapshot.progress().unsettled.clone();
+    let mut live = PeekableScan::new(snapshot.live_range(order, window)?, move |fact, inserted| {
+        let (key, deleted) = (Key::live(order, &fact).as_ref().into(), unsettled.cleared_at(&fact.graph, inserted));
         Ok(Record { key, inserted, deleted, text: StoredBytes::empty() })
     });
     let mut past = PeekableScan::new(snapshot.past_range(order, window), |key, _| {
@@ -224,9 +217,9 @@ struct PeekableScan {
 }
 
 impl PeekableScan {
-    fn new(
-        scan: Scan,
-        read: impl Fn(StoredBytes, StoredBytes) -> Result<Record, StorageError> + 'static,
+    fn new<K, V>(
+        scan: impl Iterator<Item = Result<(K, V), StorageError>> + 'static,
+        read: impl Fn(K, V) -> Result<Record, StorageError> + 'static,
     ) -> PeekableScan {
         let records = scan.map(move |row| row.and_then(|(key, value)| read(key, value)));
         let records: Box<dyn Iterator<Item = _>> = Box::new(records);

@@ -4,9 +4,14 @@ use super::progress::Unfinished;
 use crate::view::disk_space::Reserve;
 use crate::view::storage::{Progress, Rules, StorageError, Store, orders};
 use crate::view::verdicts::checkpoint;
+use beam_wire::env::Env;
 use beam_wire::{Fact, LogIndex, Space, TermId, Version};
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use std::time::Duration;
+
+/// How often a copy that waits for disk space checks for it.
+const DISK_PAUSE: Duration = Duration::from_secs(1);
 
 /// Where a copy is written.
 pub trait Target: Clone + Send + Sync + 'static {
@@ -66,10 +71,7 @@ impl Target for Store {
     }
 
     fn put(&self, space: Space, facts: &[FactVersion], terms: Vec<(TermId, Bytes)>) -> Result<(), StorageError> {
-        for order in orders(space) {
-            self.ingest_facts(*order, facts)?;
-        }
-        self.ingest_terms(terms)
+        self.ingest(facts.iter().map(|version| (orders(space), version)), &terms)
     }
 
     fn has_room(&self) -> bool {
@@ -82,5 +84,15 @@ impl Target for Store {
         let rules =
             checkpoint::load(&self.snapshot())?.0.rules().map(|rules| Rules { epoch: at.epoch, ..rules.clone() });
         Store::finish_copy(self, &Progress { applied: at.index, oldest, rules, ..Progress::default() })
+    }
+}
+
+/// Waits while the disk of a copy is nearly full.
+pub(super) async fn wait_for_room(env: &Env, has_room: impl Fn() -> bool) {
+    if !has_room() {
+        tracing::warn!("the disk is nearly full: copying pauses until there is space");
+        while !has_room() {
+            env.sleep(DISK_PAUSE).await;
+        }
     }
 }

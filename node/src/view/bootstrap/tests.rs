@@ -19,7 +19,9 @@ use crate::view::verdicts::checkpoint;
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Entry;
-use beam_wire::message::view::{CheckpointChunk, CopyChunk, Served, ViewCopy, ViewState};
+use beam_wire::message::view::{
+    CheckpointChunk, CopyChunk, FileBlock, Served, ViewBlock, ViewCopy, ViewImage, ViewState,
+};
 use beam_wire::message::{Call, Kind};
 use beam_wire::{CallError, Code, LogIndex, Name, Range, Space};
 use bytes::Bytes;
@@ -33,6 +35,8 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+
+mod image;
 
 /// A view from which others copy.
 struct Source {
@@ -57,6 +61,7 @@ impl Source {
         while applier.next().0 <= applied {
             let until = (applier.next().0 + 9).min(applied);
             applier.apply(&run(entries, applier.next(), until)).unwrap();
+            store.fold_and_merge(false).unwrap();
         }
         let status = Arc::new(SharedStatus::new(serves, Applied::default()));
         status.set_applied(applier.applied());
@@ -80,8 +85,7 @@ impl Source {
     }
 
     fn pieces(&self) -> Vec<(Bytes, Bytes)> {
-        let scan = self.store.snapshot().checkpoint_pieces();
-        scan.map(|row| row.map(|(k, v)| (Bytes::copy_from_slice(&k), Bytes::copy_from_slice(&v))).unwrap()).collect()
+        self.store.snapshot().checkpoint_pieces().unwrap().chunk(usize::MAX).unwrap()
     }
 
     fn chunks(&self, request: &dyn Any) -> BoxStream<'static, Box<dyn Any + Send>> {
@@ -93,6 +97,15 @@ impl Source {
                 Some((subscription.next().await.unwrap()?, subscription))
             });
             return chunks.flat_map(stream::iter).map(|chunk| Box::new(chunk) as Box<dyn Any + Send>).boxed();
+        }
+        if request.is::<ViewImage>() {
+            let mut image = self.store.snapshot().image().unwrap();
+            return stream::iter(std::iter::from_fn(move || Some(Box::new(image.read().unwrap()?) as _))).boxed();
+        }
+        if let Some(ViewBlock { file, block, .. }) = request.downcast_ref() {
+            let file = self.store.snapshot().files().find(|found| found.id() == file).cloned();
+            let block = file.map(|file| FileBlock { bytes: file.block(*block as usize).unwrap().into() });
+            return stream::iter(block.map(|block| Box::new(block) as _)).boxed();
         }
         let at = checkpoint::version(&self.store.snapshot()).unwrap().unwrap();
         let chunks: Vec<_> = self.pieces().chunks(2).map(|pieces| pieces.to_vec()).collect();
@@ -182,10 +195,10 @@ impl Views for Cluster {
             // A checkpoint is copied completely or not at all, so only the first piece of the first one is lost.
             let number = sent.fetch_add(1, Ordering::Relaxed) + 1;
             let fails = is_gone
-                || if C::KIND == Kind::ViewCopy {
+                || if matches!(C::KIND, Kind::ViewCopy | Kind::ViewBlock) {
                     one_in < u32::MAX && chance.lock().unwrap().random_ratio(1, one_in)
                 } else {
-                    number == 1
+                    number == 1 && C::KIND == Kind::ViewCheckpoint
                 };
             async move {
                 if silent {
@@ -206,7 +219,7 @@ impl Views for Cluster {
 }
 
 fn opened(directory: &Path, serves: &[Served]) -> Store {
-    Store::open(directory, &model::cluster(), serves, &StoreOptions::default()).unwrap()
+    Store::open(directory, &model::cluster(), serves, &StoreOptions::tiny()).unwrap()
 }
 
 /// Copies until everything is there. The copying view is killed several times.

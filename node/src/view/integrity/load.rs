@@ -11,7 +11,7 @@ use beam_wire::LogIndex;
 
 /// Whether the checksums are stored, or the store is empty.
 pub fn has_checksums(store: &Store, ranges: &ChecksumRanges) -> Result<bool, StorageError> {
-    let applied = store.progress()?.applied;
+    let applied = store.progress().applied;
     Ok(applied == LogIndex(0) || store.checksums(ranges, applied)?.is_some())
 }
 
@@ -22,7 +22,7 @@ pub fn load_checksums(
     ranges: &ChecksumRanges,
     on_read: impl FnMut(u64),
 ) -> Result<Vec<Checksum>, StorageError> {
-    let mut progress = store.progress()?;
+    let mut progress = store.progress();
     if let Some(stored) = store.checksums(ranges, progress.applied)? {
         return Ok(stored);
     }

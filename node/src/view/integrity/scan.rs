@@ -6,12 +6,13 @@
 
 use crate::view::storage::checksums::{Checksum, ChecksumRanges, hash_fact, hash_past_version, hash_term};
 use crate::view::storage::keys::{self, Order};
-use crate::view::storage::{Scan as Rows, Snapshot, StorageError, Store, orders, read_counter};
+use crate::view::storage::{self, LiveScan, Snapshot, StorageError, Store, StoredFile, orders, read_counter};
 use crate::view::verdicts::checkpoint;
 use beam_wire::message::view::{KeyInterval, RangeChecksum, ScanReport, Served};
-use beam_wire::{Fact, LogIndex, Space, TermId};
+use beam_wire::{Fact, LogIndex, SetHash, Space, TermId};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 /// Rows in a slice, which take a few milliseconds to read.
 const SLICE_ROWS: usize = if cfg!(test) { 7 } else { 4096 };
@@ -22,6 +23,8 @@ pub struct Scan {
     ranges: ChecksumRanges,
     /// Past versions are included if they were deleted after the first index, up to and including the second.
     deleted: (LogIndex, LogIndex),
+    /// The blocks of files that are still to be checked. Rows alone would not show all damage: parts of files are in memory.
+    blocks: Vec<(Arc<StoredFile>, usize)>,
     next: VecDeque<Part>,
     rows: Option<(Part, Rows)>,
     found: BTreeMap<Part, Vec<Checksum>>,
@@ -44,6 +47,12 @@ enum Part {
     Terms,
     Counters,
     Checkpoint,
+}
+
+/// The rows of a part.
+enum Rows {
+    Live(Order, LiveScan),
+    Stored(storage::Scan),
 }
 
 /// The number of facts per predicate, in the default graph (false) and in named graphs (true).
@@ -75,6 +84,7 @@ pub fn compute_checksums(
     let mut scan = Scan::new(store.snapshot(), ranges.clone(), (LogIndex(0), LogIndex(0)));
     // One order per space suffices. The one that is sorted by predicate also gives the counters.
     scan.next.retain(|part| matches!(part, Part::Live(Order::Posg | Order::Opsg) | Part::Terms));
+    scan.blocks.clear();
     let mut reported = 0;
     while scan.slice()?.is_some() {
         on_read(scan.records - reported);
@@ -102,7 +112,9 @@ impl Scan {
         }
         // Counters are compared with the facts, so they are read after those.
         next.extend([Part::Counters, Part::Checkpoint]);
+        let blocks = snapshot.files().flat_map(|file| (0..file.hashes().blocks.len()).rev().map(|i| (file.clone(), i)));
         Scan {
+            blocks: blocks.collect(),
             snapshot,
             ranges,
             deleted,
@@ -121,50 +133,63 @@ impl Scan {
 
     /// Reads the next slice. Returns its size in bytes; none when everything was read.
     pub fn slice(&mut self) -> Result<Option<u64>, StorageError> {
+        if let Some((file, block)) = self.blocks.pop() {
+            return Ok(Some(file.block(block)?.len() as u64));
+        }
         let (part, mut rows) = match self.rows.take() {
             Some(rows) => rows,
             None => {
                 let Some(part) = self.next.pop_front() else { return Ok(None) };
                 self.found.insert(part, self.ranges.empty());
-                (part, self.open(part))
+                (part, self.open(part)?)
             }
         };
         let mut bytes = 0;
         for _ in 0..SLICE_ROWS {
-            let Some(row) = rows.next() else {
+            let Some(read) = self.read(part, &mut rows)? else {
                 self.end(part, &rows)?;
                 return Ok(Some(bytes));
             };
-            let (key, value) = row?;
-            bytes += (key.len() + value.len()) as u64;
+            bytes += read as u64;
             self.records += 1;
-            self.add(part, &key, &value)?;
         }
         self.rows = Some((part, rows));
         Ok(Some(bytes))
     }
 
-    fn open(&self, part: Part) -> Rows {
+    fn open(&self, part: Part) -> Result<Rows, StorageError> {
         let all = KeyInterval { from: Bytes::new(), to: None };
-        match part {
-            Part::Live(order) => self.snapshot.live_range(order, &all),
-            Part::Past(order) => self.snapshot.past_range(order, &all),
-            Part::Hot => self.snapshot.hot_rows(),
-            Part::Terms => self.snapshot.terms_range(&all),
-            Part::Counters => self.snapshot.counters(),
-            Part::Checkpoint => self.snapshot.checkpoint_pieces(),
+        Ok(match part {
+            Part::Live(order) => Rows::Live(order, self.snapshot.live_range(order, &all)?),
+            Part::Past(order) => Rows::Stored(self.snapshot.past_range(order, &all)),
+            Part::Hot => Rows::Stored(self.snapshot.hot_rows()),
+            Part::Terms => Rows::Stored(self.snapshot.terms_range(&all)?),
+            Part::Counters => Rows::Stored(self.snapshot.counters()),
+            Part::Checkpoint => Rows::Stored(self.snapshot.checkpoint_pieces()?),
+        })
+    }
+
+    /// Reads one row. Returns its size in bytes; none at the end.
+    fn read(&mut self, part: Part, rows: &mut Rows) -> Result<Option<usize>, StorageError> {
+        match rows {
+            Rows::Live(order, rows) => {
+                let Some((fact, inserted)) = rows.next().transpose()? else { return Ok(None) };
+                if *order == Order::Posg {
+                    self.count(&fact)?;
+                }
+                self.add_hash(part, term_of(part.space(), &fact), hash_fact(&fact, inserted))?;
+                Ok(Some(3 * keys::ID_BYTES))
+            }
+            Rows::Stored(rows) => {
+                let Some((key, value)) = rows.next().transpose()? else { return Ok(None) };
+                self.add(part, &key, &value).map(|()| Some(key.len() + value.len()))
+            }
         }
     }
 
     fn add(&mut self, part: Part, key: &[u8], value: &[u8]) -> Result<(), StorageError> {
         let (id, hash) = match part {
-            Part::Live(order) => {
-                let fact = keys::read_live(order, key)?;
-                if order == Order::Posg {
-                    self.count(&fact)?;
-                }
-                (term_of(part.space(), &fact), hash_fact(&fact, keys::read_index(value)?))
-            }
+            Part::Live(_) => unreachable!("live facts are not read as bytes"),
             Part::Past(order) => {
                 let (fact, deleted, inserted) = keys::read_past(order, key)?;
                 let (after, until) = self.deleted;
@@ -174,8 +199,8 @@ impl Scan {
                 (term_of(part.space(), &fact), hash_past_version(&fact, inserted, deleted))
             }
             Part::Terms => {
-                let id = key.try_into().map_err(|_| StorageError::Damaged("the id of a term is invalid".into()))?;
-                (TermId(id), hash_term(&TermId(id), value))
+                let id = keys::read_id(key)?;
+                (id, hash_term(&id, value))
             }
             Part::Hot => return self.add_hot(&keys::read_live(Order::Spog, key)?),
             Part::Counters => {
@@ -189,6 +214,11 @@ impl Scan {
             }
             Part::Checkpoint => return self.checkpoint.add(key, value),
         };
+        self.add_hash(part, id, hash)
+    }
+
+    /// Adds a record to the checksum of the range that contains a term.
+    fn add_hash(&mut self, part: Part, id: TermId, hash: SetHash) -> Result<(), StorageError> {
         let range = self.find_range(part, id)?;
         let checksum = &mut self.found.get_mut(&part).expect("the part was opened")[range];
         checksum.count += 1;
@@ -224,11 +254,11 @@ impl Scan {
 
     /// Compares the counts of a part that was read completely.
     fn end(&mut self, part: Part, read: &Rows) -> Result<(), StorageError> {
+        if let Rows::Live(order, read) = read {
+            self.hot.entry(*order).or_default().marks = read.hot_marks();
+        }
         match part {
-            Part::Live(order) => {
-                self.end_counting()?;
-                self.hot.entry(order).or_default().marks = read.hot_marks();
-            }
+            Part::Live(_) => self.end_counting()?,
             Part::Hot => {
                 if let Some((order, Hot { marks, rows })) = self.hot.iter().find(|(_, hot)| hot.marks != hot.rows) {
                     let marked = Part::Live(*order).name();
@@ -238,7 +268,7 @@ impl Scan {
                 }
             }
             Part::Counters => {
-                let (counter, count) = (self.snapshot.progress()?.facts, self.counts.values().sum::<u64>());
+                let (counter, count) = (self.snapshot.progress().facts, self.counts.values().sum::<u64>());
                 if counter != count {
                     self.miscounted
                         .get_or_insert(format!("the counter of all facts is {counter}, but there are {count}"));
@@ -309,7 +339,7 @@ impl Scan {
     }
 
     /// The result, to be compared with other views.
-    pub fn scanned(&self) -> Result<ScanReport, StorageError> {
+    pub fn scanned(&self) -> ScanReport {
         let mut past = Vec::new();
         for (space, order) in [(Space::Subject, Order::Spog), (Space::Object, Order::Opsg)] {
             if let Some(found) = self.found.get(&Part::Past(order)) {
@@ -317,8 +347,8 @@ impl Scan {
                 past.extend_from_slice(&checksums[self.ranges.of_space(space)]);
             }
         }
-        let oldest = self.snapshot.progress()?.oldest.max(self.snapshot.prunable());
-        Ok(ScanReport { past, oldest, records: self.records })
+        let oldest = self.snapshot.progress().oldest.max(self.snapshot.prunable());
+        ScanReport { past, oldest, records: self.records }
     }
 }
 

@@ -1,20 +1,28 @@
 //! Gets the data of a view that has none: from its replicas, or by reading the log from its beginning.
 
+use super::options::ClusterContext;
 use super::retained::RetainedLog;
 use super::run::{Lifecycle, checkpoint_of};
 use crate::remote::log::RemoteLog;
-use crate::remote::view::{RemoteViews, Views};
+use crate::remote::view::{RemoteViews, View, Views};
 use crate::view::bootstrap::copy::Bootstrap;
 use crate::view::bootstrap::error::BootstrapError;
+use crate::view::bootstrap::image::{ImageCopy, ImageError};
 use crate::view::bootstrap::replicas;
 use crate::view::error::ViewError;
 use crate::view::storage::Store;
 use beam_wire::LogIndex;
+use beam_wire::message::log::BODY_BYTES_MAX;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use std::fmt;
 use std::time::Duration;
 
 /// How long a view without data looks for replicas before it reads the log from its beginning.
 const DISCOVERY_MAX: Duration = Duration::from_secs(2);
+
+/// A log of this size is applied in about the time that finding replicas may take.
+const SHORT_LOG_BYTES: u64 = 32 << 20;
 
 /// How a view without data gets it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +55,10 @@ impl Lifecycle {
     /// Copies from replicas, unless reading the log is as fast. Returns the store, ready to follow the log from.
     pub(super) async fn fill(&self, mut store: Store, must_copy: bool) -> Result<Store, ViewError> {
         let Some(cluster) = &self.cluster else { return Ok(store) };
+        if store.has_unfinished_image()? {
+            drop(store);
+            store = self.discard_data().await?;
+        }
         let log = &cluster.log;
         let start = match (must_copy, store.has_unfinished_copy()?) {
             (true, _) => Some(Start::LogTruncated),
@@ -67,6 +79,12 @@ impl Lifecycle {
         tracing::info!("this view {start}");
         if start == Start::NoReplicas {
             return self.without_copy(store).await;
+        }
+        if !store.has_unfinished_copy()? {
+            store = self.copy_image(cluster, &views, store).await?;
+            if store.progress().applied > LogIndex(0) {
+                return Ok(store);
+            }
         }
         loop {
             let (env, serves, status) = (self.env.clone(), &self.options.serves, self.status.clone());
@@ -108,19 +126,82 @@ impl Lifecycle {
         }
     }
 
+    /// Copies the image of a replica with the same ranges. Returns an empty store if none sends it.
+    async fn copy_image(
+        &self,
+        cluster: &ClusterContext,
+        views: &RemoteViews,
+        store: Store,
+    ) -> Result<Store, ViewError> {
+        let (mut store, mut failed, serves) = (self.without_checkpoint(store).await?, Vec::new(), &self.options.serves);
+        loop {
+            self.status.set_copied(Some(0));
+            let first = RetainedLog::ask(&self.env, &cluster.log, None).await.first.unwrap_or_default();
+            let sources = |table: &[View]| replicas::with_image(table, &cluster.node, serves, first);
+            // The views of the own datacenter are the first to report their state, in any order.
+            self.discover(views, |table| !sources(table).is_empty() || table.iter().any(|view| !view.home)).await;
+            let sources = sources(&views.table());
+            let Some(source) = sources.iter().find(|source| !failed.contains(&source.node)) else {
+                return self.without_copy(store).await;
+            };
+            let mut has_advanced = false;
+            let copied = async {
+                let copy = ImageCopy::begin(&self.env, views, source, &store).await?;
+                self.report_checkpoint(&store)?;
+                let report = |facts| {
+                    has_advanced = true;
+                    self.status.add_copied(facts);
+                };
+                copy.finish(&sources, report).await
+            };
+            match copied.await {
+                Ok(at) => {
+                    tracing::info!("this view has copied the files of {} at version {at}", source.node);
+                    return Ok(store);
+                }
+                Err(ImageError::Storage(error)) => return Err(error.into()),
+                Err(ImageError::Source(why)) => tracing::info!("copying the files of {} failed: {why}", source.node),
+            }
+            match has_advanced {
+                // The connection may come back.
+                true => self.env.sleep(DISCOVERY_MAX).await,
+                false => failed.push(source.node.clone()),
+            }
+            if store.has_unfinished_image()? {
+                drop(store);
+                store = self.discard_data().await?;
+            }
+        }
+    }
+
     /// Whether the log is so short that the view reads it without looking for replicas. So the views of a new cluster
     /// start at once.
     async fn is_log_short(&self, log: &RemoteLog) -> bool {
-        let tail = log.tail(false, self.env.now() + DISCOVERY_MAX).await;
-        tail.is_ok_and(|tail| tail.index.0 <= self.options.copy_entries)
+        let deadline = self.env.now() + DISCOVERY_MAX;
+        match log.tail(false, deadline).await.map(|tail| tail.index.0) {
+            Ok(entries) if entries > self.options.copy_entries => false,
+            Ok(entries) if entries * BODY_BYTES_MAX as u64 <= SHORT_LOG_BYTES => true,
+            Ok(_) => {
+                let nodes = log.nodes();
+                let infos: FuturesUnordered<_> = nodes.iter().map(|node| log.info(&node.node, deadline)).collect();
+                let mut answers = infos.filter_map(|info| std::future::ready(info.ok()));
+                answers.next().await.is_none_or(|info| info.bytes <= SHORT_LOG_BYTES)
+            }
+            Err(_) => false,
+        }
     }
 
     /// Whether replicas are so far ahead of the log's beginning that copying is faster than reading it.
     async fn are_replicas_ahead(&self, views: &RemoteViews) -> bool {
+        self.discover(views, |table| replicas::are_ahead(table, &self.options.serves, self.options.copy_entries)).await
+    }
+
+    /// Waits a moment for the views to report a state that is `enough`. Returns whether they did.
+    async fn discover(&self, views: &RemoteViews, enough: impl Fn(&[View]) -> bool) -> bool {
         let until = self.env.now() + DISCOVERY_MAX;
         loop {
             let changed = views.changed();
-            if replicas::are_ahead(&views.table(), &self.options.serves, self.options.copy_entries) {
+            if enough(&views.table()) {
                 return true;
             }
             if self.env.timeout_at(until, changed).await.is_err() {
@@ -129,9 +210,16 @@ impl Lifecycle {
         }
     }
 
-    /// Prepares an empty store to read the whole log. An interrupted copy may have left a verdict checkpoint without
-    /// facts. With it, the view would skip all entries before the checkpoint.
+    /// Removes all that an interrupted copy has left in an empty store.
     async fn without_copy(&self, store: Store) -> Result<Store, ViewError> {
+        let clean = store.clone();
+        self.env.blocking(move || clean.downloads(&[])).await?;
+        self.without_checkpoint(store).await
+    }
+
+    /// An interrupted copy may have left a verdict checkpoint without
+    /// facts. With it, the view would skip all entries before the checkpoint.
+    async fn without_checkpoint(&self, store: Store) -> Result<Store, ViewError> {
         let clean = store.clone();
         self.env.blocking(move || clean.remove_checkpoint()).await?;
         Ok(store)

@@ -20,14 +20,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The size limit of the commands in one run, in bytes before compression: some 25,000 facts. A run takes many times
+/// The size limit of the commands in one run, in bytes before compression: some 100,000 facts. A run takes many times
 /// its size in memory, and a look-up of the newest version waits until the run ends.
-const RUN_BYTES: usize = 384 << 10;
+const RUN_BYTES: usize = 3 << 20;
 /// Entries in one run, whatever their size.
 const RUN_ENTRIES: usize = 4096;
 /// The size limit of queued commands, in bytes before compression: enough to keep the applying thread busy while the
 /// network delivers more.
-const QUEUE_BYTES: usize = 2 << 20;
+const QUEUE_BYTES: usize = 2 * RUN_BYTES;
 /// How often what was applied is synced to disk.
 const PERSIST_EVERY: Duration = Duration::from_secs(1);
 

@@ -5,6 +5,7 @@ use super::options::{ClusterContext, ViewOptions};
 use super::run::Lifecycle;
 use crate::view::apply::Applied;
 use crate::view::error::ViewError;
+use crate::view::maintenance::fold::fold_regularly;
 use crate::view::maintenance::prune::prune_regularly;
 use crate::view::maintenance::verify::scan_regularly;
 use crate::view::serve::service::{CurrentService, ViewService};
@@ -14,7 +15,7 @@ use beam_wire::env::{Env, Task};
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::{ViewState, ViewStatusReply};
 use beam_wire::{CallError, Epoch, LogIndex, Name};
-use futures::Stream;
+use futures::{FutureExt, Stream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -29,6 +30,7 @@ pub struct Instance {
     following: Mutex<Option<Task>>,
     _scanning: Option<Task>,
     _pruning: Task,
+    _folding: Task,
 }
 
 impl Instance {
@@ -68,8 +70,17 @@ impl Instance {
             env.tasks().serve("view.scan", scanning)
         });
         let pruning = env.tasks().serve("view.prune", prune_regularly(env.clone(), service.clone()));
+        let folding = env.tasks().own::<ViewError>("view.fold", fold_regularly(env.clone(), service.clone()).map(Ok));
         let following = Mutex::new(Some(following));
-        Ok(Arc::new(Instance { env: env.clone(), status, service, following, _scanning: scanning, _pruning: pruning }))
+        Ok(Arc::new(Instance {
+            env: env.clone(),
+            status,
+            service,
+            following,
+            _scanning: scanning,
+            _pruning: pruning,
+            _folding: folding,
+        }))
     }
 
     /// Its state, as it is reported to other nodes.

@@ -114,7 +114,7 @@ impl Lifecycle {
                     continue;
                 }
             };
-            let comparing = self.compare_copy(&store, &check);
+            let comparing = self.compare_copy(&check);
             let entries = log(self.status.epoch(), applier.next(), log_node.take());
             let ended = follow(self.env.clone(), *applier, store.clone(), entries, self.status.clone()).await;
             drop(comparing);
@@ -156,9 +156,8 @@ impl Lifecycle {
     }
 
     /// Compares copied data with the replicas, in the background.
-    fn compare_copy(&self, store: &Store, check: &Arc<Mutex<CopyCheck>>) -> Option<Task> {
-        let (env, cluster, status) = (self.env.clone(), self.cluster.clone()?, self.status.clone());
-        let comparing = compare::compare(env, cluster, status, store.clone(), check.clone());
+    fn compare_copy(&self, check: &Arc<Mutex<CopyCheck>>) -> Option<Task> {
+        let comparing = compare::compare(self.service.get()?, self.cluster.clone()?, check.clone());
         Some(self.env.tasks().serve("view.compare", comparing))
     }
 
@@ -177,7 +176,7 @@ impl Lifecycle {
 
     /// Whether the store has no data yet, and there may be replicas to copy from.
     fn is_missing(&self, store: &Store) -> Result<bool, StorageError> {
-        let empty = store.progress()?.applied == LogIndex(0);
+        let empty = store.progress().applied == LogIndex(0);
         Ok(self.cluster.is_some() && (empty || store.has_unfinished_copy()?))
     }
 
@@ -199,7 +198,7 @@ impl Lifecycle {
         let prepare = move || {
             // After a kill, the last batches may be only in the cache of the operating system.
             opened.persist()?;
-            opened.allow_pruning(opened.progress()?.oldest);
+            opened.allow_pruning(opened.progress().oldest);
             load_checksums(&opened, &ranges, |records| status.add_copied(records))
         };
         self.env.blocking_aside(prepare).await?;

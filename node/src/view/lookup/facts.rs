@@ -6,7 +6,7 @@ use super::row_cache::{CachedFacts, FACTS_MAX, RowCache};
 use super::shared::SharedState;
 use super::version::{At, LookupError, check_version};
 use crate::view::storage::keys::{self, Key, Order};
-use crate::view::storage::{HeldRanges, Scan, Snapshot, StorageError, Store, Unsettled};
+use crate::view::storage::{HeldRanges, LiveScan, Scan, Snapshot, StorageError, Store, Unsettled};
 use crate::view::verdicts::WriteHistory;
 use beam_wire::fact::Pattern;
 use beam_wire::{CallError, Code, Fact, LogIndex, Point, Range, Space, TermId};
@@ -92,7 +92,7 @@ enum Stage {
     Start,
     /// A cached result, from this position on.
     Cached(Arc<CachedFacts>, usize),
-    Live(Scan),
+    Live(LiveScan),
     LiveDone,
     Past(Box<PastScan>),
 }
@@ -115,7 +115,7 @@ impl Lookup {
         request: &Request<'_>,
     ) -> Result<Lookup, LookupError> {
         let snapshot = store.snapshot();
-        let progress = snapshot.progress()?;
+        let progress = snapshot.progress().clone();
         let epoch = progress.rules.as_ref().map(|rules| rules.epoch);
         let index = match request.at {
             At::Exact(version) => {
@@ -233,7 +233,7 @@ impl Lookup {
             Stage::Start => {
                 if let Some(fact) = plan.exact() {
                     self.stage = Stage::LiveDone;
-                    let inserted = self.snapshot.live(plan.order, &fact)?;
+                    let inserted = self.snapshot.find(plan.order, &fact)?.live;
                     let live = inserted.is_some_and(|inserted| self.is_live(&fact, inserted, self.index));
                     return Ok((live && self.in_range(&fact)).then_some(fact));
                 }
@@ -241,7 +241,7 @@ impl Lookup {
                     self.stage = Stage::Cached(cached, 0);
                     return Ok(None);
                 }
-                self.stage = Stage::Live(self.snapshot.live_prefix(plan.order, &plan.prefix));
+                self.stage = Stage::Live(self.snapshot.live_prefix(plan.order, &plan.prefix)?);
                 let whole = self.unsettled.applying.is_none() && !plan.prefix.as_ref().is_empty();
                 self.to_cache = whole.then(Vec::new);
                 Ok(None)
@@ -263,8 +263,7 @@ impl Lookup {
                     self.stage = Stage::LiveDone;
                     return Ok(None);
                 };
-                let (key, value) = item?;
-                let (fact, inserted) = (keys::read_live(plan.order, &key)?, keys::read_index(&value)?);
+                let (fact, inserted) = item?;
                 let found = plan.pattern.matches(&fact) && self.is_live(&fact, inserted, self.index);
                 let cached = self.is_live(&fact, inserted, self.applied);
                 match &mut self.to_cache {

@@ -45,7 +45,7 @@ impl Plan {
     pub fn count(&self, snapshot: &Snapshot) -> Result<Option<u64>, StorageError> {
         Ok(match &self.pattern {
             Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any } => {
-                Some(snapshot.progress()?.facts)
+                Some(snapshot.progress().facts)
             }
             Pattern { subject: None, predicate: Some(predicate), object: None, graph } => match graph {
                 GraphPattern::Default => Some(snapshot.count(predicate, false)?),

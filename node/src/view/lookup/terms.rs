@@ -26,7 +26,7 @@ impl TermLookup {
     /// Takes a snapshot. The caller has waited until the version is applied.
     pub fn open(store: &Store, at: Version, ids: Vec<TermId>) -> Result<TermLookup, LookupError> {
         let snapshot = store.snapshot();
-        let progress = snapshot.progress()?;
+        let progress = snapshot.progress();
         let epoch = progress.rules.as_ref().map(|rules| rules.epoch);
         // Terms are never removed, so no version is too old.
         check_version(at, epoch, LogIndex(0), progress.applied)?;

@@ -74,7 +74,7 @@ impl ViewService {
 
     /// Reads everything. The result includes the past versions that were deleted after `after`, up to and including
     /// `until`.
-    async fn scan(&self, after: LogIndex, until: LogIndex) -> Result<ScanReport, CallError> {
+    pub(in crate::view) async fn scan(&self, after: LogIndex, until: LogIndex) -> Result<ScanReport, CallError> {
         let _alone = self.scanning.acquire().await.expect("the semaphore is never closed");
         let (mut scan, applied) = self.begin_scan((after, until)).await?;
         loop {
@@ -95,7 +95,7 @@ impl ViewService {
         if let Some(difference) = scan.difference(&applied.ranges) {
             return Err(self.refuse(StorageError::Damaged(difference).into()));
         }
-        scan.scanned().map_err(|e| self.refuse(e.into()))
+        Ok(scan.scanned())
     }
 
     /// A scan of a new snapshot, and the checksums as of the same index.
@@ -104,12 +104,11 @@ impl ViewService {
         loop {
             self.settled(None).await?;
             let (store, ranges) = (self.store.clone(), self.shared.checksums().ranges().clone());
-            let begun = self.read(move || -> Result<_, StorageError> {
+            let begun = self.read(move || {
                 let snapshot = store.snapshot();
-                let index = snapshot.progress()?.applied;
-                Ok((index, Scan::new(snapshot, ranges, deleted)))
+                (snapshot.progress().applied, Scan::new(snapshot, ranges, deleted))
             });
-            let (index, scan) = begun.await.map_err(|e| self.refuse(e.into()))?;
+            let (index, scan) = begun.await;
             self.status.judged(&self.env, index, None).await?;
             match self.checksums(index) {
                 Ok(applied) => return Ok((scan, applied)),

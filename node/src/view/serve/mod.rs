@@ -1,9 +1,10 @@
 //! Answers the calls of other nodes.
 //!
 //! [`serve`] takes a call, and picks the view of this node that can answer it best. The view's [`service`] answers it:
-//! [`lookups`] of facts and terms, [`verdicts`] of entries, and what [`replication`] needs. `maintenance` answers with
+//! [`lookups`] of facts and terms, [`verdicts`] of entries, and [`replication`] by rows or by [`image`]. `maintenance` answers with
 //! checksums.
 
+mod image;
 mod lookups;
 mod replication;
 pub mod service;
@@ -16,8 +17,8 @@ use super::storage::HeldRanges;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::view::{
-    Served, ViewCopy, ViewCount, ViewLoad, ViewLoadReply, ViewLookup, ViewRules, ViewState, ViewStatus,
-    ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
+    Served, ViewBlock, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewRules, ViewState,
+    ViewStatus, ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, LogIndex, Version};
@@ -55,11 +56,19 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             let service = newest.ok_or(Refusal::NoData)?;
             service.while_open(service.clone().checkpoint(call.open()?)).await
         }
+        Kind::ViewImage => {
+            let call: Handle<ViewImage> = call.open()?;
+            let service = exactly(instances, &call.request.serves)?;
+            service.while_open(service.clone().image(call)).await
+        }
+        Kind::ViewBlock => {
+            let call: Handle<ViewBlock> = call.open()?;
+            let service = exactly(instances, &call.request.serves)?;
+            service.while_open(service.clone().block(call)).await
+        }
         Kind::ViewVerify => {
             let call: Handle<ViewVerify> = call.open()?;
-            let service = exactly(&instances, &call.request.serves)?;
-            // A scan may take minutes, and must not keep other views of the node from being dropped.
-            drop(instances);
+            let service = exactly(instances, &call.request.serves)?;
             service.while_open(service.clone().verify(call)).await
         }
         Kind::ViewLookup => {
@@ -118,8 +127,8 @@ fn rank(holds: bool, status: &ViewStatusReply, at: LogIndex) -> impl Ord + use<>
     (!holds, status.oldest > at, state, status.applied < at)
 }
 
-/// The view that holds exactly these ranges.
-fn exactly(instances: &[Arc<Instance>], serves: &[Served]) -> Result<ViewService, Refusal> {
+/// The view that holds exactly these ranges. Takes the instances by value, as [`services`] does.
+fn exactly(instances: Vec<Arc<Instance>>, serves: &[Served]) -> Result<ViewService, Refusal> {
     let instance = instances.iter().find(|instance| instance.shared_status().serves() == serves);
     let instance = instance.ok_or(Refusal::RangesChanged)?;
     instance.service().ok_or_else(|| match instance.shared_status().damage() {

@@ -4,12 +4,10 @@ use super::service::ViewService;
 use crate::view::bootstrap::intervals::Intervals;
 use crate::view::bootstrap::slice::Wanted;
 use crate::view::refusal::Refusal;
-use crate::view::storage::{Scan, StorageError};
 use crate::view::verdicts::checkpoint;
 use beam_wire::message::view::{CheckpointChunk, INTERVALS_MAX, ViewCheckpoint, ViewCopy};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Version};
-use bytes::Bytes;
 
 /// The size of a chunk of a checkpoint without its last piece.
 const CHUNK_BYTES: usize = 200 << 10;
@@ -45,7 +43,9 @@ impl ViewService {
     pub(super) async fn checkpoint(self, mut call: Handle<ViewCheckpoint>) -> Result<(), CallError> {
         let snapshot = self.store.snapshot();
         let opened = self
-            .read(move || checkpoint::version(&snapshot).map(|version| (version, snapshot.checkpoint_pieces())))
+            .read(move || {
+                checkpoint::version(&snapshot).and_then(|version| Ok((version, snapshot.checkpoint_pieces()?)))
+            })
             .await;
         let (version, mut pieces) = opened.map_err(|e| self.refuse(e.into()))?;
         let at = version.ok_or(Refusal::NoCheckpoint)?;
@@ -56,7 +56,7 @@ impl ViewService {
         loop {
             let (rest, chunk) = self
                 .read(move || {
-                    let chunk = next_chunk(&mut pieces);
+                    let chunk = pieces.chunk(CHUNK_BYTES);
                     (pieces, chunk)
                 })
                 .await;
@@ -68,16 +68,4 @@ impl ViewService {
             call.reply(&CheckpointChunk { at, pieces: chunk }).await?;
         }
     }
-}
-
-fn next_chunk(pieces: &mut Scan) -> Result<Vec<(Bytes, Bytes)>, StorageError> {
-    let (mut chunk, mut bytes) = (Vec::new(), 0);
-    while bytes < CHUNK_BYTES
-        && let Some(piece) = pieces.next().transpose()?
-    {
-        let (key, value) = (Bytes::copy_from_slice(&piece.0), Bytes::copy_from_slice(&piece.1));
-        bytes += key.len() + value.len();
-        chunk.push((key, value));
-    }
-    Ok(chunk)
 }

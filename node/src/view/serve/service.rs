@@ -1,5 +1,6 @@
 //! The service that answers the calls of a view, from when the view has data until that is closed.
 
+use super::image::Leases;
 use crate::view::bootstrap::shared_scan::SharedScan;
 use crate::view::error::ViewError;
 use crate::view::lookup::{LookupError, SharedState};
@@ -31,6 +32,8 @@ pub struct ViewService {
     pub held: Arc<HeldRanges>,
     /// The scan that other views copy from.
     pub scan: SharedScan,
+    /// The files that other views copy.
+    pub leases: Leases,
     /// Allows one scan of all data at a time.
     pub scanning: Arc<Semaphore>,
     slices: Arc<Semaphore>,
@@ -58,6 +61,7 @@ impl ViewService {
             status,
             held,
             scan,
+            leases: Leases::default(),
             scanning: Arc::new(Semaphore::new(1)),
             slices: Arc::new(Semaphore::new(SLICES_MAX)),
             calls_max,

@@ -1,12 +1,13 @@
 //! Filling a store with data copied from other views, or from a backup, instead of from the log.
 
 use super::error::StorageError;
-use super::keys::{self, Key, Order};
+use super::keys::{Key, Order};
 use super::progress::Progress;
+use super::row::Row;
 use super::store::{META_UNCOMPARED, META_UNFINISHED, Store};
+use beam_segments::Builder;
 use beam_wire::{Fact, LogIndex, TermId, codec};
 use bytes::Bytes;
-use fjall::Keyspace;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -28,31 +29,29 @@ impl Store {
         self.persist()
     }
 
-    /// Adds versions of facts (fact, inserted, deleted) to an order, durably. Versions that are there already may be
-    /// added again.
-    pub fn ingest_facts(&self, order: Order, facts: &[(Fact, LogIndex, Option<LogIndex>)]) -> Result<(), StorageError> {
-        let live = facts.iter().filter(|(_, _, deleted)| deleted.is_none());
-        let live = live.map(|(fact, inserted, _)| (Key::live(order, fact), Some(*inserted)));
-        let past = facts
-            .iter()
-            .filter_map(|(fact, inserted, deleted)| Some((Key::past(order, fact, (*deleted)?, *inserted), None)));
-        self.ingest(&self.by_order[&order].live, live.collect())?;
-        self.ingest(&self.by_order[&order].past, past.collect())
-    }
-
-    /// Adds encoded terms, durably. Terms that are there already may be added again.
-    pub fn ingest_terms(&self, mut terms: Vec<(TermId, Bytes)>) -> Result<(), StorageError> {
-        terms.sort_unstable();
-        terms.dedup_by_key(|(id, _)| *id);
-        if terms.is_empty() {
-            return Ok(());
+    /// Adds versions of facts (fact, inserted, deleted), each to some orders, and encoded terms. The live facts and the terms
+    /// become a segment. What is there already may be added again.
+    pub fn ingest<'a>(
+        &self,
+        facts: impl Iterator<Item = (&'a [Order], &'a (Fact, LogIndex, Option<LogIndex>))>,
+        terms: &[(TermId, Bytes)],
+    ) -> Result<(), StorageError> {
+        let (mut builder, mut past) = (Builder::default(), Vec::new());
+        for (orders, (fact, inserted, deleted)) in facts.filter(|(orders, _)| !orders.is_empty()) {
+            match deleted {
+                None => builder.add_fact(fact, orders, Row::Live(*inserted).value()),
+                Some(deleted) => past.extend(orders.iter().map(|o| (*o, Key::past(*o, fact, *deleted, *inserted)))),
+            }
         }
-        let mut ingestion = self.terms.start_ingestion()?;
-        for (id, term) in terms {
-            ingestion.write(id.0, &term[..])?;
-        }
-        ingestion.finish()?;
-        self.await_compaction(&self.terms)
+        terms.iter().for_each(|(id, term)| builder.add_term(id, term));
+        self.ingest_past(past)?;
+        let segment = self.write_segment(builder)?;
+        let mut writer = self.writer();
+        let mut layers = writer.layers();
+        layers.segments.extend(segment);
+        writer.switch(layers)?;
+        drop(writer);
+        self.limit_segments()
     }
 
     /// Adds pieces of a verdict checkpoint.
@@ -62,10 +61,10 @@ impl Store {
         batch.commit()
     }
 
-    /// Removes the verdict checkpoint.
+    /// Removes the pieces that [`Store::put_checkpoint`] has added.
     pub fn remove_checkpoint(&self) -> Result<(), StorageError> {
         let mut batch = self.batch();
-        for piece in self.snapshot().checkpoint_pieces() {
+        for piece in self.snapshot().checkpoint_pieces()? {
             batch.remove_checkpoint_piece(&piece?.0);
         }
         batch.commit()
@@ -93,21 +92,16 @@ impl Store {
         Ok(self.meta.remove(META_UNCOMPARED)?)
     }
 
-    fn ingest(&self, keyspace: &Keyspace, mut rows: Vec<(Key, Option<LogIndex>)>) -> Result<(), StorageError> {
+    fn ingest_past(&self, mut rows: Vec<(Order, Key)>) -> Result<(), StorageError> {
         rows.sort_unstable();
         rows.dedup();
-        if rows.is_empty() {
-            return Ok(());
+        for rows in rows.chunk_by(|a, b| a.0 == b.0) {
+            let keyspace = &self.past[&rows[0].0];
+            let mut ingestion = keyspace.start_ingestion()?;
+            rows.iter().try_for_each(|(_, key)| ingestion.write(key.as_ref(), []))?;
+            ingestion.finish()?;
+            self.await_compaction(keyspace)?;
         }
-        if rows.windows(2).any(|rows| rows[0].0 == rows[1].0) {
-            return Err(StorageError::Damaged("the copied data contains one live fact with two insert indexes".into()));
-        }
-        let mut ingestion = keyspace.start_ingestion()?;
-        for (key, inserted) in rows {
-            let (value, length) = inserted.map_or(([0; 10], 0), keys::write_index);
-            ingestion.write(key.as_ref(), &value[..length])?;
-        }
-        ingestion.finish()?;
-        self.await_compaction(keyspace)
+        Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! The storage engine while a store is open.
 
-use fjall::Database;
+use fjall::config::{BlockSizePolicy, CompressionPolicy, FilterPolicy, PinningPolicy, RestartIntervalPolicy};
+use fjall::{CompressionType, Database, KeyspaceCreateOptions};
 use std::ops::Deref;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
@@ -31,6 +32,25 @@ impl<D> Drop for Engine<D> {
             Ok(RuntimeFlavor::MultiThread) => block_in_place(|| drop(db)),
             _ => drop(db),
         }
+    }
+}
+
+/// The options of a keyspace of facts. It needs a `filter` if single keys are looked up.
+pub(super) fn keyspace_options(memtable_bytes: u64, block_bytes: u32, filter: bool) -> KeyspaceCreateOptions {
+    let options = KeyspaceCreateOptions::default()
+        .max_memtable_size(memtable_bytes)
+        .data_block_size_policy(BlockSizePolicy::all(block_bytes))
+        // A look-up reads on from the last full key before it. Compared with an interval of 16, this takes a sixth less time,
+        // for 3 % more bytes.
+        .data_block_restart_interval_policy(RestartIntervalPolicy::all(4))
+        .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4));
+    match filter {
+        // Applying mostly asks for facts that do not exist: then only filters are read. They take 2.5 bytes a row, and stay in
+        // memory at every level.
+        true => options
+            .filter_block_partitioning_policy(PinningPolicy::all(false))
+            .filter_block_pinning_policy(PinningPolicy::all(true)),
+        false => options.filter_policy(FilterPolicy::disabled()),
     }
 }
 

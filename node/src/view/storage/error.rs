@@ -1,6 +1,7 @@
 //! Errors of a view's disk.
 
 use super::keys::KeyError;
+use beam_segments::SegmentError;
 use std::io;
 use std::path::PathBuf;
 
@@ -10,12 +11,20 @@ pub enum StorageError {
     /// The storage engine could not read or write.
     #[error("the storage engine failed: {0}")]
     Engine(#[from] fjall::Error),
+    /// A segment, or another file beside the engine's, could not be read or written.
+    #[error("the view's disk failed: {0}")]
+    Io(#[from] io::Error),
     /// The data read is not what was written.
     #[error("the view's data is damaged: {0}")]
     Damaged(String),
 }
 
 impl StorageError {
+    /// Whether a file could not be written for lack of space. The store is then as it was before.
+    pub fn is_disk_full(&self) -> bool {
+        matches!(self, StorageError::Io(e) if matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
+    }
+
     /// Whether the data on disk is not what was written. Otherwise the disk itself has failed or is full, and
     /// rebuilding the view on it would not help.
     pub fn is_damage(&self) -> bool {
@@ -23,7 +32,7 @@ impl StorageError {
         let truncated = |e: &io::Error| matches!(e.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData);
         match self {
             StorageError::Damaged(_) => true,
-            StorageError::Engine(Error::Io(e) | Error::Storage(LsmError::Io(e))) => truncated(e),
+            StorageError::Io(e) | StorageError::Engine(Error::Io(e) | Error::Storage(LsmError::Io(e))) => truncated(e),
             StorageError::Engine(
                 Error::Storage(_)
                 | Error::JournalRecovery(_)
@@ -33,6 +42,15 @@ impl StorageError {
                 | Error::Unrecoverable,
             ) => true,
             StorageError::Engine(_) => false,
+        }
+    }
+}
+
+impl From<SegmentError> for StorageError {
+    fn from(e: SegmentError) -> Self {
+        match e {
+            SegmentError::Io(e) => StorageError::Io(e),
+            SegmentError::Damaged(what) => StorageError::Damaged(what),
         }
     }
 }

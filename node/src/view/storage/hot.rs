@@ -24,9 +24,6 @@ const HOT_AT: u32 = if cfg!(test) { 3 } else { 32 };
 /// Facts that are counted at the same time: 64 KiB.
 const SLOTS: usize = 4096;
 
-/// The value of a live row whose fact is hot.
-pub(super) const MARK: &[u8] = &[];
-
 /// How a fact's rows are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Heat {
@@ -47,20 +44,10 @@ pub struct Found {
     pub hot: bool,
 }
 
-/// Reads a live row, and the separate row if the fact is hot.
-pub(super) fn found<T: AsRef<[u8]>>(
-    row: Option<&[u8]>,
-    hot: impl FnOnce() -> fjall::Result<Option<T>>,
-) -> Result<Found, StorageError> {
-    match row {
-        None => Ok(Found { live: None, hot: false }),
-        Some(MARK) => {
-            let row = hot()?.ok_or_else(|| StorageError::Damaged("a hot fact has no row of its own".into()))?;
-            let (live, since) = read(row.as_ref())?;
-            Ok(Found { live: live.then_some(since), hot: true })
-        }
-        Some(value) => Ok(Found { live: Some(keys::read_index(value)?), hot: false }),
-    }
+/// Reads the separate row of a hot fact: the index of its insertion; none if it is not live.
+pub(super) fn inserted(row: Option<&[u8]>) -> Result<Option<LogIndex>, StorageError> {
+    let (live, since) = read(row.ok_or_else(|| StorageError::Damaged("a hot fact has no row of its own".into()))?)?;
+    Ok(live.then_some(since))
 }
 
 pub(super) fn key(fact: &Fact) -> Key {
@@ -120,7 +107,6 @@ mod tests {
     /// If this test has to change, views can no longer read their disks.
     #[test]
     fn golden_bytes() {
-        assert_eq!(MARK, b"");
         assert_eq!(write(true, LogIndex(300)), [1, 0xac, 2]);
         assert_eq!(write(false, LogIndex(300)), [0, 0xac, 2]);
         assert_eq!(read(&[1, 0xac, 2]).unwrap(), (true, LogIndex(300)));

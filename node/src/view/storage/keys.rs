@@ -9,6 +9,7 @@
 //! bytes would be a quarter of each key. The four kinds of keys differ in length, so they are never ambiguous. Indexes
 //! are big-endian, so the versions of one fact are sorted by the index of their deletion.
 
+pub use beam_segments::Order;
 use beam_wire::{Fact, LogIndex, Space, TermId};
 use std::fmt;
 
@@ -23,53 +24,12 @@ pub const PAST_BYTES_MAX: usize = LIVE_BYTES_MAX + 16;
 /// of a fact in the default graph, even with this index, sorts before the same fact in a named graph.
 pub const AFTER_ALL_INDEXES: LogIndex = LogIndex((1 << 56) - 1);
 
-/// An order of a fact's terms. Each has one keyspace for live facts and one for past versions, named after it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Order {
-    /// Subject, predicate, object: in the subject space.
-    Spog,
-    /// Predicate, object, subject: in the subject space.
-    Posg,
-    /// Object, predicate, subject: in the object space.
-    Opsg,
-    // Gspo: its name is reserved.
-}
-
 /// The orders that a space is stored in.
 pub fn orders(space: Space) -> &'static [Order] {
     match space {
         Space::Subject => &[Order::Spog, Order::Posg],
         Space::Object => &[Order::Opsg],
         Space::Term => &[],
-    }
-}
-
-impl Order {
-    /// The name of the order on disk.
-    pub fn name(self) -> &'static str {
-        match self {
-            Order::Spog => "spog",
-            Order::Posg => "posg",
-            Order::Opsg => "opsg",
-        }
-    }
-
-    fn arrange(self, fact: &Fact) -> [&TermId; 3] {
-        let Fact { subject, predicate, object, .. } = fact;
-        match self {
-            Order::Spog => [subject, predicate, object],
-            Order::Posg => [predicate, object, subject],
-            Order::Opsg => [object, predicate, subject],
-        }
-    }
-
-    fn restore(self, [a, b, c]: [TermId; 3], graph: TermId) -> Fact {
-        let (subject, predicate, object) = match self {
-            Order::Spog => (a, b, c),
-            Order::Posg => (c, a, b),
-            Order::Opsg => (c, b, a),
-        };
-        Fact { subject, predicate, object, graph }
     }
 }
 
@@ -99,12 +59,39 @@ impl Key {
         key
     }
 
+    /// A live key, or a prefix of one.
+    pub(super) fn from_bytes(bytes: &[u8]) -> Result<Key, KeyError> {
+        if bytes.len() > LIVE_BYTES_MAX {
+            return Err(KeyError { what: "live key", length: bytes.len() });
+        }
+        let mut key = Key::empty();
+        key.push(bytes);
+        Ok(key)
+    }
+
+    /// The number of terms in a prefix.
+    pub(super) fn terms(&self) -> usize {
+        self.length / ID_BYTES
+    }
+
+    /// A live key with one byte before it.
+    pub(super) fn tagged(&self, tag: u8) -> Key {
+        let mut key = Key::empty();
+        key.push(&[tag]);
+        key.push(self.as_ref());
+        key
+    }
+
+    /// Sorts after all keys with this prefix: it is longer than any, and of the highest bytes.
+    pub(super) fn end_of_prefix(&self) -> [u8; PAST_BYTES_MAX + 1] {
+        let mut end = [0xff; PAST_BYTES_MAX + 1];
+        end[..self.length].copy_from_slice(self.as_ref());
+        end
+    }
+
     /// The live key of a fact.
     pub fn live(order: Order, fact: &Fact) -> Key {
-        let mut key = Key::empty();
-        for term in order.arrange(fact) {
-            key.push(&term.0);
-        }
+        let mut key = Key::prefix(&order.arrange(fact)[..3]);
         if fact.graph != TermId::DEFAULT_GRAPH {
             key.push(&fact.graph.0);
         }
@@ -158,14 +145,27 @@ pub struct KeyError {
 
 /// Reads a live key.
 pub fn read_live(order: Order, key: &[u8]) -> Result<Fact, KeyError> {
-    let error = KeyError { what: "live key", length: key.len() };
-    let graph = match key.len() {
-        n if n == 3 * ID_BYTES => TermId::DEFAULT_GRAPH,
-        n if n == 4 * ID_BYTES => term_at(key, 3).ok_or(error)?,
-        _ => return Err(error),
-    };
-    let terms = [term_at(key, 0).ok_or(error)?, term_at(key, 1).ok_or(error)?, term_at(key, 2).ok_or(error)?];
-    Ok(order.restore(terms, graph))
+    read_terms(key).map(|terms| order.restore(terms))
+}
+
+/// The terms of a live key, as they are arranged in it.
+pub(super) fn read_terms(key: &[u8]) -> Result<[TermId; 4], KeyError> {
+    match [3 * ID_BYTES, 4 * ID_BYTES].contains(&key.len()) {
+        true => Ok(padded(key)),
+        false => Err(KeyError { what: "live key", length: key.len() }),
+    }
+}
+
+/// Any bytes as four terms, filled up with zeros. These are also the id of the default graph.
+pub(super) fn padded(bytes: &[u8]) -> [TermId; 4] {
+    let (mut terms, length) = ([[0; ID_BYTES]; 4], bytes.len().min(LIVE_BYTES_MAX));
+    terms.as_flattened_mut()[..length].copy_from_slice(&bytes[..length]);
+    terms.map(TermId)
+}
+
+/// Reads the key of a term.
+pub fn read_id(key: &[u8]) -> Result<TermId, KeyError> {
+    key.try_into().map(TermId).map_err(|_| KeyError { what: "id of a term", length: key.len() })
 }
 
 /// Reads a past key: the fact, and the indexes of its deletion and of its insertion.
@@ -191,10 +191,6 @@ pub fn deleted_at(key: &[u8]) -> Option<LogIndex> {
     let (rest, _) = key.split_last_chunk::<8>()?;
     let (_, deleted) = rest.split_last_chunk::<8>()?;
     Some(LogIndex(u64::from_be_bytes(*deleted)))
-}
-
-fn term_at(key: &[u8], i: usize) -> Option<TermId> {
-    key.get(i * ID_BYTES..(i + 1) * ID_BYTES)?.try_into().ok().map(TermId)
 }
 
 /// The value of a live key: LEB128, seven bits per byte, lowest first.

@@ -3,62 +3,38 @@
 //! ```text
 //! view.txt   which view this is: cluster, spaces, ranges
 //! facts/     the engine's files
+//! segments/  segments, and the write history
 //! ```
 //!
 //! `view.txt` is written last and removed first: without it, the engine's files are incomplete or discarded.
 
-use super::engine::Engine;
+use super::engine::{Engine, keyspace_options};
 use super::error::{OpenError, StorageError};
-use super::keys::{Order, orders};
+use super::files::Files;
+use super::keys::orders;
+use super::layers::Layers;
+use super::options::StoreOptions;
 use super::prune::PrunedVersions;
-use super::store::{Keyspaces, Store};
+use super::snapshot::Committed;
+use super::store::{OpenStore, Store};
+use beam_segments::Memory;
 use beam_wire::Name;
 use beam_wire::message::view::Served;
 use fjall::compaction::filter::Factory;
-use fjall::config::{BlockSizePolicy, CompressionPolicy, FilterPolicy, PinningPolicy, RestartIntervalPolicy};
 use fjall::{AbstractTree, CompressionType, Database, Keyspace, KeyspaceCreateOptions};
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex};
 
-/// How much memory the engine may take.
-#[derive(Clone, Copy, Debug)]
-pub struct StoreOptions {
-    /// Cached blocks of all orders. Look-ups are fast while the frequently read part of the index fits.
-    pub cache_bytes: u64,
-    /// The size at which the memtable of one order is written to a table. Larger is not faster (measured).
-    pub memtable_bytes: u64,
-    /// The size of all memtables together, including those that are being written.
-    pub write_bytes: u64,
-}
+/// The version of the disk format. Layout 1 had no segments, and is converted.
+pub const LAYOUT: u16 = 2;
 
-impl Default for StoreOptions {
-    /// Small enough for a dozen views that share one process on a developer's machine.
-    fn default() -> Self {
-        StoreOptions { cache_bytes: 64 << 20, memtable_bytes: 16 << 20, write_bytes: 96 << 20 }
-    }
-}
-
-impl StoreOptions {
-    /// Varies `memtable_bytes` by up to a quarter, by a random number below 1,000.
-    ///
-    /// While the engine registers a new table, look-ups of that order wait for some milliseconds to tens of
-    /// milliseconds. Replicas apply the same entries: with equal limits all of them would write their tables at the
-    /// same entry, and none could answer for another.
-    pub fn scattered(self, random: usize) -> StoreOptions {
-        let memtable_bytes = self.memtable_bytes * 3 / 4 + self.memtable_bytes * random as u64 / 2000;
-        StoreOptions { memtable_bytes, ..self }
-    }
-}
-
-/// The version of the disk format, including that of the keys.
-const LAYOUT: u16 = 1;
 const IDENTITY: &str = "view.txt";
 const ENGINE: &str = "facts";
-const LIVE: &str = "live-";
+const SEGMENTS: &str = "segments";
 const PAST: &str = "past-";
 /// The maximum number of open files of one view: a dozen views stay below the usual limit of a process.
 const FILES_MAX: usize = 64;
@@ -73,30 +49,25 @@ impl Store {
     ) -> Result<Store, OpenError> {
         let io = |why| OpenError::Io { directory: directory.into(), why };
         std::fs::create_dir_all(directory).map_err(io)?;
-        let (wanted, engine) = (identity(cluster, serves), directory.join(ENGINE));
+        let wanted = identity(LAYOUT, cluster, serves);
         let found = match std::fs::read_to_string(directory.join(IDENTITY)) {
             Ok(found) => Some(found),
             Err(e) if e.kind() == io::ErrorKind::NotFound => None,
             Err(e) => return Err(io(e)),
         };
+        let is_current = found.as_ref() == Some(&wanted);
         match found {
-            Some(found) if found == wanted => {}
+            Some(found) if is_current || found == identity(1, cluster, serves) => {}
             Some(found) => return Err(OpenError::OtherView { directory: directory.into(), found, wanted }),
             // Discarded, or its creation was interrupted: nothing in it is valid.
-            None if engine.exists() => {
-                if let Err(fjall::Error::Locked) = open_engine(&engine, serves, options) {
-                    return Err(OpenError::InUse { directory: directory.into() });
-                }
-                std::fs::remove_dir_all(&engine).map_err(io)?;
-            }
-            None => {}
+            None => remove_engine(directory)?,
         }
-        let store = open_engine(&engine, serves, options).map_err(|why| match why {
-            fjall::Error::Locked => OpenError::InUse { directory: directory.into() },
-            why => OpenError::Storage { directory: directory.into(), why: why.into() },
+        let store = guarded(|| open_store(directory, serves, options)).map_err(|why| match why {
+            StorageError::Engine(fjall::Error::Locked) => OpenError::InUse { directory: directory.into() },
+            why => OpenError::Storage { directory: directory.into(), why },
         })?;
-        store.check_journal().map_err(|why| OpenError::Storage { directory: directory.into(), why })?;
-        if !directory.join(IDENTITY).exists() {
+        // From here on, programs that know only layout 1 refuse the directory.
+        if !is_current {
             write_durably(directory, IDENTITY, &wanted).map_err(io)?;
         }
         Ok(store)
@@ -119,14 +90,9 @@ impl Store {
         }
         let io = |why| OpenError::Io { directory: directory.into(), why };
         Store::discard(directory)?;
-        let engine = directory.join(ENGINE);
-        if engine.exists() {
-            if let Err(fjall::Error::Locked) = open_engine(&engine, &[], &StoreOptions::default()) {
-                return Err(OpenError::InUse { directory: directory.into() });
-            }
-            std::fs::remove_dir_all(&engine).map_err(io)?;
-        }
-        if whole { std::fs::remove_dir_all(directory).map_err(io) } else { Ok(()) }
+        remove_engine(directory)?;
+        let rest = if whole { directory.to_owned() } else { directory.join(SEGMENTS) };
+        if rest.exists() { std::fs::remove_dir_all(rest).map_err(io) } else { Ok(()) }
     }
 
     /// After a damaged entry, the engine ignores the rest of its journal. Tables that it wrote earlier may contain
@@ -135,7 +101,8 @@ impl Store {
     /// rows twice does no harm.
     fn check_journal(&self) -> Result<(), StorageError> {
         let of = |keyspace: &Keyspace| keyspace.tree.get_highest_persisted_seqno();
-        let tables = self.keyspaces().filter_map(of).max();
+        let snapshot = self.snapshot();
+        let tables = snapshot.keyspaces().filter_map(of).max();
         if tables > self.meta.tree.get_highest_seqno() && !self.has_unfinished_copy()? {
             return Err(StorageError::Damaged("its journal ends before the data in its tables".into()));
         }
@@ -143,22 +110,29 @@ impl Store {
     }
 }
 
-/// The engine panics on some journals with flipped bits. This is treated as damage, like the errors that it returns.
-fn open_engine(path: &Path, serves: &[Served], options: &StoreOptions) -> fjall::Result<Store> {
-    let opened = catch_unwind(AssertUnwindSafe(|| open_keyspaces(path, serves, options)));
-    opened.unwrap_or(Err(fjall::Error::Unrecoverable))
+/// Deletes the engine's files, and with them the manifest. Refused while they are open.
+fn remove_engine(directory: &Path) -> Result<(), OpenError> {
+    let engine = directory.join(ENGINE);
+    if !engine.exists() {
+        return Ok(());
+    }
+    if let Err(StorageError::Engine(fjall::Error::Locked)) = guarded(|| open_engine(&engine, 1 << 20, Arc::default())) {
+        return Err(OpenError::InUse { directory: directory.into() });
+    }
+    std::fs::remove_dir_all(&engine).map_err(|why| OpenError::Io { directory: directory.into(), why })
 }
 
-fn open_keyspaces(path: &Path, serves: &[Served], options: &StoreOptions) -> fjall::Result<Store> {
-    let prunable = Arc::new(AtomicU64::new(0));
-    let past = {
-        let prunable = prunable.clone();
-        move |name: &str| -> Option<Arc<dyn Factory>> {
-            name.starts_with(PAST).then(|| Arc::new(PrunedVersions(prunable.clone())) as Arc<dyn Factory>)
-        }
+/// The engine panics on some journals with flipped bits. This is treated as damage, like the errors that it returns.
+fn guarded<T>(open: impl FnOnce() -> Result<T, StorageError>) -> Result<T, StorageError> {
+    catch_unwind(AssertUnwindSafe(open)).unwrap_or(Err(fjall::Error::Unrecoverable.into()))
+}
+
+fn open_engine(path: &Path, cache_bytes: u64, prunable: Arc<AtomicU64>) -> Result<Engine, StorageError> {
+    let past = move |name: &str| -> Option<Arc<dyn Factory>> {
+        name.starts_with(PAST).then(|| Arc::new(PrunedVersions(prunable.clone())) as Arc<dyn Factory>)
     };
     let db = Database::builder(path)
-        .cache_size(options.cache_bytes)
+        .cache_size(cache_bytes)
         .journal_compression(CompressionType::None)
         .max_journaling_size(64 << 20)
         .max_cached_files(Some(FILES_MAX))
@@ -166,63 +140,50 @@ fn open_keyspaces(path: &Path, serves: &[Served], options: &StoreOptions) -> fja
         // With several workers, the first one busy-waits for the next compaction while another one compacts.
         .worker_threads(1)
         .open()?;
-    let memtable_bytes = options.memtable_bytes;
-    let small = || KeyspaceCreateOptions::default().max_memtable_size(memtable_bytes);
-    let tuned = move |block: u32, filter: bool| {
-        let options = KeyspaceCreateOptions::default()
-            .max_memtable_size(memtable_bytes)
-            .data_block_size_policy(BlockSizePolicy::all(block))
-            // A look-up reads on from the last full key before it. Compared with an interval of 16, this takes a sixth
-            // less time, for 3 % more bytes.
-            .data_block_restart_interval_policy(RestartIntervalPolicy::all(4))
-            .data_block_compression_policy(CompressionPolicy::all(CompressionType::Lz4));
-        match filter {
-            // Applying mostly asks for facts that do not exist: then only filters are read. They take 2.5 bytes per
-            // fact and order, and stay in memory at every level.
-            true => options
-                .filter_block_partitioning_policy(PinningPolicy::all(false))
-                .filter_block_pinning_policy(PinningPolicy::all(true)),
-            false => options.filter_policy(FilterPolicy::disabled()),
-        }
-    };
-    // Filters only where single keys are looked up.
-    let keyspaces = |order: Order| {
-        let (block, filter) = match order {
-            Order::Spog | Order::Opsg => (4 << 10, true),
-            Order::Posg => (16 << 10, false),
-        };
-        fjall::Result::Ok(Keyspaces {
-            live: db.keyspace(&format!("{LIVE}{}", order.name()), || tuned(block, filter))?,
-            past: db.keyspace(&format!("{PAST}{}", order.name()), || tuned(16 << 10, false))?,
-        })
-    };
-    let mut by_order = BTreeMap::new();
-    for served in serves {
-        for order in orders(served.space) {
-            by_order.insert(*order, keyspaces(*order)?);
-        }
+    Ok(Engine::new(db))
+}
+
+fn open_store(directory: &Path, serves: &[Served], options: &StoreOptions) -> Result<Store, StorageError> {
+    let StoreOptions { cache_bytes, memtable_bytes, .. } = *options;
+    let prunable = Arc::<AtomicU64>::default();
+    let db = open_engine(&directory.join(ENGINE), cache_bytes / 8, prunable.clone())?;
+    let mut past = BTreeMap::new();
+    for order in serves.iter().flat_map(|served| orders(served.space)) {
+        let name = format!("{PAST}{}", order.name());
+        past.insert(*order, db.keyspace(&name, || keyspace_options(memtable_bytes, 16 << 10, false))?);
     }
-    let [meta, checkpoint, counts] = ["meta", "checkpoint", "counts"].map(|name| db.keyspace(name, small));
-    let terms = db.keyspace("terms", || tuned(16 << 10, true))?;
-    let hot = db.keyspace("hot", || tuned(4 << 10, true))?;
-    Ok(Store {
-        meta: meta?,
-        checkpoint: checkpoint?,
-        counts: counts?,
-        terms,
-        hot,
-        by_order,
-        write_bytes: options.write_bytes,
-        memtable_bytes,
+    let small = |name| db.keyspace(name, || KeyspaceCreateOptions::default().max_memtable_size(memtable_bytes));
+    let (meta, memory) = (small("meta")?, Memory::new(cache_bytes / 8 * 7));
+    let files = Files::open(options.disks.open(&directory.join(SEGMENTS))?, options.block_bytes)?;
+    let layers = Arc::new(Layers::open(&db, &meta, &files, &memory, memtable_bytes)?);
+    let store = Store(Arc::new(OpenStore {
+        checkpoint: small("checkpoint")?,
+        counts: small("counts")?,
+        hot: db.keyspace("hot", || keyspace_options(memtable_bytes, 4 << 10, true))?,
+        committed: Mutex::new(Committed::read(&db, &meta, layers)?),
+        writer: Mutex::default(),
+        merging: Mutex::default(),
+        written_rows: AtomicU64::new(0),
+        #[cfg(test)]
+        synced_bytes: Mutex::default(),
+        options: options.clone(),
+        directory: directory.to_owned(),
+        files,
+        memory,
+        meta,
+        past,
         prunable,
-        directory: path.to_owned(),
-        db: Arc::new(Engine::new(db)),
-    })
+        db,
+    }));
+    store.check_journal()?;
+    // The engine has synced the journal that it recovered.
+    store.snapshot().layers().remove_others(&store.db, &store.files)?;
+    Ok(store)
 }
 
 /// The content of `view.txt`: readable by people, and compared byte by byte.
-fn identity(cluster: &Name, serves: &[Served]) -> String {
-    let mut text = format!("a view of Beam, layout {LAYOUT}\ncluster {cluster}\n");
+fn identity(layout: u16, cluster: &Name, serves: &[Served]) -> String {
+    let mut text = format!("a view of Beam, layout {layout}\ncluster {cluster}\n");
     for Served { space, range } in serves {
         text += &format!("{space} {range}\n");
     }

@@ -3,48 +3,73 @@
 use super::checksums::{Checksum, ChecksumRanges};
 use super::engine::Engine;
 use super::error::StorageError;
-use super::hot::{self, Found};
-use super::keys::{self, Key, Order};
-use super::progress::{Progress, count_key, read_count, read_progress};
+use super::files::Files;
+use super::hot;
+use super::keys::{self, Order};
+use super::options::StoreOptions;
+use super::progress::{Progress, count_key, read_count};
+use super::snapshot::{Committed, Snapshot};
+use super::writer::WriterState;
 use crate::view::disk_space::Reserve;
+use beam_segments::{Memory, Segment};
 use beam_wire::message::view::Served;
 use beam_wire::{Fact, LogIndex, TermId, codec};
 use fjall::{AbstractTree, Keyspace, PersistMode, Slice};
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 /// The open disk of one view. Cheap to clone. It closes when the last clone is dropped.
 #[derive(Clone)]
-pub struct Store {
-    pub(super) db: Arc<Engine>,
+pub struct Store(pub(super) Arc<OpenStore>);
+
+/// What the clones of a [`Store`] share.
+pub struct OpenStore {
+    pub(super) options: StoreOptions,
+    pub(super) directory: PathBuf,
+    /// What new snapshots read.
+    pub(super) committed: Mutex<Arc<Committed>>,
+    pub(super) writer: Mutex<WriterState>,
+    /// The inputs of running merges.
+    pub(super) merging: Mutex<Vec<Arc<Segment>>>,
+    /// Rows of facts and terms since it was opened.
+    pub(super) written_rows: AtomicU64,
+    pub(super) files: Files,
+    pub(super) memory: Memory,
     pub(super) meta: Keyspace,
     pub(super) checkpoint: Keyspace,
     pub(super) counts: Keyspace,
-    pub(super) terms: Keyspace,
     pub(super) hot: Keyspace,
-    pub(super) by_order: BTreeMap<Order, Keyspaces>,
-    pub(super) write_bytes: u64,
-    pub(super) memtable_bytes: u64,
+    pub(super) past: BTreeMap<Order, Keyspace>,
     /// Past versions that were deleted at or before this index may be removed.
     pub(super) prunable: Arc<AtomicU64>,
-    pub(super) directory: PathBuf,
+    /// See [`Store::track_syncs`].
+    #[cfg(test)]
+    pub(super) synced_bytes: Mutex<Option<Arc<AtomicU64>>>,
+    /// It holds the lock of the directory, so it is dropped last.
+    pub(super) db: Engine,
 }
 
-/// The two keyspaces of an order.
-#[derive(Clone)]
-pub(super) struct Keyspaces {
-    pub(super) live: Keyspace,
-    pub(super) past: Keyspace,
+impl Deref for Store {
+    type Target = OpenStore;
+
+    fn deref(&self) -> &OpenStore {
+        &self.0
+    }
 }
 
 // Keys in `meta`.
 pub(super) const META_PROGRESS: &[u8] = b"progress";
+/// The layers.
+pub(super) const META_MANIFEST: &[u8] = b"manifest";
+/// Present while an image is received. Its value is empty.
+pub(super) const META_IMAGE: &[u8] = b"image";
 /// The state of a copy in progress.
 pub(super) const META_UNFINISHED: &[u8] = b"unfinished";
-/// Present while copied data has not been compared with other views. Its value is empty.
+/// Present while copied data has not been compared with other views. Its value is empty unless the data was an image.
 pub(super) const META_UNCOMPARED: &[u8] = b"uncompared";
 /// The format of the checksums, and the index that they are of.
 pub(super) const META_SUMMED: &[u8] = b"summed";
@@ -59,10 +84,13 @@ pub(super) const CHECKSUM_FORMAT: u16 = 1;
 const NEW_TABLES_MAX: usize = 16;
 
 impl Store {
-    /// Looks up a fact by its row in one order.
-    pub fn find(&self, order: Order, fact: &Fact) -> Result<Found, StorageError> {
-        let row = self.by_order[&order].live.get(Key::live(order, fact))?;
-        hot::found(row.as_deref(), || self.hot.get(hot::key(fact)))
+    pub(super) fn committed(&self) -> MutexGuard<'_, Arc<Committed>> {
+        self.committed.lock().expect("no holder panics")
+    }
+
+    /// Whether so little was written since the last call that the view rests.
+    pub fn has_rested(&self) -> bool {
+        self.written_rows.swap(0, Ordering::Relaxed) < self.options.direct_rows
     }
 
     /// Reads `count` hot facts, starting at a key. Returns those that have not changed since `oldest`, each with the
@@ -82,19 +110,14 @@ impl Store {
         Ok((cooled, None))
     }
 
-    /// Whether a term is stored.
-    pub fn has_term(&self, id: &TermId) -> Result<bool, StorageError> {
-        Ok(self.terms.contains_key(id.0)?)
-    }
-
     /// The number of live facts in the subject space with this predicate, in the default graph or in named graphs.
     pub fn count(&self, predicate: &TermId, named: bool) -> Result<u64, StorageError> {
         read_count(self.counts.get(count_key(predicate, named))?.as_deref())
     }
 
     /// How far the view has applied the log.
-    pub fn progress(&self) -> Result<Progress, StorageError> {
-        read_progress(self.meta.get(META_PROGRESS)?)
+    pub fn progress(&self) -> Progress {
+        self.snapshot().progress().clone()
     }
 
     /// The stored checksums, if they are of this index. They are older if a program without checksums has applied
@@ -119,6 +142,8 @@ impl Store {
 
     /// Syncs all committed batches to the disk.
     pub fn persist(&self) -> Result<(), StorageError> {
+        #[cfg(test)]
+        self.note_sync();
         Ok(self.db.persist(PersistMode::SyncData)?)
     }
 
@@ -135,7 +160,7 @@ impl Store {
 
     /// The size on disk, in bytes.
     pub fn disk_bytes(&self) -> Result<u64, StorageError> {
-        Ok(self.db.disk_space()?)
+        Ok(self.db.disk_space()? + self.snapshot().files().map(|file| file.hashes().bytes).sum::<u64>())
     }
 
     /// Allows past versions that were deleted at or before `oldest` to be removed. The caller has made durable that no
@@ -151,20 +176,23 @@ impl Store {
 
     /// The orders that the view stores.
     pub fn orders(&self) -> impl Iterator<Item = Order> {
-        self.by_order.keys().copied()
+        self.past.keys().copied()
     }
 
     /// Seals memtables above `memtable_bytes`: fjall does so at the size that was set when the store was created, by another
     /// machine perhaps. Then waits while all of them are larger than `write_bytes`. fjall blocks writers at four sealed
-    /// memtables of one order, but its worker seals them, and may be compacting while writes continue.
+    /// memtables of one keyspace, but its worker seals them, and may be compacting while writes continue.
     pub(super) fn throttle(&self) -> Result<(), StorageError> {
-        for keyspace in self.keyspaces().filter(|k| k.tree.active_memtable().size() > self.memtable_bytes) {
+        let (snapshot, StoreOptions { memtable_bytes, write_bytes, .. }) = (self.snapshot(), &self.options);
+        let active = |keyspace: &Keyspace| keyspace.tree.active_memtable().size();
+        for keyspace in snapshot.keyspaces().filter(|keyspace| active(keyspace) > *memtable_bytes) {
             keyspace.rotate_memtable()?;
         }
-        while self.db.write_buffer_size() > self.write_bytes {
-            let all: Vec<_> = self.keyspaces().collect();
-            if all.iter().all(|keyspace| keyspace.sealed_memtable_count() == 0)
-                && let Some(largest) = all.iter().max_by_key(|keyspace| keyspace.tree.active_memtable().size())
+        // The engine's own sum goes on counting the memtables of dropped generations.
+        let sealed = || snapshot.keyspaces().map(|keyspace| keyspace.sealed_memtable_count() as u64).sum::<u64>();
+        while snapshot.keyspaces().map(active).sum::<u64>() + sealed() * memtable_bytes > *write_bytes {
+            if let Some(largest) =
+                snapshot.keyspaces().max_by_key(|keyspace| active(keyspace)).filter(|_| sealed() == 0)
             {
                 largest.rotate_memtable()?;
             }
@@ -183,10 +211,13 @@ impl Store {
         }
         Ok(())
     }
+}
 
+impl Snapshot {
     pub(super) fn keyspaces(&self) -> impl Iterator<Item = &Keyspace> {
-        let of_orders = self.by_order.values().flat_map(|keyspaces| [&keyspaces.live, &keyspaces.past]);
-        of_orders.chain([&self.meta, &self.checkpoint, &self.counts, &self.terms, &self.hot])
+        let OpenStore { meta, checkpoint, counts, hot, past, .. } = &*self.store;
+        let fresh = self.layers().generations.iter().flat_map(|generation| &generation.keyspaces);
+        fresh.chain(past.values()).chain([meta, checkpoint, counts, hot])
     }
 }
 
@@ -196,47 +227,4 @@ pub type Cooled = (Vec<(Fact, Option<LogIndex>)>, Option<Slice>);
 /// The key of the checksum of a range.
 pub(super) fn checksum_key(Served { space, range }: &Served) -> Vec<u8> {
     [META_SUM, &[*space as u8], &range.first.0.to_be_bytes(), &range.last.0.to_be_bytes()].concat()
-}
-
-/// Functions for tests only.
-#[cfg(test)]
-impl Store {
-    /// Writes all memtables to tables and compacts these.
-    pub fn compact(&self) -> Result<(), StorageError> {
-        for keyspaces in self.by_order.values() {
-            for keyspace in [&keyspaces.live, &keyspaces.past] {
-                keyspace.rotate_memtable_and_wait()?;
-                keyspace.major_compact()?;
-            }
-        }
-        Ok(())
-    }
-
-    /// The most new tables of one order. fjall slows commits down from 20 on.
-    #[cfg(test)]
-    pub fn new_tables(&self) -> usize {
-        self.keyspaces().map(|keyspace| keyspace.tree.l0_run_count()).max().unwrap_or(0)
-    }
-
-    /// The size of the largest memtable in bytes.
-    #[cfg(test)]
-    pub fn largest_memtable(&self) -> u64 {
-        self.keyspaces().map(|keyspace| keyspace.tree.active_memtable().size()).max().unwrap_or(0)
-    }
-
-    /// How many versions of live rows of an order the engine has in memory.
-    pub fn live_rows_in_memory(&self, order: Order) -> usize {
-        self.by_order[&order].live.tree.active_memtable().len()
-    }
-
-    /// The indexes at which the past versions of an order were deleted.
-    pub fn past_deletions(&self, order: Order) -> std::collections::BTreeSet<LogIndex> {
-        let keys = self.by_order[&order].past.iter().map(|row| row.key().expect("the disk works"));
-        keys.map(|key| keys::deleted_at(&key).expect("a past key")).collect()
-    }
-
-    /// The number of past versions of an order.
-    pub fn past_count(&self, order: Order) -> usize {
-        self.by_order[&order].past.iter().count()
-    }
 }

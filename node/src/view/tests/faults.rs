@@ -84,7 +84,7 @@ fn a_flipped_bit_never_causes_a_wrong_answer() {
 
 /// Opens a view. The error is true if the data is damaged.
 fn try_open(directory: &Path, serves: &[Served]) -> Result<(Store, Applier), bool> {
-    let options = StoreOptions { cache_bytes: 1 << 20, memtable_bytes: 1 << 20, write_bytes: 4 << 20 };
+    let options = StoreOptions::tiny();
     let store = Store::open(directory, &model::cluster(), serves, &options).map_err(|e| match e {
         OpenError::Storage { why, .. } => why.is_damage(),
         _ => false,

@@ -82,7 +82,6 @@ fn a_fact_that_changes_again_and_again_is_stored_apart() {
         model.attempt(&Attempt { inserts, ..attempt(i) });
     }
     let (mut store, mut applier) = open_with(directory.path(), &serves, 100, 128);
-    let orders = [Order::Spog, Order::Posg, Order::Opsg];
     let cooled = |store: &Store, oldest| store.cooled(LogIndex(oldest), &[], 10).unwrap().0.len();
     let mut chance = StdRng::seed_from_u64(6);
     for end in [TIMES / 2, TIMES] {
@@ -93,10 +92,9 @@ fn a_fact_that_changes_again_and_again_is_stored_apart() {
             applier.apply(&run(&model.entries, applier.next(), applier.next().0)).unwrap();
         }
     }
-    for order in orders {
-        let rows = store.live_rows_in_memory(order);
-        assert!(rows < 50, "{rows} versions of one fact are in memory in {}", order.name());
-    }
+    assert!(store.fresh_rows() < 150, "{} rows were written for one fact", store.fresh_rows());
+    store.fold_and_merge(true).unwrap();
+    assert_eq!(store.fresh_rows(), 0, "its marks are in a segment");
     assert_eq!(cooled(&store, TIMES), 1);
     check_checksums(&model, &store, &applier);
     let agrees_with_model = |store: &Store, applier: &Applier, index, chance: &mut StdRng| {

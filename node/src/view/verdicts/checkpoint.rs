@@ -24,19 +24,19 @@ use super::judge::{VerdictState, hash_id};
 use super::outcomes::Outcomes;
 use super::parts::{StagedPart, StagedParts, StoredParts};
 use super::write_history::{WriteHistory, hash_chunk, hash_clear};
-use crate::view::storage::{Batch, Rules, Snapshot, StorageError, Store};
+use crate::view::storage::{Batch, Rules, SLOTS, Snapshot, StorageError, Store, slots_key};
 use beam_wire::command::{Command, SLOTS_LOG2};
 use beam_wire::{LogIndex, SetHash, TransactionId, Version, codec};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// A checkpoint is due after this many bytes of entries, but at least four times the bytes that it can write.
-const DUE_BYTES: u64 = 32 << 20;
+/// A checkpoint is due after this many bytes of entries, which a restart judges again in half a second; but not
+/// before they are as many as it writes.
+const DUE_BYTES: u64 = 16 << 20;
 /// Indexes per piece of the log.
 const PIECE_INDEXES: u64 = 1024;
 
 const HEAD: &[u8] = b"head";
-const SLOTS: &[u8] = b"slots/";
 const CLEARED: &[u8] = b"last-clear";
 const LOG: &[u8] = b"log/";
 const PART: &[u8] = b"part/";
@@ -58,8 +58,8 @@ struct Piece {
 
 /// Whether a checkpoint is due after this many bytes of entries since the last one.
 pub fn is_due(verdicts: &VerdictState, bytes: u64) -> bool {
-    let history_bytes = verdicts.history().len() as u64 * 8;
-    bytes >= DUE_BYTES.max(4 * history_bytes)
+    // A packed slot takes about two bytes.
+    bytes >= DUE_BYTES.max(2 * verdicts.history().len() as u64)
 }
 
 /// Writes what has changed since the checkpoint at `last`.
@@ -68,8 +68,12 @@ pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outc
     for index in verdicts.take_dropped_parts() {
         batch.remove_checkpoint_piece(&part_key(index));
     }
-    for chunk in verdicts.take_dirty() {
-        batch.put_checkpoint_piece(&slots_key(chunk), &verdicts.history().chunk(chunk));
+    let (dirty, history) = (verdicts.take_dirty(), verdicts.history().clone());
+    // The whole history, packed, is as large as a quarter of its chunks.
+    if dirty.len() > history.chunks() / 4 {
+        batch.put_history((0..history.chunks()).map(move |chunk| history.indexes(chunk)));
+    } else {
+        dirty.into_iter().for_each(|chunk| batch.put_checkpoint_piece(&slots_key(chunk), &history.chunk(chunk)));
     }
     let window = verdicts.rules().map(|rules| rules.window);
     let lowest = |judged: LogIndex| judged.0.saturating_sub(window.unwrap_or(PIECE_INDEXES));
@@ -242,7 +246,7 @@ impl Verifier {
 
 /// Loads the newest checkpoint. Without one, returns the state before the first entry.
 pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageError> {
-    let mut pieces = snapshot.checkpoint_pieces();
+    let mut pieces = snapshot.checkpoint_pieces()?;
     let Some(head) = pieces.next().transpose()? else { return Ok((VerdictState::new(), Outcomes::default())) };
     let mut verifier = Verifier::default();
     verifier.add(&head.0, &head.1)?;
@@ -277,10 +281,6 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
         return Err(damaged("the last outcome"));
     }
     Ok((VerdictState::restore(head.judged, head.rules, history, committed, staged, hash), outcomes))
-}
-
-fn slots_key(chunk: usize) -> Vec<u8> {
-    [SLOTS, &(chunk as u32).to_be_bytes()].concat()
 }
 
 fn part_key(index: LogIndex) -> Vec<u8> {

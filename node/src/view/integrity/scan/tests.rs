@@ -49,6 +49,7 @@ fn difference_after(change: impl FnOnce(&Store, &mut Batch<'_>)) -> String {
     // Entry by entry: within one run, inserting and deleting a fact leaves nothing.
     for until in 1..=LENGTH {
         applier.apply(&run(&model.entries, applier.next(), until)).unwrap();
+        store.fold_and_merge(false).unwrap();
     }
     assert_eq!(scan(&store, &applier).unwrap(), None, "it is undamaged");
     let mut batch = store.batch();
@@ -64,8 +65,7 @@ fn difference_after(change: impl FnOnce(&Store, &mut Batch<'_>)) -> String {
 }
 
 fn live(store: &Store, order: Order) -> (Fact, LogIndex) {
-    let row = store.snapshot().live_range(order, &everything()).next().expect("there are facts").unwrap();
-    (keys::read_live(order, &row.0).unwrap(), keys::read_index(&row.1).unwrap())
+    store.snapshot().live_range(order, &everything()).unwrap().next().expect("there are facts").unwrap()
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn a_past_version_that_only_one_order_has_is_found() {
 #[test]
 fn a_changed_term_is_found() {
     let found = difference_after(|store, batch| {
-        let row = store.snapshot().terms_range(&everything()).next().expect("there are terms").unwrap();
+        let row = store.snapshot().terms_range(&everything()).unwrap().next().expect("there are terms").unwrap();
         let id = TermId(row.0[..].try_into().unwrap());
         let mut term = row.1.to_vec();
         *term.last_mut().unwrap() ^= 1;
@@ -154,7 +154,7 @@ fn a_wrong_counter_of_a_predicate_without_facts_is_found() {
 #[test]
 fn a_wrong_total_is_found() {
     let found = difference_after(|store, batch| {
-        let progress = store.progress().unwrap();
+        let progress = store.progress();
         batch.put_progress(&Progress { facts: progress.facts + 1, ..progress });
     });
     assert!(found.starts_with("the counter of all facts is "), "{found}");
@@ -210,6 +210,7 @@ fn an_undamaged_view_is_never_reported() {
         let mut hot = 0;
         for until in (3..=LENGTH).step_by(3) {
             let oldest = applier.apply(&run(&model.entries, applier.next(), until)).unwrap().progress.oldest;
+            store.fold_and_merge(until % 18 == 0).unwrap();
             if until % 30 == 0 {
                 store.allow_pruning(oldest);
                 store.compact().unwrap();
@@ -228,12 +229,12 @@ fn an_undamaged_view_is_never_reported() {
 #[test]
 fn a_damaged_checkpoint_is_found_and_not_loaded() {
     let piece = |store: &Store, prefix: &[u8]| {
-        let pieces = store.snapshot().checkpoint_pieces().map(Result::unwrap);
+        let pieces = store.snapshot().checkpoint_pieces().unwrap().map(Result::unwrap);
         let found = pieces.filter(|(key, value)| key.starts_with(prefix) && value.iter().any(|byte| *byte != 0));
         let (key, value) = found.last().expect("there is such a piece");
         (key.to_vec(), value.to_vec())
     };
-    let found = difference_after(|store, batch| batch.remove_checkpoint_piece(&piece(store, b"slots/").0));
+    let found = difference_after(|_, batch| batch.put_history(std::iter::empty()));
     assert!(found.contains("the verdict checkpoint does not match its hash"), "{found}");
     let found = difference_after(|store, batch| {
         let (key, mut chunk) = piece(store, b"slots/");
@@ -256,7 +257,10 @@ fn a_damaged_checkpoint_is_found_and_not_loaded() {
         let options = || crate::view::tests::apply_options(&all(HELD), 40, u64::MAX);
         assert!(Applier::open(store.clone(), options()).is_ok(), "it is undamaged");
         let mut batch = store.batch();
-        batch.remove_checkpoint_piece(&piece(&store, prefix).0);
+        match prefix {
+            b"slots/" => batch.put_history(std::iter::empty()),
+            _ => batch.remove_checkpoint_piece(&piece(&store, prefix).0),
+        }
         batch.commit().unwrap();
         let error = Applier::open(store, options()).err().expect("a piece is missing");
         assert!(error.is_damage(), "{error}");
@@ -272,7 +276,7 @@ fn only_the_requested_past_versions_are_returned() {
     let counts = |after, until| {
         let mut scan = Scan::new(store.snapshot(), ranges.clone(), (LogIndex(after), LogIndex(until)));
         while scan.slice().unwrap().is_some() {}
-        let past = scan.scanned().unwrap().past;
+        let past = scan.scanned().past;
         let of = |space| past.iter().filter(|sum| sum.served.space == space).map(|sum| sum.count).sum::<u64>();
         (of(Space::Subject), of(Space::Object))
     };

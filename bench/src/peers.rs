@@ -1,0 +1,140 @@
+//! Other SPARQL servers as processes on loopback, with the facts of a [`Dataset`].
+
+use crate::dataset::Dataset;
+use crate::usage::{allocated_bytes, now};
+use anyhow::{Context, Result, bail, ensure};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+use tempfile::TempDir;
+
+/// The programs to compare with.
+#[derive(clap::Args)]
+pub struct Programs {
+    /// Path of `virtuoso-t` (Debian: virtuoso-opensource-7-bin), with `isql-vt` beside it
+    #[arg(long)]
+    virtuoso: Option<PathBuf>,
+    /// Path of `oxigraph` (PyPI: oxigraph)
+    #[arg(long)]
+    oxigraph: Option<PathBuf>,
+}
+
+impl Programs {
+    /// Starts and loads each program when it is its turn.
+    pub fn start(&self, dataset: &Dataset) -> impl Iterator<Item = Result<Peer>> {
+        let virtuoso = self.virtuoso.iter().map(|binary| Peer::virtuoso(binary, dataset));
+        virtuoso.chain(self.oxigraph.iter().map(|binary| Peer::oxigraph(binary, dataset)))
+    }
+}
+
+/// A server that has loaded a dataset.
+pub struct Peer {
+    pub name: &'static str,
+    pub server: Server,
+    /// Until the facts were durable.
+    pub load_seconds: f64,
+    pub disk_bytes: u64,
+    _home: TempDir,
+}
+
+impl Peer {
+    pub fn oxigraph(binary: &Path, dataset: &Dataset) -> Result<Peer> {
+        let home = tempfile::tempdir()?;
+        let command = |name| {
+            let mut command = Command::new(binary);
+            command.args([name, "--location"]).arg(home.path());
+            command
+        };
+        let began = now();
+        run(command("load").arg("--file").arg(dataset.file()))?;
+        let load_seconds = began.elapsed().as_secs_f64();
+        run(&mut command("optimize"))?;
+        let disk_bytes = allocated_bytes(home.path())?;
+        let server = Server::start(command("serve").arg("--bind"))?;
+        Ok(Peer { name: "oxigraph", server, load_seconds, disk_bytes, _home: home })
+    }
+
+    fn virtuoso(binary: &Path, dataset: &Dataset) -> Result<Peer> {
+        let (home, sql, http, file) = (tempfile::tempdir()?, free_address()?, free_address()?, dataset.file());
+        let directory = file.parent().context("a file is in a directory")?.display();
+        let cores = std::thread::available_parallelism()?;
+        // The buffers are those that its manual recommends for 4 GB.
+        let settings = format!(
+            "[Database]\nDatabaseFile = facts.db\n[Parameters]\nServerPort = {sql}\nDisableUnixSocket = 1\n\
+             NumberOfBuffers = 340000\nMaxDirtyBuffers = 250000\nMaxQueryMem = 2G\nThreadsPerQuery = {cores}\n\
+             DirsAllowed = {directory}\nCheckpointInterval = 0\nCaseMode = 2\n[HTTPServer]\nServerPort = {http}\nServerThreads = 10\n\
+             [SPARQL]\nResultSetMaxRows = 100000000\nMaxQueryExecutionTime = 0\n"
+        );
+        std::fs::write(home.path().join("virtuoso.ini"), settings)?;
+        let mut command = Command::new(binary);
+        command.current_dir(home.path()).args(["+foreground", "+configfile", "virtuoso.ini"]).stderr(Stdio::null());
+        let mut server = Server::start_at(&mut command, sql)?;
+        server.address = http;
+        // `dba` is the account and the password of a new database.
+        let execute = |text: &str| {
+            run(Command::new(binary.with_file_name("isql-vt")).args([
+                &sql.to_string(),
+                "dba",
+                "dba",
+                &format!("exec={text}"),
+            ]))
+        };
+        execute(&format!("ld_add('{}', '{GRAPH}');", file.display().to_string().replace('\'', "''")))?;
+        let began = now();
+        execute("rdf_loader_run(); checkpoint;")?;
+        let load_seconds = began.elapsed().as_secs_f64();
+        let errors = execute("select ll_error from DB.DBA.load_list where ll_error is not null or ll_state <> 2;")?;
+        ensure!(errors.contains("\n0 Rows"), "Virtuoso has not loaded the file: {errors}");
+        Ok(Peer { name: "Virtuoso", server, load_seconds, disk_bytes: allocated_bytes(home.path())?, _home: home })
+    }
+}
+
+/// Virtuoso has no default graph of its own.
+const GRAPH: &str = "urn:facts";
+
+/// Returns the output of a command that succeeds.
+fn run(command: &mut Command) -> Result<String> {
+    let output = command.output().with_context(|| format!("cannot start {command:?}"))?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success() && !errors.contains("*** Error"), "{command:?}: {errors}");
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+fn free_address() -> Result<SocketAddr> {
+    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?)
+}
+
+/// A process that listens. It is killed when this is dropped.
+pub struct Server {
+    pub address: SocketAddr,
+    process: Child,
+}
+
+impl Server {
+    /// Appends a free address to the command, and waits until it listens there.
+    pub fn start(command: &mut Command) -> Result<Server> {
+        let address = free_address()?;
+        Server::start_at(command.arg(address.to_string()), address)
+    }
+
+    fn start_at(command: &mut Command, address: SocketAddr) -> Result<Server> {
+        let mut server =
+            Server { address, process: command.spawn().with_context(|| format!("cannot start {command:?}"))? };
+        while TcpStream::connect(address).is_err() {
+            if let Some(status) = server.process.try_wait()? {
+                bail!("{command:?} has ended: {status}");
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        Ok(server)
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        if let Err(error) = self.process.kill().and_then(|()| self.process.wait()) {
+            eprintln!("the server at {} may still run: {error}", self.address);
+        }
+    }
+}

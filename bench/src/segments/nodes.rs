@@ -1,0 +1,137 @@
+//! What is measured on a running cluster: three log nodes, an api node and a view, each a process.
+
+use crate::dataset::Dataset;
+use crate::figures::Figures;
+use crate::processes::{Processes, UNLIMITED_MIB, free_addresses, peers, topology_text};
+use crate::read::raw_quic;
+use crate::usage::{allocated_bytes, now};
+use anyhow::{Context, Result, ensure};
+use beam_client::LOADS_IN_FLIGHT;
+use beam_node::load::load;
+use beam_node::rdf::batch::{FACTS, batches};
+use beam_node::rdf::read::open;
+use beam_node::view::storage::{Store, StoreOptions};
+use beam_wire::env::Env;
+use beam_wire::message::view::{ViewState, ViewStatus};
+use beam_wire::quic::{Lane, Target};
+use beam_wire::{LogIndex, Name};
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(3600);
+
+/// A dial that a starting node misses is repeated after this time.
+const DIAL_WITHIN: Duration = Duration::from_millis(50);
+
+pub struct Nodes {
+    processes: Processes,
+    view: Name,
+    /// The last entry of the load.
+    last: LogIndex,
+}
+
+pub struct Loaded {
+    pub seconds: f64,
+    pub disk_bytes: u64,
+}
+
+/// The store of the view, opened by this process.
+pub struct Stopped {
+    pub store: Store,
+    pub env: Env,
+    _directory: Processes,
+}
+
+impl Nodes {
+    pub async fn start() -> Result<Nodes> {
+        let mut more = format!("[view]\ncopy_mib_per_second = {UNLIMITED_MIB}\n");
+        let nodes =
+            [("api", "api", ""), ("view", "view", ""), ("same", "view", ""), ("half", "view", "partition = '1/2'")];
+        for ((name, role, rest), address) in nodes.iter().zip(free_addresses(nodes.len())?) {
+            more += &format!(
+                "[[node]]\nname = '{name}'\ndatacenter = 'a'\nroles = ['{role}']\naddress = '{address}'\n{rest}\n"
+            );
+        }
+        let (mut processes, view) = (Processes::prepare(&topology_text(&more)?).await?, Name::new("view")?);
+        processes.names().iter().chain([&view, &Name::new("api")?]).try_for_each(|name| processes.run(name))?;
+        processes.wait_for_leader().await?;
+        Ok(Nodes { processes, view, last: LogIndex(0) })
+    }
+
+    pub async fn load(&mut self, dataset: &Dataset, figures: &mut Figures) -> Result<Loaded> {
+        let (client, log, facts) =
+            (self.processes.client(PATIENCE).await?, self.processes.log(0)?, dataset.facts as f64);
+        client.query_all("ASK { ?s ?p ?o }", beam_client::Position::Latest).await?;
+        let began = now();
+        load(&client, batches(open(&dataset.file(), None, 1)?, FACTS), LOADS_IN_FLIGHT, |_| ()).await?;
+        self.last = log.tail(true, self.processes.env.now() + PATIENCE).await?.index;
+        let applied = self.until_serving(&self.view).await?;
+        let seconds = began.elapsed().as_secs_f64();
+        ensure!(applied == dataset.facts, "{applied} of {facts} facts were applied: has the file duplicates?");
+        figures.add("loaded and applied", facts / seconds, "facts/s");
+
+        self.processes.wait_for_rest(&self.view).await?;
+        let disk_bytes = allocated_bytes(&self.processes.view_directory(&self.view))?;
+        figures.add("applied and merged, per core", facts / self.processes.cpu_seconds(&self.view)?, "facts/s");
+        figures.add("on disk", disk_bytes as f64 / facts, "B/fact");
+        figures.add("peak memory of the view", self.processes.peak_mib(&self.view)?, "MiB");
+        Ok(Loaded { seconds, disk_bytes })
+    }
+
+    /// From the start of an empty view until it serves: with the same ranges, and with half of them.
+    pub async fn bootstrap(&mut self, dataset: &Dataset, figures: &mut Figures) -> Result<()> {
+        for (name, how) in [("same", "files"), ("half", "rows")] {
+            let (name, began) = (Name::new(name)?, now());
+            self.processes.run(&name)?;
+            let facts = self.until_serving(&name).await?;
+            let seconds = began.elapsed().as_secs_f64();
+            self.processes.kill(&name)?;
+            figures.add(format!("bootstrap by {how}"), facts as f64 / seconds, "facts/s");
+            if facts == dataset.facts {
+                let rate = allocated_bytes(&self.processes.view_directory(&name))? as f64 / 1e6 / seconds;
+                let floor = ("raw QUIC", raw_quic(&self.processes, 1 << 29).await?);
+                figures.add_beside(format!("bootstrap by {how}"), rate, "MB/s", floor);
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn restart(&mut self, figures: &mut Figures) -> Result<()> {
+        self.processes.kill(&self.view)?;
+        let began = now();
+        self.processes.run(&self.view)?;
+        self.until_serving(&self.view).await?;
+        figures.add("serving after kill -9", began.elapsed().as_secs_f64() * 1e3, "ms");
+        Ok(())
+    }
+
+    pub fn stop(mut self) -> Result<Stopped> {
+        let topology = self.processes.topology.clone();
+        topology.nodes.iter().try_for_each(|node| self.processes.kill(&node.name))?;
+        let (directory, node) =
+            (self.processes.view_directory(&self.view), topology.node(&self.view).context("the view")?);
+        let store = Store::open(&directory, &topology.cluster, &node.serves, &StoreOptions::default())?;
+        Ok(Stopped { store, env: self.processes.env.clone(), _directory: self.processes })
+    }
+
+    /// Waits until a view serves all that was loaded. Returns the number of its facts.
+    async fn until_serving(&self, view: &Name) -> Result<u64> {
+        let (env, node) = (&self.processes.env, self.processes.topology.node(view).context("the view")?);
+        let target = Target { node: Some(view.clone()), datacenter: None, role: None, addresses: vec![node.address] };
+        let (deadline, mut connections) = (env.now() + PATIENCE, peers(env, &self.processes.certs())?);
+        loop {
+            ensure!(env.now() < deadline, "{view} does not serve");
+            env.sleep(Duration::from_millis(10)).await;
+            let Ok(Ok(peer)) = env.timeout(DIAL_WITHIN, connections.peer(&target, Lane::Calls)).await else {
+                // Without the back-off of the failed dial.
+                connections = peers(env, &self.processes.certs())?;
+                continue;
+            };
+            if let Ok(status) = peer.ask(&ViewStatus { watch: false }, deadline).await
+                && status.state == ViewState::Serving
+                && status.applied >= self.last
+            {
+                return Ok(status.facts);
+            }
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! What is measured on the store of a view, in this process: scans, look-ups, and what folding and merging cost them.
+
+use super::nodes::Stopped;
+use crate::facts::{fact, mix};
+use crate::figures::Figures;
+use crate::usage::now;
+use anyhow::{Result, ensure};
+use beam_node::view::storage::keys::{Key, Order};
+use beam_node::view::storage::{Heat, Store};
+use beam_wire::{LogIndex, TermId};
+use hdrhistogram::Histogram;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+/// Pairs of subject and predicate in a look-up.
+const KEYS: u64 = 250;
+/// Facts in a write.
+const FACTS: u64 = 100;
+/// Look-ups and writes of each measurement.
+const ROUNDS: u64 = 4000;
+
+pub struct View {
+    pub size: String,
+    pub samples: Vec<[TermId; 2]>,
+    pub stopped: Stopped,
+}
+
+pub fn measure(views: &[View], figures: &mut Figures) -> Result<()> {
+    // In turns, because the machine's speed varies.
+    let mut latencies = vec![Histogram::<u64>::new(3)?; views.len()];
+    for turn in 0..10 {
+        for (view, latency) in views.iter().zip(&mut latencies) {
+            (0..ROUNDS / 10).try_for_each(|round| timed(latency, || view.look_up(turn * ROUNDS + round)))?;
+        }
+    }
+    let per_key = |latency: &Histogram<u64>| latency.value_at_quantile(0.5) as f64 / KEYS as f64;
+    for (view, latency) in views.iter().zip(&latencies) {
+        let smallest = ("the first size", per_key(&latencies[0]));
+        figures.add_beside(format!("{}: point look-up", view.size), per_key(latency), "µs", smallest);
+        view.scan(figures)?;
+        view.beside_merges(figures)?;
+    }
+    Ok(())
+}
+
+impl View {
+    fn look_up(&self, round: u64) -> Result<()> {
+        let snapshot = self.stopped.store.snapshot();
+        let pair = |key| self.samples[mix(round * KEYS + key) as usize % self.samples.len()];
+        let mut pairs: Vec<_> = (0..KEYS).map(pair).collect();
+        // As a view does with the keys of a call.
+        pairs.sort_unstable();
+        for pair in pairs {
+            let first = snapshot.live_prefix(Order::Spog, &Key::prefix(&pair))?.next().transpose()?;
+            ensure!(first.is_some(), "a fact is missing");
+        }
+        Ok(())
+    }
+
+    fn scan(&self, figures: &mut Figures) -> Result<()> {
+        let (snapshot, began, mut rows) = (self.stopped.store.snapshot(), now(), 0);
+        for mut blocks in snapshot.segments().map(|segment| segment.blocks(Order::Posg, &[])) {
+            while let Some(block) = blocks.read()? {
+                rows += std::hint::black_box(block).values.len();
+            }
+        }
+        let rate = rows as f64 / 1e6 / began.elapsed().as_secs_f64();
+        figures.add(format!("{}: scan of local ids", self.size), rate, "M facts/s");
+        let (began, mut facts) = (now(), snapshot.live_prefix(Order::Posg, &Key::prefix(&[]))?);
+        let rows = facts.try_fold(0, |rows, fact| std::hint::black_box(fact).map(|_| rows + 1u64))?;
+        let rate = rows as f64 / 1e6 / began.elapsed().as_secs_f64();
+        figures.add(format!("{}: scan of term ids", self.size), rate, "M facts/s");
+        Ok(())
+    }
+
+    /// Writes and looks up in turns. The store is taken to be resting, so that it folds and merges as often as it ever does.
+    fn beside_merges(&self, figures: &mut Figures) -> Result<()> {
+        let (Stopped { store, env, .. }, busy, done) = (&self.stopped, AtomicBool::new(false), AtomicBool::new(false));
+        // Of look-ups and of writes: without a job, and beside one.
+        let mut latencies = vec![vec![Histogram::<u64>::new(3)?; 2]; 2];
+        let merging = async {
+            while !done.load(Relaxed) {
+                env.sleep(Duration::from_millis(300)).await;
+                busy.store(true, Relaxed);
+                while let Some(job) = store.next_job(true)? {
+                    env.blocking_aside(move || job.write(&|| false)).await?.switch()?;
+                    store.remove_retired()?;
+                }
+                busy.store(false, Relaxed);
+            }
+            anyhow::Ok(())
+        };
+        let runtime = tokio::runtime::Handle::current();
+        std::thread::scope(|threads| {
+            let merging = threads.spawn(|| runtime.block_on(merging));
+            let measured = (0..ROUNDS).try_for_each(|round| {
+                timed(&mut latencies[0][usize::from(busy.load(Relaxed))], || self.look_up(round))?;
+                timed(&mut latencies[1][usize::from(busy.load(Relaxed))], || write(store, round))
+            });
+            done.store(true, Relaxed);
+            merging.join().expect("it does not panic").and(measured)
+        })?;
+        for (what, latencies) in [format!("{KEYS} keys"), format!("writing {FACTS} facts")].iter().zip(latencies) {
+            let [alone, beside] = [0, 1].map(|i| latencies[i].value_at_quantile(0.99) as f64 / 1e3);
+            figures.add_beside(format!("{}: {what} beside merges, p99", self.size), beside, "ms", ("without", alone));
+        }
+        Ok(())
+    }
+}
+
+fn write(store: &Store, round: u64) -> Result<()> {
+    let (snapshot, mut batch) = (store.snapshot(), store.batch());
+    for fact in (round * FACTS..(round + 1) * FACTS).map(fact) {
+        if snapshot.find(Order::Spog, &fact)?.live.is_none() {
+            batch.put_fact(&Order::ALL, &fact, Some(LogIndex(round)), Heat::Cold);
+        }
+    }
+    Ok(batch.commit()?)
+}
+
+fn timed(latency_us: &mut Histogram<u64>, work: impl FnOnce() -> Result<()>) -> Result<()> {
+    let began = now();
+    work()?;
+    Ok(latency_us.record(began.elapsed().as_micros() as u64)?)
+}

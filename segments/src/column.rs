@@ -1,0 +1,265 @@
+//! Columns of up to 256 numbers, each in the shortest of four encodings. The reader knows how many there are.
+//!
+//! ```text
+//! offsets   0  packed(values)
+//! deltas    1  first(LEB128)  packed(differences)                 for ascending values
+//! runs      2  a bit for each value that starts a run  column(the value of each run)
+//! codes     3  distinct(1)  packed(distinct values)  packed(their positions)
+//! packed    lowest(LEB128)  bits(1)  each value minus the lowest, in that many bits, lowest bit first
+//! ```
+
+use std::ops::Range;
+
+/// The most values in a column.
+pub const VALUES_MAX: usize = 256;
+
+/// With at most this many bits, a value lies within eight bytes wherever it begins.
+pub const BITS_MAX: u32 = 57;
+
+/// The most distinct values for which codes are tried: the predicates of some subjects.
+const CODES_MAX: usize = 32;
+
+const OFFSETS: u8 = 0;
+const DELTAS: u8 = 1;
+const RUNS: u8 = 2;
+const CODES: u8 = 3;
+
+/// Appends a column of at least one value.
+pub fn encode(values: &[u64], out: &mut Vec<u8>) {
+    let (mut heads, mut starts, mut runs) = ([0; VALUES_MAX], [0u8; VALUES_MAX / 8], 0);
+    for (i, value) in values.iter().enumerate() {
+        let starts_run = i == 0 || values[i - 1] != *value;
+        heads[runs] = *value;
+        starts[i / 8] |= u8::from(starts_run) << (i % 8);
+        runs += usize::from(starts_run);
+    }
+    let (heads, starts) = (&heads[..runs], &starts[..values.len().div_ceil(8)]);
+    let shape = Shape::of(heads);
+    let (flat, nested) = (shape.best(values.len()), shape.best(runs));
+    if nested.0 + 8 * (1 + starts.len()) < flat.0 {
+        out.push(RUNS);
+        out.extend_from_slice(starts);
+        shape.write(nested.1, heads, out);
+    } else {
+        shape.write(flat.1, values, out);
+    }
+}
+
+/// What the sizes of encodings depend on. It is the same for values and for their runs.
+struct Shape {
+    bits: usize,
+    /// None unless the values ascend.
+    delta_bits: Option<usize>,
+    /// Empty if they are too many.
+    distinct: Vec<u64>,
+}
+
+impl Shape {
+    fn of(values: &[u64]) -> Shape {
+        let largest_step = values.windows(2).try_fold(0, |most, pair| Some(pair[1].checked_sub(pair[0])?.max(most)));
+        let mut distinct = Vec::with_capacity(CODES_MAX + 1);
+        for value in values {
+            if !distinct.contains(value) {
+                distinct.push(*value);
+            }
+            if distinct.len() > CODES_MAX {
+                distinct.clear();
+                break;
+            }
+        }
+        Shape { bits: frame(values).1, delta_bits: largest_step.map(bits), distinct }
+    }
+
+    /// The estimated size in bits, and the encoding that has it.
+    fn best(&self, count: usize) -> (usize, u8) {
+        let deltas = self.delta_bits.map(|bits| (8 + count * bits, DELTAS));
+        let codes = self.distinct.len().checked_sub(1);
+        let codes = codes.map(|last| (24 + (last + 1) * self.bits + count * bits(last as u64), CODES));
+        deltas.into_iter().chain(codes).fold((count * self.bits, OFFSETS), Ord::min)
+    }
+
+    fn write(&self, encoding: u8, values: &[u64], out: &mut Vec<u8>) {
+        out.push(encoding);
+        match encoding {
+            DELTAS => {
+                write_number(values[0], out);
+                pack(&values.windows(2).map(|pair| pair[1] - pair[0]).collect::<Vec<_>>(), out);
+            }
+            CODES => {
+                out.push(self.distinct.len() as u8);
+                pack(&self.distinct, out);
+                let code = |value| self.distinct.iter().position(|d| d == value).expect("all values are listed") as u64;
+                pack(&values.iter().map(code).collect::<Vec<_>>(), out);
+            }
+            _ => pack(values, out),
+        }
+    }
+}
+
+/// The lowest value, and the bits that the distances from it take.
+fn frame(values: &[u64]) -> (u64, usize) {
+    let lowest = values.iter().copied().min().unwrap_or(0);
+    (lowest, bits(values.iter().fold(0, |all, value| all | (value - lowest))))
+}
+
+fn bits(value: u64) -> usize {
+    (u64::BITS - value.leading_zeros()) as usize
+}
+
+fn pack(values: &[u64], out: &mut Vec<u8>) {
+    let (lowest, bits) = frame(values);
+    assert!(bits <= BITS_MAX as usize, "a value is too large");
+    write_number(lowest, out);
+    out.push(bits as u8);
+    let (mut word, mut filled) = (0u64, 0);
+    for value in values.iter().map(|value| value - lowest) {
+        word |= value << filled;
+        filled += bits;
+        if filled >= 64 {
+            out.extend_from_slice(&word.to_le_bytes());
+            filled -= 64;
+            word = value >> (bits - filled);
+        }
+    }
+    out.extend_from_slice(&word.to_le_bytes()[..filled.div_ceil(8)]);
+}
+
+/// Takes a column of `count` values from `input`, and replaces `out` by those at the `wanted` positions, at least one. None if
+/// the column is invalid.
+pub fn decode(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u64>) -> Option<()> {
+    out.clear();
+    if input.first() != Some(&RUNS) {
+        return decode_flat(input, count, wanted, out);
+    }
+    let starts = &input.split_off(..1 + count.div_ceil(8))?[1..];
+    let runs_before = |end: usize| {
+        let whole: u32 = starts[..end / 8].iter().map(|byte| byte.count_ones()).sum();
+        (whole + starts.get(end / 8).map_or(0, |byte| (byte & ((1 << (end % 8)) - 1)).count_ones())) as usize
+    };
+    let runs = runs_before(wanted.start + 1).checked_sub(1)?..runs_before(wanted.end);
+    decode_flat(input, runs_before(count), runs, out)?;
+    // Backwards, so that no run is overwritten before it is expanded.
+    let mut runs = out.len();
+    out.resize(wanted.len(), 0);
+    for (to, i) in wanted.enumerate().rev() {
+        out[to] = out[runs - 1];
+        runs -= usize::from(starts[i / 8] >> (i % 8) & 1);
+    }
+    Some(())
+}
+
+fn decode_flat(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u64>) -> Option<()> {
+    match *input.split_off_first()? {
+        OFFSETS => unpack(input, count, wanted, out)?,
+        DELTAS => {
+            out.reserve(wanted.end);
+            out.push(read_number(input)?);
+            unpack(input, count - 1, 0..wanted.end - 1, out)?;
+            let mut sum = 0u64;
+            for value in out.iter_mut() {
+                sum = sum.wrapping_add(*value);
+                *value = sum;
+            }
+            out.drain(..wanted.start);
+        }
+        CODES => {
+            let (length, mut distinct) = (usize::from(*input.split_off_first()?), [0; CODES_MAX]);
+            unpack(input, length, 0..length, out)?;
+            let distinct = distinct.get_mut(..length)?;
+            distinct.copy_from_slice(out);
+            out.clear();
+            unpack(input, count, wanted, out)?;
+            for code in out {
+                *code = *distinct.get(*code as usize)?;
+            }
+        }
+        _ => return None,
+    }
+    Some(())
+}
+
+fn unpack(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u64>) -> Option<()> {
+    let lowest = read_number(input)?;
+    let bits = usize::from(*input.split_off_first().filter(|bits| u32::from(**bits) <= BITS_MAX)?);
+    // With the bytes that follow, nearly all values can be read as whole words.
+    let bytes = *input;
+    input.split_off(..(count * bits).div_ceil(8))?;
+    let word = |at: usize| match bytes.get(at..at + 8) {
+        Some(word) => u64::from_le_bytes(word.try_into().expect("eight bytes")),
+        None => bytes[at..].iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)),
+    };
+    match bits {
+        0 => out.resize(out.len() + wanted.len(), lowest),
+        _ => out.extend(wanted.map(|i| lowest.wrapping_add(word(i * bits / 8) >> (i * bits % 8) & ((1 << bits) - 1)))),
+    }
+    Some(())
+}
+
+/// Appends a number as LEB128.
+pub fn write_number(mut number: u64, out: &mut Vec<u8>) {
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
+}
+
+/// Takes what [`write_number`] wrote.
+pub fn read_number(input: &mut &[u8]) -> Option<u64> {
+    let mut number = 0;
+    for shift in (0..64).step_by(7) {
+        let byte = *input.split_off_first()?;
+        number |= u64::from(byte & 0x7f) << shift;
+        if byte < 0x80 {
+            return Some(number);
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use rand::rngs::StdRng;
+    use rand::{Rng, SeedableRng};
+    use std::collections::BTreeSet;
+
+    fn encoded(values: &[u64]) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        encode(values, &mut bytes);
+        bytes
+    }
+
+    /// If this test has to change, views can no longer read their disks.
+    #[test]
+    fn golden_bytes() {
+        assert_eq!(encoded(&[300; 256]), [OFFSETS, 0xac, 2, 0]);
+        assert_eq!(encoded(&[7, 5, 8, 6]), [OFFSETS, 5, 2, 0b01_11_00_10]);
+        assert_eq!(encoded(&[9, 10, 12, 13, 14, 16, 17, 18, 19]), [DELTAS, 9, 1, 1, 0b0001_0010]);
+        assert_eq!(encoded(&[[255; 8], [0; 8]].concat()), [RUNS, 1, 1, OFFSETS, 0, 8, 255, 0]);
+        assert_eq!(encoded(&[255, 0].repeat(4)), [CODES, 2, 0, 8, 255, 0, 0, 1, 0b1010_1010]);
+    }
+
+    #[test]
+    fn any_part_of_a_column_is_read_back() {
+        let (mut chance, mut encodings) = (StdRng::seed_from_u64(1), BTreeSet::new());
+        for _ in 0..5000 {
+            let (count, bits) = (chance.random_range(1..=VALUES_MAX), chance.random_range(0..=BITS_MAX));
+            let pool: Vec<u64> =
+                (0..1 << chance.random_range(0..10)).map(|_| chance.random_range(0..1 << bits)).collect();
+            let mut values: Vec<u64> = (0..count).map(|_| pool[chance.random_range(0..pool.len())]).collect();
+            values.chunks_mut(1 << chance.random_range(0..10)).for_each(<[u64]>::sort_unstable);
+            let bytes = encoded(&values);
+            encodings.insert(bytes[0]);
+
+            let start = chance.random_range(0..count);
+            for wanted in [0..count, start..chance.random_range(start + 1..=count)] {
+                let (mut input, mut read) = (&bytes[..], vec![1]);
+                decode(&mut input, count, wanted.clone(), &mut read).unwrap();
+                assert_eq!((&read[..], input.len()), (&values[wanted.clone()], 0));
+                assert_eq!(decode(&mut &bytes[..bytes.len() - 1], count, wanted, &mut read), None);
+            }
+        }
+        assert_eq!(encodings.len(), 4);
+    }
+}

@@ -1,0 +1,162 @@
+//! The sorted term ids of a segment, 128 a page.
+//!
+//! ```text
+//! page   a bit for each id whose term is stored(16)  shared(1)  each id without its first `shared` bytes
+//! ```
+//!
+//! The shared bytes are those of the page's first id, which is in the index.
+
+use crate::error::Result;
+use crate::filter::FilterWriter;
+use crate::memory::Share;
+use crate::page::{PageReader, PageWriter, Section, damaged};
+use crate::segment::{Index, Segment};
+use beam_wire::TermId;
+use serde::{Deserialize, Serialize};
+
+const PAGE_IDS: usize = 128;
+const ID_BYTES: usize = size_of::<TermId>();
+
+/// An id, and whether the segment stores its term.
+pub(crate) type Entry = (TermId, bool);
+
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct DictionaryIndex {
+    pub ids: u32,
+    pub section: Section,
+    first: Vec<TermId>,
+}
+
+impl DictionaryIndex {
+    pub fn is_valid(&self) -> bool {
+        [self.section.pages(), self.first.len()] == [(self.ids as usize).div_ceil(PAGE_IDS); 2]
+    }
+}
+
+#[derive(Default)]
+pub(crate) struct DictionaryPage {
+    ids: Box<[TermId]>,
+    stored: [u8; PAGE_IDS / 8],
+}
+
+impl DictionaryPage {
+    #[inline]
+    fn entry(&self, i: usize) -> Entry {
+        (self.ids[i], self.stored[i / 8] >> (i % 8) & 1 == 1)
+    }
+}
+
+/// Writes `count` ascending entries, and their filter.
+pub(crate) fn write(
+    pages: &mut PageWriter<'_>,
+    index: &mut Index,
+    count: u32,
+    mut entries: impl Iterator<Item = Result<Entry>>,
+) -> Result<()> {
+    let mut filter = FilterWriter::new(count);
+    loop {
+        let page: Vec<Entry> = entries.by_ref().take(PAGE_IDS).collect::<Result<_>>()?;
+        let (Some((first, _)), Some((last, _))) = (page.first(), page.last()) else { break };
+        let shared = first.0.iter().zip(&last.0).take(ID_BYTES - 1).take_while(|(a, b)| a == b).count();
+        let mut content = vec![0; PAGE_IDS / 8];
+        content.reserve(1 + PAGE_IDS * ID_BYTES);
+        content.push(shared as u8);
+        for (i, (id, stored)) in page.iter().enumerate() {
+            content[i / 8] |= u8::from(*stored) << (i % 8);
+            content.extend_from_slice(&id.0[shared..]);
+            filter.add(id);
+        }
+        index.dictionary.ids += page.len() as u32;
+        index.dictionary.first.push(*first);
+        pages.write(&mut index.dictionary.section, &content)?;
+    }
+    assert_eq!(index.dictionary.ids, count, "the filter is sized by the count");
+    index.filter = filter.write(pages)?;
+    Ok(())
+}
+
+impl Segment {
+    /// The term id that has a local id.
+    #[inline]
+    pub fn term_id(&self, local: u32) -> Result<TermId> {
+        self.entry(local).map(|(id, _)| id)
+    }
+
+    /// The local id of a term id; none if the segment does not have it.
+    pub fn local_id(&self, id: &TermId) -> Result<Option<u32>> {
+        Ok(if self.may_have(id)? { self.search(id)?.ok() } else { None })
+    }
+
+    #[inline]
+    pub(crate) fn entry(&self, local: u32) -> Result<Entry> {
+        self.check_local(local)?;
+        self.with_page(local as usize / PAGE_IDS, |page| page.entry(local as usize % PAGE_IDS))
+    }
+
+    #[inline]
+    pub(crate) fn check_local(&self, local: u32) -> Result<()> {
+        if local < self.ids() { Ok(()) } else { Err(damaged(&*self.file, "a local id is not in the dictionary")) }
+    }
+
+    /// The local id of a term id, or else that of the next higher one.
+    pub(crate) fn search(&self, id: &TermId) -> Result<std::result::Result<u32, u32>> {
+        let Some(number) = self.index.dictionary.first.partition_point(|first| first <= id).checked_sub(1) else {
+            return Ok(Err(0));
+        };
+        let local = |i| (number * PAGE_IDS + i) as u32;
+        self.with_page(number, |page| page.ids.binary_search(id).map(local).map_err(local))
+    }
+
+    #[inline]
+    fn with_page<T>(&self, number: usize, read: impl FnOnce(&DictionaryPage) -> T) -> Result<T> {
+        if let Some(page) = self.dictionary[number].get() {
+            return Ok(read(page));
+        }
+        let page = self.read_dictionary_page(&mut PageReader::default(), number)?;
+        let (found, bytes) = (read(&page), size_of_val(&*page.ids));
+        self.account.keep(&self.dictionary[number], page, bytes, Share::Dictionaries);
+        Ok(found)
+    }
+
+    fn read_dictionary_page(&self, reader: &mut PageReader, number: usize) -> Result<DictionaryPage> {
+        let index = &self.index.dictionary;
+        reader.read(&*self.file, &index.section, number, |content| {
+            let (stored, rest) = content.split_first_chunk()?;
+            let own = ID_BYTES.checked_sub(usize::from(*rest.first()?)).filter(|own| *own > 0)?;
+            let count = (index.ids as usize - number * PAGE_IDS).min(PAGE_IDS);
+            // The 17 bytes that end with an id's own ones are read at once. The header is long enough to precede the first.
+            let first = index.first[number];
+            let mask: [u8; ID_BYTES] = std::array::from_fn(|i| if i < ID_BYTES - own { 0 } else { 0xff });
+            let id = |i: usize| {
+                let bytes: &[u8; ID_BYTES] = content[(i + 1) * own..].first_chunk().expect("the length is checked");
+                TermId(std::array::from_fn(|i| bytes[i] & mask[i] | first.0[i] & !mask[i]))
+            };
+            (rest.len() == 1 + count * own)
+                .then(|| DictionaryPage { ids: (0..count).map(id).collect(), stored: *stored })
+        })
+    }
+}
+
+/// Reads the entries of one segment in ascending order, without making pages resident.
+#[derive(Default)]
+pub(crate) struct DictionaryReader {
+    reader: PageReader,
+    number: Option<usize>,
+    page: DictionaryPage,
+}
+
+impl DictionaryReader {
+    /// None after the last entry.
+    #[inline]
+    pub fn entry(&mut self, segment: &Segment, local: u32) -> Result<Option<Entry>> {
+        if local >= segment.ids() {
+            return Ok(None);
+        }
+        let number = local as usize / PAGE_IDS;
+        if self.number != Some(number) {
+            self.page = segment.read_dictionary_page(&mut self.reader, number)?;
+            self.number = Some(number);
+        }
+        Ok(Some(self.page.entry(local as usize % PAGE_IDS)))
+    }
+}
