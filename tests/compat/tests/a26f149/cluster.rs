@@ -100,6 +100,16 @@ impl Home {
         self.path().join("beam-data/nodes").join(node)
     }
 
+    /// Waits until a view has folded facts into a segment.
+    pub fn wait_for_segments(&self, node: &str) {
+        let is_segment = |file: std::fs::DirEntry| file.path().extension().is_some_and(|kind| kind == "segment");
+        let has_folded = |_| {
+            std::thread::sleep(Duration::from_millis(100));
+            std::fs::read_dir(self.data_of(node).join("view/segments")).unwrap().flatten().any(is_segment)
+        };
+        assert!((0..1200).any(has_folded), "{node} has no segment");
+    }
+
     /// Makes /var/lib/beam the data of a node.
     pub fn link_data(&self, node: &str) {
         let link = inside(self.path(), "/var/lib/beam");

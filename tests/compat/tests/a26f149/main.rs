@@ -7,7 +7,7 @@ mod stored;
 use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
-use stored::{A26F149, FORMAT_2, JOURNAL};
+use stored::{A26F149, FORMAT_2, JOURNAL, SEGMENTS, Sample};
 
 const EXAMPLES: [(&str, &str); 6] = [
     ("read_your_write", env!("CARGO_BIN_EXE_a26f149-read_your_write")),
@@ -32,6 +32,7 @@ fn stored_data_opens_and_examples_and_commands_work_on_it() {
     A26F149.unpack("beam-data.tar.zst", home.path());
     let cluster = home.start();
     A26F149.assert_complete(&home, "9");
+    home.wait_for_segments("view-va-1a");
     for (name, program) in EXAMPLES {
         let output = Command::new(program).current_dir(home.path()).output().unwrap();
         assert!(output.status.success(), "example {name}: {}", cluster::text(&output));
@@ -80,16 +81,32 @@ fn data_and_backups_of_format_2_open_with_the_same_content() {
     let dropped = "ASK { GRAPH <http://example.com/copy> { ?s ?p ?o FILTER(?s != <urn:a>) } }";
     assert_eq!(home.succeeds(&["query", dropped, "--format", "tsv"]).trim(), "false");
     cluster.stop();
+    assert_restores(FORMAT_2);
+}
 
+#[test]
+fn views_and_backups_with_segments_open_with_the_same_content() {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
-    FORMAT_2.unpack("backup.tar.zst", home.path());
+    SEGMENTS.unpack("beam-data.tar.zst", home.path());
+    let segment = home.data_of("view-va-1a").join("view/segments/00000001.segment");
+    let written = || segment.metadata().unwrap().modified().unwrap();
+    let (unpacked, cluster) = (written(), home.start());
+    SEGMENTS.assert_complete(&home, "latest");
+    assert_eq!(written(), unpacked, "the view was rebuilt");
+    cluster.stop();
+    assert_restores(SEGMENTS);
+}
+
+fn assert_restores(sample: Sample) {
+    let home = Home::new(Nodes::with_logs(&["log-va"]));
+    sample.unpack("backup.tar.zst", home.path());
     let backup = home.path().join("bk");
     for node in ["log-va", "view-va-1a", "view-va-2a"] {
         let data = home.data_of(node);
         home.succeeds(&["restore", backup.to_str().unwrap(), "--node", node, "--data", data.to_str().unwrap()]);
     }
     let cluster = home.start();
-    FORMAT_2.assert_complete(&home, "latest");
+    sample.assert_complete(&home, "latest");
     cluster.stop();
 }
 

@@ -18,6 +18,9 @@ pub const FORMAT_2: Sample = Sample("format2");
 /// The log of a node that was killed: its newest entries are only in the journal. There are no views, so all facts come from it.
 pub const JOURNAL: Sample = Sample("journal");
 
+/// Views of layout 2, with segments, tombstones and fresh rows, and a backup with segments.
+pub const SEGMENTS: Sample = Sample("segments");
+
 impl Sample {
     fn file(self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join(self.0).join(name)
