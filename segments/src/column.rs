@@ -26,12 +26,18 @@ const CODES: u8 = 3;
 
 /// Appends a column of at least one value.
 pub fn encode(values: &[u64], out: &mut Vec<u8>) {
-    let (mut heads, mut starts, mut runs) = ([0; VALUES_MAX], [0u8; VALUES_MAX / 8], 0);
-    for (i, value) in values.iter().enumerate() {
-        let starts_run = i == 0 || values[i - 1] != *value;
-        heads[runs] = *value;
-        starts[i / 8] |= u8::from(starts_run) << (i % 8);
-        runs += usize::from(starts_run);
+    if values[1..] == values[..values.len() - 1] {
+        out.push(OFFSETS);
+        return pack(&values[..1], out);
+    }
+    let (mut heads, mut starts, mut runs, mut previous) = ([0; VALUES_MAX], [0u8; VALUES_MAX / 8], 0, !values[0]);
+    for (eight, starts) in values.chunks(8).zip(&mut starts) {
+        *starts = eight.iter().enumerate().fold(0, |starts, (i, value)| {
+            let starts_run = std::mem::replace(&mut previous, *value) != *value;
+            heads[runs] = *value;
+            runs += usize::from(starts_run);
+            starts | u8::from(starts_run) << i
+        });
     }
     let (heads, starts) = (&heads[..runs], &starts[..values.len().div_ceil(8)]);
     let shape = Shape::of(heads);
@@ -57,9 +63,9 @@ struct Shape {
 impl Shape {
     fn of(values: &[u64]) -> Shape {
         let largest_step = values.windows(2).try_fold(0, |most, pair| Some(pair[1].checked_sub(pair[0])?.max(most)));
-        let mut distinct = Vec::with_capacity(CODES_MAX + 1);
+        let (mut distinct, mut low_bytes) = (Vec::with_capacity(CODES_MAX + 1), [false; 256]);
         for value in values {
-            if !distinct.contains(value) {
+            if !std::mem::replace(&mut low_bytes[usize::from(*value as u8)], true) || !distinct.contains(value) {
                 distinct.push(*value);
             }
             if distinct.len() > CODES_MAX {

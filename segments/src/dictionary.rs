@@ -99,7 +99,7 @@ impl Segment {
     }
 
     /// The local id of a term id, or else that of the next higher one.
-    pub(crate) fn search(&self, id: &TermId) -> Result<std::result::Result<u32, u32>> {
+    pub fn search(&self, id: &TermId) -> Result<std::result::Result<u32, u32>> {
         let Some(number) = self.index.dictionary.first.partition_point(|first| first <= id).checked_sub(1) else {
             return Ok(Err(0));
         };

@@ -37,20 +37,32 @@ impl FilterWriter {
 }
 
 impl Segment {
+    /// Sets the marks of the ids that the dictionary may have. Testing many ids in one filter is faster than one id in many.
+    pub fn mark(&self, ids: &[TermId], marks: &mut [bool]) -> Result<()> {
+        for (id, mark) in ids.iter().zip(marks) {
+            *mark |= self.may_have(id)?;
+        }
+        Ok(())
+    }
+
     /// False if the dictionary does not have the id.
+    #[inline]
     pub(crate) fn may_have(&self, id: &TermId) -> Result<bool> {
         let (word, bits) = place(id, words(self.ids()));
         let (number, word) = (word / PAGE_WORDS, word % PAGE_WORDS);
-        if let Some(page) = self.filter[number].get() {
-            return Ok(page[word] & bits == bits);
-        }
+        let word = self.filter[number].get().map_or_else(|| self.read_word(number, word), |page| Ok(page[word]))?;
+        Ok(word & bits == bits)
+    }
+
+    #[cold]
+    fn read_word(&self, number: usize, word: usize) -> Result<u64> {
         let length = (words(self.ids()) - number * PAGE_WORDS).min(PAGE_WORDS);
         let page: FilterPage = PageReader::default().read(&*self.file, &self.index.filter, number, |content| {
             Some(content.as_chunks().0.get(..length)?.iter().copied().map(u64::from_le_bytes).collect())
         })?;
-        let passes = page[word] & bits == bits;
+        let word = page[word];
         self.account.keep(&self.filter[number], page, 8 * length, Share::Filters);
-        Ok(passes)
+        Ok(word)
     }
 }
 
@@ -63,6 +75,7 @@ fn words(ids: u32) -> usize {
 }
 
 /// The word of an id, and its bits there.
+#[inline]
 fn place(id: &TermId, words: usize) -> (usize, u64) {
     let hash = xxh3_64(&id.0);
     let bits = (0..5).fold(0, |bits, i| bits | 1 << (hash >> (6 * i) & 63));

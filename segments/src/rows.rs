@@ -55,7 +55,8 @@ impl Segment {
         Ok(Terms { segment: self.clone(), next, dictionary, texts })
     }
 
-    fn local_ids(&self, terms: &[TermId]) -> Result<Option<[u32; 4]>> {
+    /// The local ids of up to four terms; none if the dictionary lacks one.
+    pub fn local_ids(&self, terms: &[TermId]) -> Result<Option<[u32; 4]>> {
         for term in terms {
             if !self.may_have(term)? {
                 return Ok(None);

@@ -139,6 +139,17 @@ impl Segment {
         }
     }
 
+    /// The number of rows with a prefix, with tombstones. It reads two pages at most.
+    pub fn count(self: &Arc<Self>, order: Order, prefix: &[u32]) -> Result<u64> {
+        let (mut blocks, pages) = (self.blocks(order, prefix), self.pages(order, prefix));
+        let mut count = pages.len().saturating_sub(2) * PAGE_ROWS;
+        for edge in pages.clone().take(1).chain(pages.skip(1).next_back()) {
+            blocks.pages = edge..edge + 1;
+            count += blocks.read()?.map_or(0, |block| block.values.len());
+        }
+        Ok(count as u64)
+    }
+
     /// The pages that may have rows with a prefix.
     fn pages(&self, order: Order, prefix: &[u32]) -> Range<usize> {
         let bound = |rest| join(std::array::from_fn(|i| prefix.get(i).copied().unwrap_or(rest)));
@@ -167,8 +178,24 @@ impl Blocks {
         Ok(None)
     }
 
+    /// Goes on with the rows of another prefix. Ascending prefixes share reads of the file.
+    pub fn seek(&mut self, prefix: &[u32]) {
+        prefix.clone_into(&mut self.prefix);
+        self.pages = self.segment.pages(self.order, prefix);
+    }
+
+    /// Skips at most this many rows, in whole pages.
+    pub fn skip(&mut self, rows: u64) {
+        self.pages.start += rows as usize / PAGE_ROWS;
+    }
+
+    /// The rows that were read last.
+    pub fn current(&self) -> &Block {
+        &self.block
+    }
+
     /// Skips the pages before the one in which a row would be.
-    pub(crate) fn skip_to(&mut self, row: [u32; 4]) {
+    pub fn skip_to(&mut self, row: [u32; 4]) {
         self.pages.start = self.segment.pages(self.order, &row).start;
     }
 }

@@ -21,6 +21,7 @@ impl SetHash {
 
     /// The hash of a set whose one member is a pair of numbers. It takes a few nanoseconds, for sets that change too often for
     /// [`SetHash::of`]. Two different pairs have the same hash with a probability of 2⁻⁶⁴.
+    #[inline]
     pub fn of_pair(a: u64, b: u64) -> SetHash {
         let both = mix(a.wrapping_add(GOLDEN)) ^ b;
         SetHash([1, 2, 3, 4].map(|lane: u64| mix(both.wrapping_add(lane.wrapping_mul(GOLDEN)))))
@@ -31,6 +32,7 @@ impl SetHash {
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// The finalizer of SplitMix64 (Steele, Lea and Flood, 2014): each input bit changes half of the output bits on average.
+#[inline]
 fn mix(mut z: u64) -> u64 {
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -38,12 +40,14 @@ fn mix(mut z: u64) -> u64 {
 }
 
 impl AddAssign for SetHash {
+    #[inline]
     fn add_assign(&mut self, other: SetHash) {
         self.0.iter_mut().zip(other.0).for_each(|(lane, other)| *lane = lane.wrapping_add(other));
     }
 }
 
 impl SubAssign for SetHash {
+    #[inline]
     fn sub_assign(&mut self, other: SetHash) {
         self.0.iter_mut().zip(other.0).for_each(|(lane, other)| *lane = lane.wrapping_sub(other));
     }

@@ -166,8 +166,18 @@ fn is_iri(text: &str) -> bool {
     let mut letters = scheme.bytes();
     letters.next().is_some_and(|c| c.is_ascii_alphabetic())
         && letters.all(|c| c.is_ascii_alphanumeric() || matches!(c, b'+' | b'-' | b'.'))
-        && text.bytes().all(|c| c > b' ' && !matches!(c, b'<' | b'>' | b'"' | b'{' | b'}' | b'|' | b'^' | b'`' | b'\\'))
+        && text.as_bytes().iter().fold(true, |all, c| all & IN_IRI[usize::from(*c)])
 }
+
+/// Whether an IRI may have a byte. A table without branches is several times as fast as comparing.
+static IN_IRI: [bool; 256] = {
+    let (mut allowed, mut c) = ([false; 256], b' ' as usize + 1);
+    while c < 256 {
+        allowed[c] = !matches!(c as u8, b'<' | b'>' | b'"' | b'{' | b'}' | b'|' | b'^' | b'`' | b'\\');
+        c += 1;
+    }
+    allowed
+};
 
 /// Whether the text is a valid label of a blank node: the ASCII part of `BLANK_NODE_LABEL` of N-Triples.
 pub fn is_label(text: &str) -> bool {

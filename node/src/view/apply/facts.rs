@@ -178,10 +178,15 @@ impl FactWriter {
             compare(order, &a.fact, &b.fact).then(a.index.cmp(&b.index)).then(a.insert.cmp(&b.insert))
         });
         let (mut changes, snapshot) = (Changes::default(), self.store.snapshot());
+        // In a load, most facts begin with a term that no segment has.
+        let mut firsts: Vec<TermId> = writes.iter().map(|write| order.arrange(&write.fact)[0]).collect();
+        firsts.dedup();
+        let (folded, mut first) = (snapshot.may_be_folded(&firsts)?, 0);
         for writes in writes.chunk_by(|a, b| a.fact == b.fact) {
             let Write { fact, ranges, .. } = writes[0];
             let (ranges, by_object) = (ranges.into_iter().flatten().map(|range| range as usize), ranges[1].is_some());
-            let found = snapshot.find(order, &fact)?;
+            first += usize::from(firsts[first] != order.arrange(&fact)[0]);
+            let found = snapshot.find_in(order, &fact, folded[first])?;
             let (mut live, mut since, mut rises) = (found.live, LogIndex(0), false);
             if let Some(inserted) = found.live
                 && let Some(cleared) = unsettled.cleared_at(&fact.graph, inserted)

@@ -4,9 +4,9 @@ use crate::view::storage::checksums::{ChecksumChanges, ChecksumRanges, hash_term
 use crate::view::storage::{Batch, StorageError, Store};
 use crate::view::verdicts::WrittenFacts;
 use beam_wire::{LogIndex, Space, TermId, codec};
+use foldhash::fast::FixedState;
 use quick_cache::UnitWeighter;
 use quick_cache::unsync::{Cache, DefaultLifecycle};
-use std::hash::{BuildHasherDefault, DefaultHasher};
 
 /// Ids in the cache of stored terms.
 const KNOWN_MAX: usize = 65_536;
@@ -17,18 +17,13 @@ pub(super) struct TermWriter {
     ranges: ChecksumRanges,
     /// Terms that are known to be stored: most entries use the same predicates and classes as the previous ones. The
     /// hasher has no random state, so that a simulation repeats itself.
-    known: Cache<TermId, (), UnitWeighter, BuildHasherDefault<DefaultHasher>>,
+    known: Cache<TermId, (), UnitWeighter, FixedState>,
 }
 
 impl TermWriter {
     pub fn new(store: Store, ranges: ChecksumRanges) -> TermWriter {
-        let known = Cache::with(
-            KNOWN_MAX,
-            KNOWN_MAX as u64,
-            UnitWeighter,
-            BuildHasherDefault::default(),
-            DefaultLifecycle::default(),
-        );
+        let known =
+            Cache::with(KNOWN_MAX, KNOWN_MAX as u64, UnitWeighter, FixedState::default(), DefaultLifecycle::default());
         TermWriter { store, ranges, known }
     }
 
@@ -56,8 +51,9 @@ impl TermWriter {
         unknown.sort_unstable_by_key(|(id, index, ..)| (*id, *index));
         unknown.dedup_by_key(|(id, ..)| *id);
         let snapshot = self.store.snapshot();
-        for (id, index, range, term) in unknown {
-            if !snapshot.has_term(id)? {
+        let folded = snapshot.may_be_folded(&unknown.iter().map(|(id, ..)| **id).collect::<Vec<_>>())?;
+        for ((id, index, range, term), folded) in unknown.into_iter().zip(folded) {
+            if !snapshot.has_term(id, folded)? {
                 let term = codec::encode(term);
                 batch.put_term(id, &term);
                 checksums.add(index, range, hash_term(id, &term));

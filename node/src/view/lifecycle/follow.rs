@@ -28,6 +28,12 @@ const RUN_ENTRIES: usize = 4096;
 /// The size limit of queued commands, in bytes before compression: enough to keep the applying thread busy while the
 /// network delivers more.
 const QUEUE_BYTES: usize = 2 * RUN_BYTES;
+/// Entries of this size that arrive faster than they are applied are taken for a load. Its runs wait for more entries, since
+/// each becomes a segment that must be merged: for as long as these keep coming, up to a limit.
+const LOAD_ENTRY_BYTES: usize = 16 << 10;
+const LOAD_PAUSE: Duration = Duration::from_millis(40);
+const LOAD_WAIT_MAX: Duration = Duration::from_millis(300);
+
 /// How often what was applied is synced to disk.
 const PERSIST_EVERY: Duration = Duration::from_secs(1);
 
@@ -70,7 +76,11 @@ pub async fn follow(
     let mut is_full = false;
     // Settling takes turns with applying, so that neither waits for the other to end.
     let mut settled = false;
+    // When entries last arrived, and until when the next run of a load may wait.
+    let (mut arrived, mut load_until) = (env.now(), env.now());
     loop {
+        let run_at = load_until.min(arrived + LOAD_PAUSE);
+        let waits = idle.is_some() && queue.bytes < RUN_BYTES && env.now() < run_at;
         if let Some(applier) = idle.take() {
             let work = if persist_due && applier.applied().progress.applied > persisted {
                 Some(Work::Persist)
@@ -85,6 +95,7 @@ pub async fn follow(
                 let work = match () {
                     () if is_full => None,
                     () if applier.is_applying() => Some(Work::Advance),
+                    () if waits => None,
                     () if settled => queue.take_run().map(Work::Apply).or(settle),
                     () => settle.or_else(|| queue.take_run().map(Work::Apply)),
                 };
@@ -92,6 +103,10 @@ pub async fn follow(
                 work
             };
             persist_due = false;
+            if let Some(Work::Apply(run)) = &work {
+                let is_load = run.entries.iter().filter(|entry| bytes(entry) >= LOAD_ENTRY_BYTES).count() > 1;
+                load_until = env.now() + if is_load { LOAD_WAIT_MAX } else { Duration::ZERO };
+            }
             match work {
                 Some(work) => busy = Some(Box::pin(perform(env.clone(), applier, store.clone(), work))),
                 None => idle = Some(applier),
@@ -136,7 +151,9 @@ pub async fn follow(
                 let target = *target.get_or_insert(entries.committed);
                 serve_when(&status, idle.as_ref().is_some_and(|applier| applier.next() > target));
                 queue.add(entries);
+                arrived = env.now();
             }
+            () = env.sleep_until(run_at), if waits => {}
             () = env.sleep_until(tick_at) => {
                 tick_at = env.now() + PERSIST_EVERY;
                 persist_due = true;

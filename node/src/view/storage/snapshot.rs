@@ -52,9 +52,22 @@ impl Snapshot {
 
     /// Looks up a fact by its row in one order.
     pub fn find(&self, order: Order, fact: &Fact) -> Result<Found, StorageError> {
+        self.find_in(order, fact, true)
+    }
+
+    /// For each id, false if no segment has it.
+    pub fn may_be_folded(&self, ids: &[TermId]) -> Result<Vec<bool>, StorageError> {
+        let mut marks = vec![false; ids.len()];
+        self.segments().try_for_each(|segment| segment.mark(ids, &mut marks))?;
+        Ok(marks)
+    }
+
+    /// As [`Snapshot::find`]. `segments` is false if they are known to lack one of its terms.
+    pub fn find_in(&self, order: Order, fact: &Fact, segments: bool) -> Result<Found, StorageError> {
         let row = match self.fresh(Table::Facts(order), &Key::live(order, fact))? {
             Some(value) => Row::from_bytes(&value)?,
-            None => self.layers().folded_row(order, fact)?,
+            None if segments => self.layers().folded_row(order, fact)?,
+            None => Row::Deleted,
         };
         Ok(Found { live: self.inserted(fact, row)?, hot: row == Row::Hot })
     }
@@ -78,10 +91,10 @@ impl Snapshot {
         Ok(folded.map(|term| term[..].into()))
     }
 
-    /// Whether a term is stored.
-    pub fn has_term(&self, id: &TermId) -> Result<bool, StorageError> {
+    /// Whether a term is stored. `segments` is false if they are known to lack it.
+    pub fn has_term(&self, id: &TermId, segments: bool) -> Result<bool, StorageError> {
         // A term is stored in the oldest segment that has its id.
-        for segment in &self.layers().segments {
+        for segment in self.layers().segments.iter().take_while(|_| segments) {
             if segment.content.has_term(id)? {
                 return Ok(true);
             }

@@ -353,11 +353,19 @@ impl VerdictState {
     /// Notes the writes of a committed transaction, or of one of its parts.
     pub fn note_writes(&mut self, index: LogIndex, written: &WrittenFacts) {
         let default_graph = TermId::DEFAULT_GRAPH.point();
-        for fact in written.deletes.iter().chain(&written.inserts) {
-            let point = |i: u32| written.points[i as usize];
-            let graph = fact.graph.map_or(default_graph, point);
-            let terms = [point(fact.subject), point(fact.predicate), point(fact.object), graph];
-            for hash in AccessPath::classes(terms) {
+        let (point, mut hashes) = (|i: u32| written.points[i as usize], Vec::new());
+        for facts in written.deletes.chunks(128).chain(written.inserts.chunks(128)) {
+            for fact in facts {
+                let graph = fact.graph.map_or(default_graph, point);
+                hashes.extend(AccessPath::classes([
+                    point(fact.subject),
+                    point(fact.predicate),
+                    point(fact.object),
+                    graph,
+                ]));
+            }
+            self.history.prefetch(&hashes);
+            for hash in hashes.drain(..) {
                 let (slot, before) = self.history.write(hash, index);
                 if before != index {
                     self.dirty[slot / SLOTS_PER_CHUNK] = true;

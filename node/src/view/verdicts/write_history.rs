@@ -42,6 +42,12 @@ impl WriteHistory {
         self.cleared.store(index.0, Ordering::Release);
     }
 
+    /// Reads slots into the processor's cache. In such a short loop, it waits for many of them at once.
+    pub(super) fn prefetch(&self, hashes: &[u64]) {
+        let read = |hash: &u64| self.slots[*hash as usize & (self.slots.len() - 1)].load(Ordering::Relaxed);
+        std::hint::black_box(hashes.iter().map(read).max());
+    }
+
     /// Returns the slot, and its index before this write. Only one thread may write.
     pub(super) fn write(&self, hash: u64, index: LogIndex) -> (usize, LogIndex) {
         let slot = (hash & (self.slots.len() as u64 - 1)) as usize;
