@@ -7,6 +7,7 @@ use crate::reach::Changes;
 use crate::statement::Statement;
 use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, ApiStatusReply};
 use beam_wire::message::metrics::{ApiMetrics, ApiMetricsReply};
+use beam_wire::message::query::{ApiExplain, QueryPlan};
 use beam_wire::message::scope::ApiQueryScoped;
 use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{CallOptions, Caller, Peer};
@@ -103,6 +104,30 @@ impl Client {
             }
         }
         query().await
+    }
+
+    /// The plan of a query, with estimates. The query is not run.
+    ///
+    /// # Errors
+    /// As [`Client::query`]; [`ClientError::NodeTooOld`] if no api node supports the call.
+    pub async fn explain(&self, sparql: &str, position: Position) -> Result<QueryPlan, ClientError> {
+        self.plan(sparql, position, false).await
+    }
+
+    /// Runs a query, discards its result, and returns its plan with the rows, time and calls of each operator.
+    ///
+    /// # Errors
+    /// As [`Client::explain`].
+    pub async fn analyze(&self, sparql: &str, position: Position) -> Result<QueryPlan, ClientError> {
+        self.plan(sparql, position, true).await
+    }
+
+    async fn plan(&self, sparql: &str, position: Position, analyze: bool) -> Result<QueryPlan, ClientError> {
+        let request = &ApiExplain { query: ApiQuery { sparql: sparql.into(), base_iri: None, position }, analyze };
+        self.anywhere(Kind::ApiExplain, Changes::Nothing, |peer, deadline| {
+            Box::pin(async move { peer.ask(request, deadline).await })
+        })
+        .await
     }
 
     /// The status of all nodes, as the answering api node sees it.

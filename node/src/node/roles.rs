@@ -157,9 +157,11 @@ impl Service for Roles {
             }
             ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
             | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop
-            | ViewVerify => self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call))),
+            | ViewVerify | ViewQuery | ViewNext | ViewPiece | ViewEstimate => {
+                self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call)))
+            }
             ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus
-            | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics => {
+            | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics | ApiExplain | ApiQueries => {
                 self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call)))
             }
         };

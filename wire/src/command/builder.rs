@@ -3,7 +3,8 @@
 use super::{FactRef, READS_MAX, Transact};
 use crate::ids::{Epoch, LogIndex, TransactionId};
 use crate::term::{Term, TermError};
-use std::collections::{BTreeSet, HashMap};
+use foldhash::HashMap;
+use std::collections::BTreeSet;
 
 /// Collects the inserts and deletes of a transaction. [`Builder::build`] sorts them and removes duplicates, as views require.
 #[derive(Clone, Debug, Default)]

@@ -26,6 +26,9 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewRules | ViewLoad => {
             (&[Api], Some(ClientRole::Admin))
         }
+        ViewQuery | ViewNext | ViewPiece | ViewEstimate => (&[Api], Some(ClientRole::Admin)),
+        // It shows and ends the queries of other clients.
+        ApiQueries => (&[], Some(ClientRole::Admin)),
         // Only operators change which ranges a node holds.
         ViewHold | ViewDrop => (&[], Some(ClientRole::Admin)),
         // Api nodes copy facts for updates and watchers of any size.
@@ -36,7 +39,7 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         NodeRevocations => (&[Log, View, Api], Some(ClientRole::Admin)),
         NodeMetrics => (&[Api], Some(ClientRole::Admin)),
         // No node is a client: the key of a node must not read or write data.
-        ApiQuery | ApiQueryScoped | ApiGraph | ApiMetrics | ApiStatus | ApiLoad | ApiRead | ApiWatch => {
+        ApiQuery | ApiQueryScoped | ApiExplain | ApiGraph | ApiMetrics | ApiStatus | ApiLoad | ApiRead | ApiWatch => {
             (&[], Some(ClientRole::Reader))
         }
         ApiUpdate | ApiUpdateCounted | ApiUpdateScoped | ApiTransact | ApiCommitted => (&[], Some(ClientRole::Writer)),
@@ -103,6 +106,12 @@ mod tests {
         ApiUpdateScoped - - - - w a
         ApiGraph       - - -  r w a
         ApiMetrics     - - -  r w a
+        ApiExplain     - - -  r w a
+        ApiQueries     - - -  - - a
+        ViewQuery      - - A  - - a
+        ViewNext       - - A  - - a
+        ViewPiece      - - A  - - a
+        ViewEstimate   - - A  - - a
     ";
 
     fn identity(uri: &str) -> Identity {

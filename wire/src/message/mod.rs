@@ -10,6 +10,7 @@ pub mod hello;
 pub mod log;
 pub mod metrics;
 pub mod node;
+pub mod query;
 pub mod raft;
 pub mod scope;
 pub mod view;
@@ -66,11 +67,17 @@ pub enum Kind {
     ApiUpdateScoped = 97,
     ApiGraph = 98,
     ApiMetrics = 99,
+    ApiExplain = 100,
+    ApiQueries = 101,
+    ViewQuery = 112,
+    ViewNext = 113,
+    ViewPiece = 114,
+    ViewEstimate = 115,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 45] = [
+    pub const ALL: [Kind; 51] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -116,6 +123,12 @@ impl Kind {
         Kind::ApiUpdateScoped,
         Kind::ApiGraph,
         Kind::ApiMetrics,
+        Kind::ApiExplain,
+        Kind::ApiQueries,
+        Kind::ViewQuery,
+        Kind::ViewNext,
+        Kind::ViewPiece,
+        Kind::ViewEstimate,
     ];
 
     /// The kind with this number, if it exists.

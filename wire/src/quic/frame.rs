@@ -293,6 +293,13 @@ impl FrameWriter {
         put_frame(&mut self.unsent, tag, message)
     }
 
+    /// Queues a frame whose payload is encoded already, and within the limit of its size.
+    pub fn push_encoded(&mut self, tag: Tag, payload: &[u8]) {
+        self.unsent.extend_from_slice(&(payload.len() as u32).to_le_bytes());
+        self.unsent.extend_from_slice(&[tag as u8]);
+        self.unsent.extend_from_slice(payload);
+    }
+
     /// Queues a frame without payload.
     pub fn push_empty(&mut self, tag: Tag) {
         self.unsent.extend_from_slice(&[0, 0, 0, 0, tag as u8]);

@@ -107,6 +107,13 @@ impl<C: Call> Handle<C> {
         self.replies.reply(reply)
     }
 
+    /// As [`Handle::reply`], for a reply that is encoded already.
+    pub async fn reply_encoded(&mut self, reply: &[u8]) -> Result<(), CallError> {
+        let writer = self.replies.writer.get();
+        writer.push_encoded(Tag::Reply, reply);
+        Ok(writer.flush().await?)
+    }
+
     /// Splits the call into its two directions.
     pub fn split(self) -> (ItemReader<C>, ReplyWriter<C>) {
         (self.items, self.replies)

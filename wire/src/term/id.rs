@@ -138,6 +138,25 @@ impl TermId {
         (TermId::of(&term) == *self).then_some(term)
     }
 
+    /// Appends the encoded term of a valid id, as [`TermId::inline`] returns it, but faster. False if the id contains none.
+    pub fn encode_inline(&self, out: &mut Vec<u8>) -> bool {
+        let mut put = |variant: u8, texts: [&[u8]; 2], end: &[u8]| {
+            out.push(variant);
+            for text in texts {
+                out.push(text.len() as u8);
+                out.extend_from_slice(text);
+            }
+            out.extend_from_slice(end);
+            true
+        };
+        match self.parts() {
+            (STRING, value) => put(2, [inline::unpadded(value), XSD_STRING.as_bytes()], &[]),
+            (LANG, value) => inline::read_language(value)
+                .is_some_and(|letters| put(3, [inline::unpadded(&value[..14]), inline::unpadded(&letters)], &[0])),
+            _ => self.inline().map(|term| out.extend(crate::codec::encode(&term))).is_some(),
+        }
+    }
+
     /// The point of the term, which determines its partition: the first 8 bytes of the BLAKE3 hash of the id, big-endian.
     pub fn point(&self) -> Point {
         let hash = blake3::hash(&self.0);

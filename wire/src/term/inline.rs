@@ -49,8 +49,11 @@ pub(super) fn string(text: &str) -> Option<[u8; 16]> {
 }
 
 pub(super) fn read_string(value: &[u8]) -> Option<String> {
-    let length = value.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
-    String::from_utf8(value[..length].to_vec()).ok()
+    String::from_utf8(unpadded(value).to_vec()).ok()
+}
+
+pub(super) fn unpadded(value: &[u8]) -> &[u8] {
+    &value[..value.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)]
 }
 
 /// A string of at most 14 bytes, then a language of two or three letters as a base-27 number.
@@ -67,16 +70,15 @@ pub(super) fn language_string(text: &str, language: &str) -> Option<[u8; 16]> {
 }
 
 pub(super) fn read_language_string(value: &[u8; 16]) -> Option<(String, String)> {
-    let text = read_string(&value[..14])?;
+    Some((read_string(&value[..14])?, read_string(&read_language(value)?)?))
+}
+
+/// The letters of the language, padded.
+pub(super) fn read_language(value: &[u8; 16]) -> Option<[u8; 3]> {
     let number = u16::from_be_bytes([value[14], value[15]]);
     let digits = [number / 27 / 27, number / 27 % 27, number % 27];
-    let letter =
-        |digit: u16| u8::try_from(digit).ok().filter(|d| (1..=26).contains(d)).map(|d| char::from(b'a' + d - 1));
-    let mut language = String::from_iter([letter(digits[0])?, letter(digits[1])?]);
-    if digits[2] != 0 {
-        language.push(letter(digits[2])?);
-    }
-    Some((text, language))
+    let letter = |digit: u16| u8::try_from(digit).ok().filter(|d| (1..=26).contains(d)).map(|d| b'a' + d - 1);
+    Some([letter(digits[0])?, letter(digits[1])?, if digits[2] == 0 { 0 } else { letter(digits[2])? }])
 }
 
 fn padded(bytes: &[u8]) -> [u8; 16] {

@@ -8,6 +8,7 @@ use beam_wire::message::hello::*;
 use beam_wire::message::log::*;
 use beam_wire::message::metrics::*;
 use beam_wire::message::node::*;
+use beam_wire::message::query::*;
 use beam_wire::message::raft::*;
 use beam_wire::message::scope::*;
 use beam_wire::message::view::*;
@@ -252,6 +253,61 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", ViewBlock { serves, file, block: 300 });
             samples.add("one", FileBlock { bytes: "block".into() });
             names::<ViewBlock>(kind)
+        }
+        Kind::ViewQuery => {
+            for (case, wanted) in [("result", Wanted::Result), ("plan", Wanted::Plan), ("analysis", Wanted::Analysis)] {
+                let (sparql, scope) = ("ASK {}".into(), Scope::default());
+                samples.add(case, ViewQuery { at: version(), sparql, base_iri: None, scope, wanted, repeatable: true });
+            }
+            samples.add("working", ResultChunk::Working);
+            samples.add("head", ResultChunk::Head(Shape::Graph));
+            samples.add("rows", ResultChunk::Rows("rows".into()));
+            samples.add("more", ResultChunk::More { cursor: 300 });
+            samples.add("end", ResultChunk::End { facts: 300, plan: vec![] });
+            names::<ViewQuery>(kind)
+        }
+        Kind::ViewNext => {
+            samples.add("one", ViewNext { cursor: 300, close: true });
+            names::<ViewNext>(kind)
+        }
+        Kind::ViewPiece => {
+            let piece = Piece {
+                sparql: "SELECT * { ?s ?p ?o }".into(),
+                default_graphs: vec![TermId::DEFAULT_GRAPH],
+                named_graphs: None,
+                share: [1, 300],
+                given: vec!["s".into()],
+                keys: vec![(7, vec![TermId([1; 17])])],
+                returned: vec!["o".into()],
+                counted: true,
+            };
+            samples.add("one", ViewPiece { at: version(), range: Range::ALL, piece });
+            let ids = vec![1; 17].into();
+            samples.add("one", PieceRows { ids, keys: vec![7], columns: vec![vec![0]], counts: vec![300] });
+            names::<ViewPiece>(kind)
+        }
+        Kind::ViewEstimate => {
+            let (predicate, graph) = (Some(TermId([1; 17])), fact::GraphPattern::Any);
+            let patterns = vec![fact::Pattern { subject: None, predicate, object: None, graph }];
+            samples.add("one", ViewEstimate { at: version(), range: Range::ALL, patterns });
+            samples.add("one", Estimate { facts: 300, subjects: 20, objects: 1 });
+            names::<ViewEstimate>(kind)
+        }
+        Kind::ApiExplain => {
+            let query = ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
+            samples.add("one", ApiExplain { query, analyze: true });
+            let traffic = vec![Traffic { view: name("view"), datacenter: name("va"), calls: 2, hedges: 1, bytes: 300 }];
+            let (label, time) = ("join".into(), Duration::from_millis(76));
+            let operators = vec![Operator { depth: 1, label, estimate: 2, rows: 3, time, traffic }];
+            samples.add("one", QueryPlan { version: version(), operators });
+            names::<ApiExplain>(kind)
+        }
+        Kind::ApiQueries => {
+            samples.add("one", ApiQueries { cancel: Some(300) });
+            let (sparql, time) = ("ASK {}".into(), Duration::from_millis(76));
+            samples
+                .add("one", QueryRecord { id: 300, client: name("reader"), sparql, time, outcome: Some("ok".into()) });
+            names::<ApiQueries>(kind)
         }
         Kind::ViewRules => {
             samples.add("one", ViewRules);

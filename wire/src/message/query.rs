@@ -1,0 +1,245 @@
+//! Queries that run inside views, their plans, and the queries of an api node.
+
+use super::api::{ApiQuery, Shape};
+use super::scope::Scope;
+use super::{Call, Kind};
+use crate::fact::Pattern;
+use crate::{Name, Range, TermId, Version};
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// Runs a whole query on a view that holds all ranges. The replies are the first page of its result.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewQuery {
+    /// The version to read.
+    pub at: Version,
+    /// The query.
+    pub sparql: String,
+    /// For relative IRIs.
+    pub base_iri: Option<String>,
+    /// What it sees and may use.
+    pub scope: Scope,
+    /// What is returned.
+    pub wanted: Wanted,
+    /// Every replica must return the same rows in the same order.
+    pub repeatable: bool,
+}
+
+/// What is returned for a query.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Wanted {
+    /// Its result.
+    Result,
+    /// Its plan with estimates. It is not run.
+    Plan,
+    /// Its plan with measurements. The result is discarded.
+    Analysis,
+}
+
+/// A part of a page. A page ends with `More` or `End`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ResultChunk {
+    /// The view is computing.
+    Working,
+    /// The beginning of the result.
+    Head(Shape),
+    /// An encoded `QueryReply` with rows or triples, to be passed on as it is.
+    Rows(Bytes),
+    /// The query waits for a [`ViewNext`].
+    More {
+        /// Names the query on this node.
+        cursor: u64,
+    },
+    /// The end of the result.
+    End {
+        /// Facts that were read.
+        facts: u64,
+        /// Empty unless it was wanted.
+        plan: Vec<Operator>,
+    },
+}
+
+impl Call for ViewQuery {
+    const KIND: Kind = Kind::ViewQuery;
+    type Item = ();
+    type Reply = ResultChunk;
+}
+
+/// Asks for the next page of a result, or ends its query.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewNext {
+    /// From the previous page.
+    pub cursor: u64,
+    /// No more is wanted.
+    pub close: bool,
+}
+
+impl Call for ViewNext {
+    const KIND: Kind = Kind::ViewNext;
+    type Item = ();
+    type Reply = ResultChunk;
+}
+
+/// Runs a piece of a query on some subjects.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewPiece {
+    /// The version to read.
+    pub at: Version,
+    /// Only subjects at these points.
+    pub range: Range,
+    /// What to run.
+    pub piece: Piece,
+}
+
+/// Patterns with one subject. A filter keeps the rows whose terms the view does not hold.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Piece {
+    /// A `SELECT *`.
+    pub sparql: String,
+    /// The graphs that are merged into its default graph.
+    pub default_graphs: Vec<TermId>,
+    /// Its named graphs; none for all.
+    pub named_graphs: Option<Vec<TermId>>,
+    /// Only subjects whose ids begin with eight bytes, big-endian, from the first number on and below the second.
+    pub share: [u64; 2],
+    /// The variables that `keys` bind.
+    pub given: Vec<String>,
+    /// The rows that it is joined with, each with a number.
+    pub keys: Vec<(u32, Vec<TermId>)>,
+    /// The variables that are returned.
+    pub returned: Vec<String>,
+    /// Equal rows are returned once, with their count.
+    pub counted: bool,
+}
+
+/// Rows of a piece. There are none if the view only shows that it is computing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PieceRows {
+    /// Term ids of 17 bytes.
+    pub ids: Bytes,
+    /// For each row, the number of its key.
+    pub keys: Vec<u32>,
+    /// For each returned variable, positions in `ids`.
+    pub columns: Vec<Vec<u32>>,
+    /// How often each row occurs; empty unless rows are counted.
+    pub counts: Vec<u32>,
+}
+
+impl Call for ViewPiece {
+    const KIND: Kind = Kind::ViewPiece;
+    type Item = ();
+    type Reply = PieceRows;
+}
+
+/// Asks for the statistics of patterns. There is one reply for each, in order.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewEstimate {
+    /// Statistics may be of any version of this epoch.
+    pub at: Version,
+    /// Of the subject space.
+    pub range: Range,
+    /// Their graphs are ignored.
+    pub patterns: Vec<Pattern>,
+}
+
+/// The statistics of a pattern.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Estimate {
+    /// Facts that match.
+    pub facts: u64,
+    /// Distinct subjects of its predicate.
+    pub subjects: u64,
+    /// Distinct objects of its predicate.
+    pub objects: u64,
+}
+
+impl Call for ViewEstimate {
+    const KIND: Kind = Kind::ViewEstimate;
+    type Item = ();
+    type Reply = Estimate;
+}
+
+/// Asks for the plan of a query.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiExplain {
+    /// The query.
+    pub query: ApiQuery,
+    /// Run and measure it.
+    pub analyze: bool,
+}
+
+/// The plan of a query.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueryPlan {
+    /// The version that it is for.
+    pub version: Version,
+    /// A tree: each operator is followed by its inputs.
+    pub operators: Vec<Operator>,
+}
+
+/// An operator of a plan. Measurements are zero unless the query was run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Operator {
+    /// 0 for the root.
+    pub depth: u32,
+    /// What it does, for people.
+    pub label: String,
+    /// The rows that were expected.
+    pub estimate: u64,
+    /// The rows that it returned.
+    pub rows: u64,
+    /// Including that of its inputs.
+    pub time: Duration,
+    /// Its own calls.
+    pub traffic: Vec<Traffic>,
+}
+
+/// The calls to one view.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Traffic {
+    /// Its node.
+    pub view: Name,
+    /// Where that is.
+    pub datacenter: Name,
+    /// All calls.
+    pub calls: u32,
+    /// Hedged requests among them.
+    pub hedges: u32,
+    /// The size of the replies.
+    pub bytes: u64,
+}
+
+impl Call for ApiExplain {
+    const KIND: Kind = Kind::ApiExplain;
+    type Item = ();
+    type Reply = QueryPlan;
+}
+
+/// Lists the running and the slowest recent queries of an api node, one in each reply.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiQueries {
+    /// Ends this query instead, and lists only it, if it runs on this node.
+    pub cancel: Option<u64>,
+}
+
+/// A query of an api node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct QueryRecord {
+    /// A random number.
+    pub id: u64,
+    /// Who has sent it.
+    pub client: Name,
+    /// The beginning of its text.
+    pub sparql: String,
+    /// How long it has run.
+    pub time: Duration,
+    /// How it ended: `ok`, `abandoned`, `cancelled` or the name of an error code. None while it runs.
+    pub outcome: Option<String>,
+}
+
+impl Call for ApiQueries {
+    const KIND: Kind = Kind::ApiQueries;
+    type Item = ();
+    type Reply = QueryRecord;
+}
