@@ -17,6 +17,7 @@
 //!     cargo run --release -p beam-bench -- wan
 //!     cargo run --release -p beam-bench -- http FILE
 //!     cargo run --release -p beam-bench -- segments FILE
+//!     cargo run --release -p beam-bench -- query FILE QUERIES
 
 /// The same allocator as in `beam`.
 #[global_allocator]
@@ -36,10 +37,12 @@ mod figures;
 mod hedge;
 mod http;
 mod load;
+mod loaded;
 mod overload;
 mod peers;
 mod processes;
 mod prune;
+mod query;
 mod read;
 mod repartition;
 mod restart;
@@ -49,6 +52,7 @@ mod store;
 mod usage;
 mod views;
 mod wan;
+mod way;
 
 use clap::{Parser, Subcommand};
 use std::process::ExitCode;
@@ -101,6 +105,8 @@ enum Bench {
     Http(http::Args),
     /// Load, restart, copy and read one view at several sizes, compared with Virtuoso and oxigraph
     Segments(segments::Args),
+    /// Run a directory of queries at several sizes and numbers of partitions, compared with Virtuoso and oxigraph
+    Query(query::Args),
 }
 
 fn main() -> ExitCode {
@@ -138,6 +144,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Bulk(args) => bulk::run(args)?,
         Bench::Http(args) => http::run(args)?,
         Bench::Segments(args) => segments::run(args)?,
+        Bench::Query(args) => query::run(args)?,
         Bench::Wan(args) => return wan::run(args, arguments.json),
     };
     if figures.figures.is_empty() {

@@ -2,6 +2,7 @@
 
 use crate::dataset::Dataset;
 use crate::usage::{allocated_bytes, now};
+use crate::way::Way;
 use anyhow::{Context, Result, bail, ensure};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -31,7 +32,9 @@ impl Programs {
 /// A server that has loaded a dataset.
 pub struct Peer {
     pub name: &'static str,
-    pub server: Server,
+    server: Server,
+    /// Of its endpoint for queries.
+    path: &'static str,
     /// Until the facts were durable.
     pub load_seconds: f64,
     pub disk_bytes: u64,
@@ -39,6 +42,10 @@ pub struct Peer {
 }
 
 impl Peer {
+    pub fn way(&self) -> Way {
+        Way::Http(self.server.address, self.path)
+    }
+
     pub fn oxigraph(binary: &Path, dataset: &Dataset) -> Result<Peer> {
         let home = tempfile::tempdir()?;
         let command = |name| {
@@ -52,7 +59,7 @@ impl Peer {
         run(&mut command("optimize"))?;
         let disk_bytes = allocated_bytes(home.path())?;
         let server = Server::start(command("serve").arg("--bind"))?;
-        Ok(Peer { name: "oxigraph", server, load_seconds, disk_bytes, _home: home })
+        Ok(Peer { name: "oxigraph", server, path: "/query", load_seconds, disk_bytes, _home: home })
     }
 
     fn virtuoso(binary: &Path, dataset: &Dataset) -> Result<Peer> {
@@ -63,7 +70,7 @@ impl Peer {
         let settings = format!(
             "[Database]\nDatabaseFile = facts.db\n[Parameters]\nServerPort = {sql}\nDisableUnixSocket = 1\n\
              NumberOfBuffers = 340000\nMaxDirtyBuffers = 250000\nMaxQueryMem = 2G\nThreadsPerQuery = {cores}\n\
-             DirsAllowed = {directory}\nCheckpointInterval = 0\nCaseMode = 2\n[HTTPServer]\nServerPort = {http}\nServerThreads = 10\n\
+             DirsAllowed = {directory}\nCheckpointInterval = 0\nCaseMode = 2\n[HTTPServer]\nServerPort = {http}\nServerThreads = 10\nMaxKeepAlives = 10\nKeepAliveTimeout = 60\n\
              [SPARQL]\nResultSetMaxRows = 100000000\nMaxQueryExecutionTime = 0\n"
         );
         std::fs::write(home.path().join("virtuoso.ini"), settings)?;
@@ -86,12 +93,20 @@ impl Peer {
         let load_seconds = began.elapsed().as_secs_f64();
         let errors = execute("select ll_error from DB.DBA.load_list where ll_error is not null or ll_state <> 2;")?;
         ensure!(errors.contains("\n0 Rows"), "Virtuoso has not loaded the file: {errors}");
-        Ok(Peer { name: "Virtuoso", server, load_seconds, disk_bytes: allocated_bytes(home.path())?, _home: home })
+        Ok(Peer {
+            name: "Virtuoso",
+            server,
+            path: ENDPOINT,
+            load_seconds,
+            disk_bytes: allocated_bytes(home.path())?,
+            _home: home,
+        })
     }
 }
 
 /// Virtuoso has no default graph of its own.
 const GRAPH: &str = "urn:facts";
+const ENDPOINT: &str = "/sparql?default-graph-uri=urn%3Afacts";
 
 /// Returns the output of a command that succeeds.
 fn run(command: &mut Command) -> Result<String> {

@@ -53,7 +53,7 @@ pub use page::ReadAt;
 pub use rows::{Row, Rows, Terms};
 pub use segment::Segment;
 pub use table::{Block, Blocks};
-pub use texts::Text;
+pub use texts::{Text, Texts};
 
 /// The value of a row that hides the same fact in older segments.
 pub const TOMBSTONE: u64 = 0;

@@ -189,11 +189,6 @@ impl Blocks {
         self.pages.start += rows as usize / PAGE_ROWS;
     }
 
-    /// The rows that were read last.
-    pub fn current(&self) -> &Block {
-        &self.block
-    }
-
     /// Skips the pages before the one in which a row would be.
     pub fn skip_to(&mut self, row: [u32; 4]) {
         self.pages.start = self.segment.pages(self.order, &row).start;

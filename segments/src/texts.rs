@@ -146,9 +146,35 @@ impl Segment {
         page.find(self, local).map(Some)
     }
 
+    /// For many terms by ascending local id.
+    pub fn texts(&self) -> Texts<'_> {
+        Texts { segment: self, last: None }
+    }
+
     fn read_text_page(&self, reader: &mut PageReader, number: usize) -> Result<TextPage> {
         let index = &self.index.texts;
         reader.read(&*self.file, &index.section, number, |content| TextPage::decode(content, index.first[number]))
+    }
+}
+
+/// Reads terms through the cache, and stays on a page for as long as it has them.
+pub struct Texts<'a> {
+    segment: &'a Segment,
+    last: Option<Text>,
+}
+
+impl Texts<'_> {
+    /// As [`Segment::term_at`].
+    pub fn term_at(&mut self, local: u32) -> Result<Option<&[u8]>> {
+        let position = |text: &Text| text.page.terms.binary_search_by_key(&local, |(local, _)| *local).ok();
+        match (self.last.as_ref().and_then(position), &mut self.last) {
+            (Some(position), Some(last)) => last.position = position,
+            _ => match self.segment.term_at(local)? {
+                None => return Ok(None),
+                found => self.last = found,
+            },
+        }
+        Ok(self.last.as_deref())
     }
 }
 

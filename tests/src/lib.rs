@@ -202,7 +202,8 @@ impl SimCluster {
 
     /// The options with which its views are opened.
     pub fn store_options(&self) -> StoreOptions {
-        StoreOptions { disks: self.segments.clone(), ..StoreOptions::tiny() }
+        // With tiny blocks, some megabytes would take minutes between datacenters.
+        StoreOptions { disks: self.segments.clone(), block_bytes: 16 << 10, ..StoreOptions::tiny() }
     }
 
     /// The disks with the segments of a node's views.

@@ -1,7 +1,7 @@
 //! Answers clients: appends their writes to the log, and answers their queries with facts from views.
 //!
 //! An api node keeps no state on disk. It learns from DNS which log nodes and views there are, and from the views what they serve and
-//! how far they have applied the log. A query reads one version ([`version`]). Its evaluation becomes questions about facts and terms
+//! how far they have applied the log. A query reads one version ([`version`]). A view runs it, or it becomes questions: pieces, facts and terms
 //! ([`lookup`]), and each question is asked of the views that serve its points ([`fanout`]): of another replica when one fails or is slow.
 //! A write becomes one entry of the log ([`transact`], [`update`]), or several if it is large ([`bulk`]), and any view can say whether it
 //! was committed ([`committed`]).
@@ -17,8 +17,6 @@
 //! Api nodes also truncate the log, as far as [`crate::truncation`] allows ([`truncate`]).
 //!
 //! What it never does: it has no disk, it does not decide the order of writes, and it knows of a view's state only what that reports.
-//!
-//! What is missing: counts for planning queries, and reading a very common object on all partitions at once.
 
 pub mod admit;
 pub mod fanout;
@@ -96,6 +94,8 @@ pub struct ApiRole {
     views: RemoteViews,
     fanout: Fanout<RemoteViews>,
     terms: TermCache,
+    estimates: lookup::Estimates,
+    queries: query::Registry,
     admission: Admission,
     progress: Progress,
     /// Whether the command format in force has large transactions. It is never undone.
@@ -116,7 +116,7 @@ impl ApiRole {
         directory: Directory,
         log: RemoteLog,
     ) -> Arc<ApiRole> {
-        let views = RemoteViews::start(env, peers.clone(), directory.clone(), datacenter.clone());
+        let views = RemoteViews::for_queries(env, peers.clone(), directory.clone(), datacenter.clone());
         let truncation =
             truncate::truncate_regularly(env.clone(), log.clone(), views.clone(), options.truncate.clone());
         Arc::new(ApiRole {
@@ -137,6 +137,8 @@ impl ApiRole {
             fanout: Fanout::new(env.clone(), views.clone(), options.hedging),
             views,
             terms: TermCache::new(options.term_cache_bytes),
+            estimates: lookup::Estimates::default(),
+            queries: query::Registry::new(env),
             admission: Admission::new(env, options.admit.clone()),
             progress: Progress::default(),
             bulk_in_force: AtomicBool::new(false),

@@ -39,6 +39,11 @@ impl ApiRole {
                     api.admission.check(deadline)?;
                     Box::pin(api.query(call.open::<ApiQueryScoped>()?, deadline)).await
                 }
+                Kind::ApiExplain => {
+                    api.admission.check(deadline)?;
+                    Box::pin(api.explain(call.open()?, deadline)).await
+                }
+                Kind::ApiQueries => Box::pin(api.list_queries(call.open()?)).await,
                 Kind::ApiGraph => Box::pin(api.graph(call.open()?, deadline)).await,
                 Kind::ApiWatch => api.watch(call.open::<ApiWatch>()?).await,
                 Kind::ApiCommitted => {

@@ -20,7 +20,9 @@ mod log;
 mod logging;
 mod man;
 mod node;
+mod plan;
 mod plural;
+mod queries;
 mod query;
 mod restoring;
 mod service;
@@ -89,6 +91,8 @@ enum Command {
     Export(export::Args),
     /// Show the health of the cluster, and how to fix what is wrong
     Status(status::Args),
+    /// End a running query
+    Cancel(queries::CancelArgs),
     /// Back up the database into a directory, or bring that backup up to date
     Backup(restoring::BackupArgs),
     /// Check every file of a database backup
@@ -135,6 +139,7 @@ pub fn run() -> ExitCode {
         Command::Shell(args) => shell::run(args),
         Command::Export(args) => export::run(args),
         Command::Status(args) => status::run(args),
+        Command::Cancel(args) => queries::cancel(args),
         Command::Backup(args) => backup::backup(args),
         Command::VerifyBackup(args) => backup::verify_backup(args),
         Command::Restore(args) => backup::restore(args),

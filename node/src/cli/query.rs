@@ -1,13 +1,13 @@
 //! `beam query`: runs a SPARQL query, and prints its result to stdout.
 
 use super::connect::Connection;
-use super::{runtime, sparql, table};
+use super::{plan, runtime, sparql, table};
 use crate::query::{Request, Written};
 use crate::rdf::format::Format as TripleFormat;
 use crate::rdf::prefixes::Prefixes;
 use crate::rdf::write::{self, RowFormat};
 use anyhow::{Context, Result, bail};
-use beam_client::{Answer, Client};
+use beam_client::{Answer, Client, Scope, Statement};
 use beam_wire::message::api::Shape;
 use beam_wire::{LogIndex, Position, Version};
 use std::io::Write;
@@ -25,6 +25,15 @@ pub struct Args {
     /// Print the version that was read, and the number of requests, to stderr
     #[arg(long)]
     stats: bool,
+    /// Print the plan with its estimates, without running the query
+    #[arg(long, group = "plan", conflicts_with_all = ["stats", "memory_mib"])]
+    explain: bool,
+    /// Run the query, and print the plan with the rows, time and calls of each operator instead of the result
+    #[arg(long, group = "plan", conflicts_with_all = ["stats", "memory_mib"])]
+    analyze: bool,
+    /// A lower limit of memory than the cluster's
+    #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u32).range(1..))]
+    memory_mib: Option<u32>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -64,7 +73,13 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(async {
         let (client, _) = args.connection.open().await?;
         let position = position_of(&args.at, &client).await?;
-        let asked = client.query(&written.complete(), position).await;
+        if args.explain || args.analyze {
+            let printed = print_plan(&args, &client, &written, position).await;
+            client.close().await;
+            return printed;
+        }
+        let scope = Scope { memory_bytes: args.memory_mib.map(|mib| u64::from(mib) << 20), ..Scope::default() };
+        let asked = client.query_statement(&Statement::new(written.complete()).scope(scope), position).await;
         let mut answer = asked.map_err(|error| sparql::explain(error, &written))?;
         let (version, format) = (answer.version(), args.format);
         print(&mut answer, format, written.prefixes()).await?;
@@ -75,6 +90,21 @@ pub fn run(args: Args) -> Result<()> {
         client.close().await;
         Ok(())
     })
+}
+
+async fn print_plan(args: &Args, client: &Client, written: &Written<'_>, position: Position) -> Result<()> {
+    if let Some(other) = args.format.filter(|format| ![Format::Table, Format::Json].contains(format)) {
+        bail!("a plan is printed with --format table or json, not {}", name(other));
+    }
+    let text = written.complete();
+    let found =
+        if args.analyze { client.analyze(&text, position).await } else { client.explain(&text, position).await };
+    let (found, mut out) = (found.map_err(|error| sparql::explain(error, written))?, std::io::stdout().lock());
+    match args.format {
+        Some(Format::Json) => writeln!(out, "{:#}", plan::document(&found, args.analyze))?,
+        _ => plan::write(&mut out, &found, args.analyze, written.prefixes())?,
+    }
+    Ok(())
 }
 
 /// The position that `--at` names.

@@ -29,9 +29,15 @@ pub struct Args {
     /// Output format
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
+    /// List the running and the slowest recent queries instead
+    #[arg(long)]
+    queries: bool,
 }
 
 pub fn run(args: Args) -> Result<()> {
+    if args.queries {
+        return super::queries::list(&args.connection, args.output);
+    }
     let (status, load, topology, (log, expiring)) = runtime()?.block_on(async {
         let (client, topology) = args.connection.open().await?;
         let (status, load) = tokio::join!(client.status(), load(&client));

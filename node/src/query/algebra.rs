@@ -1,8 +1,7 @@
 //! What the patterns of a query consist of: the terms, variables and smaller patterns that spargebra's algebra nests.
 
-use super::fetch::expressions::{children, children_mut, of_aggregate, of_order};
-use super::parse::ground;
-use oxrdf::{Term, Variable};
+use super::expressions::tree::{children, children_mut, of_aggregate, of_order};
+use oxrdf::Variable;
 use spargebra::algebra::{AggregateExpression, Expression, GraphPattern, OrderExpression};
 use spargebra::term::{NamedNodePattern, TermPattern, TriplePattern};
 
@@ -148,7 +147,8 @@ pub fn rename(pattern: &mut GraphPattern, from: &Variable, to: &Variable) {
     parts_mut(pattern).into_iter().for_each(|part| rename(part, from, to));
 }
 
-fn rename_expression(expression: &mut Expression, from: &Variable, to: &Variable) {
+/// As [`rename`].
+pub fn rename_expression(expression: &mut Expression, from: &Variable, to: &Variable) {
     match expression {
         Expression::Variable(v) | Expression::Bound(v) if v == from => *v = to.clone(),
         Expression::Exists(pattern) => rename(pattern, from, to),
@@ -200,38 +200,5 @@ pub fn binds(pattern: &GraphPattern, variable: &Variable) -> bool {
             matches!(name, NamedNodePattern::Variable(v) if v == variable) || binds(inner, variable)
         }
         GraphPattern::Service { .. } => false,
-    }
-}
-
-/// Calls `found` for each term that a pattern holds itself, except for the predicates of paths.
-pub fn constants(pattern: &GraphPattern, found: &mut dyn FnMut(Term)) {
-    match pattern {
-        GraphPattern::Bgp { patterns } => {
-            for triple in patterns {
-                [&triple.subject, &triple.object].into_iter().filter_map(ground).for_each(|end| found(end.into()));
-                if let NamedNodePattern::NamedNode(predicate) = &triple.predicate {
-                    found(predicate.clone().into());
-                }
-            }
-        }
-        GraphPattern::Path { subject, object, .. } => {
-            [subject, object].into_iter().filter_map(ground).for_each(|end| found(end.into()));
-        }
-        GraphPattern::Values { bindings, .. } => {
-            bindings.iter().flatten().flatten().for_each(|term| found(term.clone().into()));
-        }
-        GraphPattern::Graph { name: NamedNodePattern::NamedNode(graph), .. } => found(graph.clone().into()),
-        _ => {}
-    }
-    expressions(pattern).into_iter().for_each(|e| constants_of(e, found));
-    parts(pattern).into_iter().for_each(|part| constants(part, found));
-}
-
-fn constants_of(expression: &Expression, found: &mut dyn FnMut(Term)) {
-    match expression {
-        Expression::NamedNode(iri) => found(iri.clone().into()),
-        Expression::Literal(literal) => found(literal.clone().into()),
-        Expression::Exists(pattern) => constants(pattern, found),
-        _ => children(expression).into_iter().for_each(|e| constants_of(e, found)),
     }
 }

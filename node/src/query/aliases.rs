@@ -91,7 +91,7 @@ fn first_unknown(expression: &Expression, known: &BTreeSet<&str>) -> Option<Vari
     match expression {
         Expression::Variable(v) => (!known.contains(v.as_str())).then(|| v.clone()),
         Expression::Coalesce(_) => None,
-        _ => super::fetch::expressions::children(expression).into_iter().find_map(|e| first_unknown(e, known)),
+        _ => super::expressions::tree::children(expression).into_iter().find_map(|e| first_unknown(e, known)),
     }
 }
 

@@ -1,15 +1,17 @@
-//! Compares results over a source with those of an evaluation over all facts: many queries over random data that is small and dense, to
+//! Compares results with those of spareval over all facts: many queries over random data that is small and dense, to
 //! cover all cases of optional, negated and correlated parts.
 
 use super::algebra::{expressions_mut, parts_mut};
-use super::answer::evaluate_all;
-use super::fetch::expressions::children_mut;
+use super::cluster::Cluster;
+use super::expressions::tree::children_mut;
 use super::parse::{ground, may_be_empty};
-use super::testing::{Memory, answer, rows};
-use super::{Answer, Query, parse_query};
+use super::testing::{Database, Memory, Table};
+use super::{Query, generate, parse_query};
 use beam_wire::message::api::Shape;
 use oxrdf::{BlankNode, Dataset, GraphName, Literal, NamedNode, NamedOrBlankNode, Quad, Term, Triple};
 use proptest::prelude::*;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::TestRunner;
 use spargebra::algebra::{Expression, GraphPattern};
 use spargebra::term::{NamedNodePattern, TermPattern};
 
@@ -271,6 +273,9 @@ const PATTERNS: &[&str] = &[
 const QUERIES: &[&str] = &[
     "SELECT ?s ?o { ?s :p0 ?o } ORDER BY ?s ?o",
     "SELECT DISTINCT ?s { ?s ?p ?o } ORDER BY DESC(?s)",
+    "SELECT ?o { ?s ?p ?o FILTER(!isNumeric(?o)) } ORDER BY DESC(?o) LIMIT 3",
+    "SELECT ?s { ?s :p0 ?o ; :p1 ?z } ORDER BY ?s OFFSET 1 LIMIT 2",
+    "SELECT ?s ?p { ?s ?p ?o } ORDER BY DESC(?s) ?p LIMIT 3",
     "SELECT REDUCED ?s { ?s ?p ?o }",
     "SELECT (COUNT(*) AS ?n) { ?s ?p ?o }",
     "SELECT (COUNT(*) AS ?n) { :nowhere ?p ?o }",
@@ -284,6 +289,10 @@ const QUERIES: &[&str] = &[
     "SELECT (SUM(IF(EXISTS { ?s :p1 ?z }, 1, 0)) AS ?n) { ?s :p0 ?o }",
     "CONSTRUCT { ?o :q ?s } WHERE { ?s :p0 ?o }",
     "CONSTRUCT WHERE { ?s :p0 ?o }",
+    "DESCRIBE :n1",
+    "DESCRIBE ?s { ?s :p0 :n1 }",
+    "DESCRIBE * { ?s :p0 ?o }",
+    "DESCRIBE :nowhere",
     "CONSTRUCT { ?s :q ?z } WHERE { ?s :p0 ?o OPTIONAL { ?o :p1 ?z } }",
     "SELECT * FROM :g1 { ?s ?p ?o }",
     "SELECT * FROM :g1 FROM :g2 { ?s ?p ?o }",
@@ -298,18 +307,17 @@ const QUERIES: &[&str] = &[
     "SELECT ?x { VALUES ?x { :n1 :n2 } FILTER NOT EXISTS { ?x ?p ?o } }",
 ];
 
-fn parse(text: &str) -> Query {
-    let text = format!("PREFIX : <http://example.com/> {text}");
-    parse_query(&text, None).unwrap_or_else(|e| panic!("{text}: {e}"))
-}
-
-fn queries() -> Vec<(String, Query)> {
+fn queries() -> Vec<String> {
     let select = PATTERNS.iter().map(|p| format!("SELECT * {{ {p} }}"));
     let ask = PATTERNS.iter().map(|p| format!("ASK {{ {p} }}"));
     let nested = PATTERNS.iter().map(|p| format!("SELECT * {{ ?s :p2 ?z OPTIONAL {{ {p} }} }}"));
-    let negated = PATTERNS.iter().map(|p| format!("SELECT * {{ ?s :p2 ?z FILTER NOT EXISTS {{ {p} }} }}"));
+    // Inside of EXISTS, the standard does not define a BIND to an outer variable, and for spareval both sides of any MINUS share
+    // the outer variables.
+    let is_defined = |pattern: &&&str| !["AS ?s)", "AS ?z)", "MINUS { ?a"].iter().any(|part| pattern.contains(part));
+    let negated =
+        PATTERNS.iter().filter(is_defined).map(|p| format!("SELECT * {{ ?s :p2 ?z FILTER NOT EXISTS {{ {p} }} }}"));
     let whole = QUERIES.iter().map(|q| q.to_string());
-    select.chain(ask).chain(nested).chain(negated).chain(whole).map(|q| (q.clone(), parse(&q))).collect()
+    select.chain(ask).chain(nested).chain(negated).chain(whole).collect()
 }
 
 /// The query as the standard defines it, for an evaluator that differs in two points: a path of length zero connects a given term with
@@ -360,7 +368,7 @@ fn define_exists(expression: &mut Expression, graphs: &[NamedNode]) {
 }
 
 /// The result over all facts. FROM graphs are merged first, as they are when they are fetched.
-fn oracle(query: &Query, dataset: &Dataset) -> (String, Vec<String>) {
+fn oracle(query: &Query, dataset: &Dataset) -> Table {
     let mut merged = Dataset::new();
     let from = query.0.dataset();
     for quad in dataset {
@@ -400,64 +408,97 @@ fn oracle(query: &Query, dataset: &Dataset) -> (String, Vec<String>) {
     | spargebra::Query::Describe { pattern, .. }
     | spargebra::Query::Ask { pattern, .. }) = &mut query;
     define(pattern, &graphs);
-    shown(&evaluate_all(&query, Memory::of(&merged).into_index()).unwrap())
+    super::oracle::evaluate(&query, &merged)
 }
 
 fn line(row: &[Option<Term>]) -> String {
     row.iter().map(|t| t.as_ref().map_or("- ".into(), |t| format!("{t} "))).collect()
 }
 
-fn ours(query: &Query, source: &Memory) -> (String, Vec<String>) {
-    shown(&answer(query, source).unwrap())
-}
-
-fn shown(answer: &Answer) -> (String, Vec<String>) {
-    let head = match &answer.shape {
-        Shape::Boolean(b) => b.to_string(),
-        Shape::Solutions { variables } => variables.iter().map(|v| format!("?{v} ")).collect(),
-        Shape::Graph => "graph".into(),
+/// Describes how the result differs from the oracle's.
+fn difference(query: &str, dataset: &Dataset, database: &dyn Database) -> Option<String> {
+    let text = format!("PREFIX : <http://example.com/> {query}");
+    let expected = oracle(&parse_query(&text, None).unwrap_or_else(|e| panic!("{query}: {e}")), dataset);
+    let found = database.query(&text, None).unwrap_or_else(|e| panic!("{query}: {e}"));
+    let [found, expected] = [found, expected].map(|(shape, rows): (Shape, _)| {
+        let mut lines: Vec<String> = rows.iter().map(|row| line(row).replace("http://example.com/", "")).collect();
+        if !query.contains("ORDER BY ?s ?p ?o") {
+            lines.sort();
+        }
+        if query.contains("REDUCED") {
+            lines.dedup();
+        }
+        (shape, lines)
+    });
+    let only = |(shape, lines): &(Shape, Vec<String>), (_, others): &(Shape, Vec<String>)| {
+        let own: Vec<_> = lines.iter().filter(|line| !others.contains(line)).take(5).collect();
+        format!("{shape:?}, {} rows, only here {own:?}", lines.len())
     };
-    (head, rows(answer).iter().map(|r| line(r)).collect())
+    (found != expected)
+        .then(|| format!("{query}\n  found    {}\n  expected {}", only(&found, &expected), only(&expected, &found)))
 }
 
-fn agree(text: &str, query: &Query, dataset: &Dataset, source: &Memory) -> Result<(), TestCaseError> {
-    let ((head, mut ours), (expected_head, mut expected)) = (ours(query, source), oracle(query, dataset));
-    if !text.contains("ORDER BY ?s ?p ?o") {
-        ours.sort();
-        expected.sort();
+/// For each of some datasets, compares a share of the written queries, and generated ones.
+fn compare<D: Database>(
+    database: &mut D,
+    rounds: std::ops::Range<usize>,
+    one_in: usize,
+    load: fn(&mut D, [&Dataset; 2], usize),
+) {
+    let (mut runner, mut differences) = (TestRunner::deterministic(), Vec::new());
+    let datasets: Vec<Dataset> =
+        (0..=rounds.end).map(|_| quads().new_tree(&mut runner).unwrap().current().into_iter().collect()).collect();
+    for round in rounds {
+        load(database, [&datasets[round], &datasets[round + 1]], round);
+        let generated = (0..600 / one_in).map(|i| generate::query((1000 * round + i) as u64));
+        let all = queries().into_iter().skip(round % one_in).step_by(one_in).chain(generated);
+        differences.extend(all.filter_map(|query| difference(&query, &datasets[round], database)));
     }
-    if text.contains("REDUCED") {
-        ours.dedup();
-        expected.dedup();
-    }
-    prop_assert_eq!(head, expected_head, "{}", text);
-    prop_assert_eq!(ours, expected, "{}", text);
-    Ok(())
+    differences.sort_by_key(String::len);
+    assert!(
+        differences.is_empty(),
+        "{} differ:\n{}",
+        differences.len(),
+        differences[..differences.len().min(20)].join("\n")
+    );
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 40, ..ProptestConfig::default() })]
+#[test]
+fn look_ups_give_the_results_of_the_oracle() {
+    compare(&mut Memory::default(), 0..24, 3, |memory, [dataset, _], _| memory.replace(dataset));
+}
 
-    #[test]
-    fn every_query_has_the_answer_that_it_has_over_all_facts(quads in quads()) {
-        let dataset: Dataset = quads.into_iter().collect();
-        let source = Memory::of(&dataset);
-        for (text, query) in queries() {
-            agree(&text, &query, &dataset, &source)?;
-        }
+#[test]
+fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
+    for (partitions, rounds) in [(1, 24..36), (2, 36..44), (5, 44..48)] {
+        compare(&mut Cluster::start(partitions), rounds, 8, |cluster, [dataset, next], round| {
+            cluster.replace(dataset);
+            if round % 3 == 1 {
+                let old = cluster.version();
+                cluster.replace(next);
+                cluster.position = old;
+            }
+        });
     }
+}
 
-    #[test]
-    fn describe_follows_blank_nodes(quads in quads()) {
-        let dataset: Dataset = quads.into_iter().collect();
-        let source = Memory::of(&dataset);
-        for text in ["DESCRIBE :n1", "DESCRIBE ?s { ?s :p0 :n1 }", "DESCRIBE * { ?s :p0 ?o }", "DESCRIBE :nowhere"] {
-            let query = parse(text);
-            let (mut ours, mut expected) = (ours(&query, &source).1, oracle(&query, &dataset).1);
-            ours.sort();
-            expected.sort();
-            expected.dedup();
-            prop_assert_eq!(ours, expected, "{}", text);
-        }
-    }
+#[test]
+fn functions_give_the_results_of_the_oracle() {
+    let terms = "UNDEF :a 0 1 01 -2 9223372036854775807 1.0 1e0 true '' 'a' 'A' 'ßä' '*' 'en' 'en-GB' 'i' '(' '$0' 'a'@en 'A'@en-gb \
+        'a'@ar--rtl 'x'^^xsd:integer '+1'^^xsd:int 'a'^^:t '2020-01-01T00:00:00Z'^^xsd:dateTime <<( :a :b 01 )>> <<( :a :b 1 )>>";
+    let unary = "STR LANG LANGDIR hasLANG hasLANGDIR DATATYPE STRLEN UCASE LCASE MD5 ENCODE_FOR_URI IRI isIRI isBlank isLiteral \
+        isNumeric isTriple OBJECT ABS ROUND YEAR TZ ! - + xsd:string xsd:integer xsd:boolean xsd:double";
+    let binary =
+        "CONTAINS STRSTARTS STRENDS STRBEFORE STRAFTER CONCAT LANGMATCHES REGEX SUBSTR STRDT STRLANG sameTerm COALESCE";
+    let others = "?a=?b ?a!=?b ?a<?b ?a>=?b ?a+?b ?a-?b ?a*?b ?a/?b ?a&&?b ?a||?b ?a=:a (?a)IN(?b,1) (?a)IN('a',1) (?a)IN() IF(?a,?b,2) \
+        REGEX(?a,'^a','i') REGEX(?a,'a',?b) REPLACE(?a,'a',?b) REPLACE(?a,'x*','y') TRIPLE(?a,:p,?b) STRLANGDIR(?a,?b,'ltr')";
+    let unary = unary.split(' ').map(|name| format!("{name}(?a)"));
+    let all =
+        unary.chain(binary.split(' ').map(|name| format!("{name}(?a, ?b)"))).chain(others.split(' ').map(Into::into));
+    let differences = all.filter_map(|call| {
+        let second = if call.contains("?b") { terms } else { "1" };
+        let query = format!("PREFIX xsd: <http://www.w3.org/2001/XMLSchema#> SELECT * {{ VALUES ?a {{ {terms} }} VALUES ?b {{ {second} }} BIND({call} AS ?x) }}");
+        Some(difference(&query, &Dataset::new(), &Memory::default())?.replace(&query, &call))
+    });
+    assert_eq!(differences.collect::<Vec<_>>().join("\n"), "");
 }

@@ -5,7 +5,7 @@
 //! once the pattern is rewritten by [`scope`], except for the patterns of [`needs_each_graph`]. These are evaluated once for each graph.
 
 use super::algebra::{binds, expression_names, expressions, expressions_mut, names, parts, parts_mut, rename};
-use super::fetch::expressions::{children_mut, exists};
+use super::expressions::tree::{children_mut, exists};
 use super::parse::{ground, may_be_empty};
 use oxrdf::Variable;
 use spargebra::algebra::{Expression, GraphPattern};

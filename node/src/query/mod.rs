@@ -1,46 +1,38 @@
-//! SPARQL over remote facts. This module does not access the network itself.
+//! SPARQL. This module does not access the network itself.
 //!
-//! A query is answered in three steps. [`parse_query`] parses it. Then facts are fetched through a [`Source`]: a subset of the data
-//! in which the query has the same result as in all data ([`fetch`] explains how and why). The subset is small if the query is
-//! selective. Finally, spareval evaluates the query over this subset, on a blocking thread; property paths are followed by [`walk`].
+//! [`parse_query`] parses a query, and the [`engine`] runs it: in a view over its own data, or in an api node over a [`Source`].
 //! [`plan_update`] turns an update into the facts that it deletes and inserts, and the access paths that its conditions have read.
 //! [`diagnosis`] explains what is wrong with a text that isn't SPARQL.
 //!
-//! Guarantees:
-//! - the result is that of all facts of the source's version;
-//! - memory is bounded by [`Limits`]: a query that needs more is rejected, and the error names the pattern;
-//! - results are never silently incomplete: if the evaluator needs a term that was not fetched, the result is discarded.
-//!
-//! The only clock is that of the `Env`. A query cannot open connections: SERVICE and LOAD are rejected.
-//!
-//! Missing: joins inside the views. Every fact that a pattern can match is transferred, joins have no statistics, COUNT counts
-//! fetched facts, and ORDER BY with LIMIT sorts everything.
+//! A result is that of all facts of one version, or ends with an error. What a query holds is bounded by [`Limits`]. The only clock is
+//! that of the `Env`. A query cannot open connections: SERVICE and LOAD are rejected.
 
 mod algebra;
 mod aliases;
 mod answer;
+#[cfg(test)]
+mod cluster;
 mod columns;
 mod dataset;
 mod diagnosis;
 #[cfg(test)]
 mod differential;
 mod effect;
+pub mod engine;
 mod error;
 mod expressions;
-mod facts;
-mod fetch;
+#[cfg(test)]
+mod generate;
 mod graph;
 mod guard;
-mod local;
-mod names;
 #[cfg(test)]
-mod oewn;
+mod oracle;
 mod overlay;
 mod parse;
 #[cfg(test)]
 mod paths;
-mod plan;
 mod prologue;
+mod reads;
 mod rights;
 mod scan;
 mod source;
@@ -52,18 +44,16 @@ mod testing;
 mod update;
 #[cfg(test)]
 mod w3c;
-mod walk;
-mod work;
 mod written;
 
-pub use answer::{Answer, CHUNK_BYTES, Stats, evaluate};
 pub use diagnosis::{Request, words};
 pub use effect::effect_of;
+pub use engine::CHUNK_BYTES;
 pub use error::QueryError;
-pub use fetch::Reads;
 pub use parse::{Query, Update};
+pub use reads::Reads;
 pub use rights::{Rights, graph_name};
-pub use source::{BATCH_MAX, Found, Source};
+pub use source::{BATCH_MAX, Found, Pieces, Source, Subjects, add_traffic};
 pub use update::{Changes, FactMap, Large, plan_update};
 pub use written::{Written, decode, parse_query, parse_update};
 
@@ -72,12 +62,15 @@ use tokio::time::Instant;
 /// Stack size of evaluating threads: parser and evaluator recurse as deep as [`guard`] allows, and frames are large in debug builds.
 pub const STACK_BYTES: usize = 16 << 20;
 
+/// The memory of one query, unless it is configured.
+pub const MEMORY_BYTES: usize = 512 << 20;
+
 /// Limits of one query.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// Facts in memory at a time.
+    /// The facts of one look-up, and those that an update changes one by one.
     pub facts_max: usize,
-    /// The estimated memory of the facts, of the terms and of the result. The limit applies to each of them separately.
+    /// What its operators hold together.
     pub memory_bytes_max: usize,
     /// An update that changes more facts, or clears larger graphs, returns [`Large`] changes. None if the cluster cannot write these.
     pub entry_facts_max: Option<usize>,
@@ -85,14 +78,16 @@ pub struct Limits {
     pub deadline: Option<Instant>,
     /// The graphs that it may read and write.
     pub rights: Rights,
+    /// The memory that it shares with other queries.
+    pub pool: engine::Pool,
 }
 
 impl Default for Limits {
-    /// Two million facts take about 300 MiB in three orders, so an api node can hold a few such queries at a time.
     fn default() -> Self {
         Self {
             facts_max: 2_000_000,
-            memory_bytes_max: 512 << 20,
+            memory_bytes_max: MEMORY_BYTES,
+            pool: engine::Pool::default(),
             entry_facts_max: None,
             deadline: None,
             rights: Rights::default(),

@@ -1,7 +1,7 @@
 //! A version of the database with unwritten changes on top, as later operations of one update see it.
 
 use super::error::QueryError;
-use super::source::{Found, Source};
+use super::source::{Found, Pieces, Source};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::{Term, TermId};
@@ -96,6 +96,11 @@ impl Source for Overlay<'_> {
             found.facts.extend(self.changes.inserts.iter().filter(|f| matches_any(&asked, f)));
             Ok(found)
         })
+    }
+
+    fn pieces(&self) -> Option<&dyn Pieces> {
+        let Changes { deletes, inserts, clears, .. } = self.changes;
+        self.source.pieces().filter(|_| deletes.is_empty() && inserts.is_empty() && clears.is_empty())
     }
 
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {

@@ -14,7 +14,7 @@
 //! - A pattern with a triple term that RDF does not allow, such as one with a literal as its subject, has no rows.
 
 use super::error::QueryError;
-use super::fetch::expressions::{children, children_mut};
+use super::expressions::tree::{children, children_mut};
 use super::prologue::{self, Declared};
 use super::syntax::{below, check, parsed};
 use super::{aliases, columns, graph, scan};

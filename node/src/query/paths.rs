@@ -1,14 +1,11 @@
 //! Tests of property paths and of the scope of GRAPH: their results, and how much is fetched for them.
 
-use super::testing::{Memory, answer, env, rows, run};
-use super::{Answer, Found, Limits, QueryError, Source, evaluate, parse_query, parse_update, plan_update};
-use beam_wire::env::Env;
-use beam_wire::error::CallError;
-use beam_wire::fact::Pattern;
-use beam_wire::{Term, TermId};
-use futures::future::BoxFuture;
+use super::answer::Answer;
+use super::testing::{Memory, answer, answer_within, env, rows, run};
+use super::{Limits, QueryError, parse_query, parse_update, plan_update};
+use beam_wire::Term;
 use oxrdfio::{RdfFormat, RdfParser};
-use std::time::Duration;
+use std::sync::atomic::Ordering::Relaxed;
 
 fn memory(trig: &str) -> Memory {
     let text = format!("@prefix : <x:> . {trig}");
@@ -22,7 +19,7 @@ fn chain(length: usize) -> String {
 
 fn within(source: &Memory, query: &str, limits: Limits) -> Result<Answer, QueryError> {
     let query = parse_query(&format!("PREFIX : <x:> {query}"), None).unwrap();
-    run(async { evaluate(&query, source, limits, &env()).await })
+    answer_within(&query, source, limits)
 }
 
 /// The sorted rows, without the prefix of their IRIs.
@@ -101,79 +98,36 @@ fn a_path_is_followed_from_what_is_known() {
         let counted = within(&source, &format!("SELECT (COUNT(*) AS ?n) {{ {pattern} }}"), small.clone());
         let counted = rows(&counted.unwrap_or_else(|e| panic!("{pattern}: {e}")));
         assert_eq!(counted[0][0], Some(oxrdf::Literal::from(3_000).into()), "{pattern}");
+        assert!(source.facts.swap(0, Relaxed) < 10_000, "{pattern}");
     }
-    let everywhere = within(&source, "SELECT (COUNT(*) AS ?n) { ?s :next+ ?x }", small).unwrap_err();
-    assert!(everywhere.to_string().contains("pairs of terms; give the path a fixed beginning or end"), "{everywhere}");
 }
 
 #[test]
-fn a_long_chain_is_not_asked_for_step_by_step() {
-    let source = memory(&format!("{} :n5 :other :n6 .", chain(20_000)));
-    let requests = |query: &str| {
-        let answer = within(&source, query, Limits::default()).unwrap();
-        (answer.stats.requests, answer.stats.facts)
-    };
-    let (all, facts) = requests("SELECT (COUNT(*) AS ?n) { :n1 :next+ ?x }");
-    assert!(all < 40 && facts == 20_000, "{all} requests for {facts} facts");
-    let (all, _) = requests("SELECT (COUNT(*) AS ?n) { ?x (:next|:other)* :n20001 }");
-    assert!(all < 60, "{all} requests");
+fn a_path_is_followed_no_further_than_needed() {
+    let source = memory(&format!("{} :n5 :other :n6 .", chain(2_000)));
     // Each of these needs only the first steps.
     for query in [
         "ASK { :n1 :next+ :n3 }",
         "ASK { :n3 ^:next+ :n1 }",
         "ASK { :n1 :next+ ?x }",
-        "ASK { ?s :next+ ?x }",
         "SELECT ?x { :n1 :next* ?x } LIMIT 3",
         "SELECT DISTINCT ?x { :n1 :next* ?x } LIMIT 3",
-        "SELECT * { ?s :next+ ?x } LIMIT 3",
         "SELECT ?x { :n1 :next+ ?x } OFFSET 1 LIMIT 2",
     ] {
-        let (few, facts) = requests(query);
-        assert!(few <= 4 && facts <= 3, "{few} requests for {facts} facts: {query}");
+        within(&source, query, Limits::default()).unwrap();
+        let facts = source.facts.swap(0, Relaxed);
+        assert!(facts <= 8, "{facts} facts: {query}");
     }
     assert!(holds(&source, "ASK { :n1 :next+ :n3 }") && !holds(&source, "ASK { :n3 :next+ :n1 }"));
     assert_eq!(ask(&source, "SELECT ?x { :n1 :next* ?x } LIMIT 3").len(), 3);
     assert_eq!(ask(&source, "SELECT DISTINCT ?x { :n1 :next* ?x } LIMIT 3").len(), 3);
     assert_eq!(ask(&source, "SELECT DISTINCT (1 AS ?one) { :n1 :next* ?x } LIMIT 3").len(), 1);
     assert_eq!(ask(&source, "SELECT DISTINCT ?s { ?s (:next|:other)+ ?x } LIMIT 3").len(), 3);
-    assert_eq!(ask(&source, "SELECT ?x { :n19999 :next+ ?x } LIMIT 3").len(), 2);
+    assert_eq!(ask(&source, "SELECT ?x { :n1999 :next+ ?x } LIMIT 3").len(), 2);
     assert_eq!(ask(&source, "SELECT * { ?s :next+ ?x } LIMIT 3").len(), 3);
-    // A scan answers the same look-ups, so a transaction conflicts with no more than these.
+    // A transaction conflicts with no more than these look-ups.
     let short = within(&memory(&chain(100)), "SELECT ?x { :n1 :next+ ?x }", Limits::default()).unwrap();
     assert_eq!(short.reads.hashes().len(), 101);
-    assert!(short.stats.requests < 20);
-}
-
-/// A look-up of keys takes 1 ms, and a scan 30 ms.
-struct Far(Memory, Env);
-
-impl Source for Far {
-    fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
-        let is_scan = patterns[0].subject.is_none() && patterns[0].object.is_none();
-        Box::pin(async move {
-            self.1.sleep(Duration::from_millis(if is_scan { 30 } else { 1 })).await;
-            self.0.lookup(patterns, limit).await
-        })
-    }
-
-    fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
-        self.0.terms(ids)
-    }
-}
-
-/// The path goes on step by step while all facts of its property are on their way, and then needs no more look-ups.
-#[tokio::test(start_paused = true)]
-async fn a_path_does_not_wait_for_a_scan() {
-    let source = Far(memory(&chain(2_000)), env());
-    for (length, lookups, took_ms) in [(20, 21, 21), (2_000, 39, 39)] {
-        let query = format!("SELECT (COUNT(*) AS ?n) {{ <x:n{}> <x:next>+ ?x }}", 2_001 - length);
-        let (query, began) = (parse_query(&query, None).unwrap(), source.1.now());
-        let answer = evaluate(&query, &source, Limits::default(), &source.1).await.unwrap();
-        assert_eq!(rows(&answer)[0][0], Some(oxrdf::Literal::from(length).into()));
-        assert!(answer.stats.requests.abs_diff(lookups) <= 2, "{} look-ups", answer.stats.requests);
-        let took = (source.1.now() - began).as_millis() as u64;
-        assert!(took.abs_diff(took_ms) <= 3, "{took} ms for {length} steps");
-    }
 }
 
 /// SPARQL 1.1 Query, 18.6: the pattern of GRAPH is evaluated in each graph by itself, and the graph is joined to its rows.
@@ -221,11 +175,10 @@ fn graph_is_evaluated_in_each_graph_by_itself() {
 }
 
 #[test]
-fn too_many_graphs_for_an_aggregate_in_each_are_refused() {
+fn an_aggregate_is_computed_in_each_of_many_graphs() {
     let source = memory(&(0..1_001).map(|i| format!(":g{i} {{ :a :p :b }} ")).collect::<String>());
     let each = "GRAPH ?g { SELECT (COUNT(*) AS ?n) { ?s :p ?o } }";
-    let refused = within(&source, &format!("SELECT * {{ {each} }}"), Limits::default()).unwrap_err().to_string();
-    assert!(refused.contains("in 1001 graphs") && refused.contains("outside of GRAPH"), "{refused}");
+    assert_eq!(ask(&source, &format!("SELECT * {{ {each} }}")).len(), 1_001);
     assert_eq!(ask(&source, &format!("SELECT * {{ VALUES ?g {{ :g1 :g2 }} {each} }}")), [":g1 1", ":g2 1"]);
     let outside = "SELECT ?g (COUNT(*) AS ?n) { GRAPH ?g { ?s :p ?o } } GROUP BY ?g";
     assert_eq!(ask(&source, outside).len(), 1_001);

@@ -1,10 +1,10 @@
 //! Rights on graphs. They hold where facts enter an evaluation and where changes leave it, so no text can get around them.
 
 use super::error::QueryError;
-use super::source::{BATCH_MAX, Found, Source};
+use super::source::{BATCH_MAX, Found, Pieces, Source};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::scope::{GRAPHS_MAX, GraphSet, Scope};
-use beam_wire::{CallError, Term, TermId, Version};
+use beam_wire::{CallError, Term, TermId};
 use futures::future::BoxFuture;
 use std::collections::BTreeSet;
 
@@ -116,29 +116,14 @@ impl Source for Restricted<'_> {
         })
     }
 
-    fn some(&self, pattern: Pattern, count: usize) -> BoxFuture<'_, Result<Found, CallError>> {
-        if self.rights.may_read(pattern.graph) {
-            return self.source.some(pattern, count);
-        }
-        Box::pin(async move {
-            let mut facts = Vec::new();
-            for pattern in self.readable(pattern) {
-                facts.extend(self.source.some(pattern, count - facts.len()).await?.facts);
-                if facts.len() >= count {
-                    return Ok(Found { facts, complete: false });
-                }
-            }
-            Ok(Found { facts, complete: true })
-        })
-    }
-
     /// An id is a hash, known only from a fact that was read or from the term itself.
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
         self.source.terms(ids)
     }
 
-    fn version(&self) -> Option<Version> {
-        self.source.version()
+    /// The engine names only readable graphs in its pieces.
+    fn pieces(&self) -> Option<&dyn Pieces> {
+        self.source.pieces()
     }
 }
 

@@ -2,8 +2,9 @@
 
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, Pattern};
+use beam_wire::message::query::{Estimate, Piece, PieceRows, Traffic};
 use beam_wire::message::view::KEYS_MAX;
-use beam_wire::{Term, TermId, Version};
+use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
 
 /// Patterns in one look-up of facts, and ids in one look-up of terms: what a view accepts in one call.
@@ -12,26 +13,56 @@ pub const BATCH_MAX: usize = KEYS_MAX;
 /// Facts and terms of one version of the database.
 ///
 /// All calls read the same version. Each takes at most [`BATCH_MAX`] items, and several may run at once.
-///
-/// The facts of a version always come in the same order, whichever views hold them. It determines the order of results without
-/// ORDER BY, and of ties, so the same query at the same version has the same result.
 pub trait Source: Send + Sync {
     /// Returns each fact that matches any of the patterns once. It may stop after `limit` facts, with [`Found::complete`] false; it
     /// never keeps many more than `limit` in memory.
     fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>>;
 
-    /// Returns at least `count` facts that match a pattern, or all if there are fewer. Which ones doesn't matter, unless the result
-    /// must be reproducible.
-    fn some(&self, pattern: Pattern, count: usize) -> BoxFuture<'_, Result<Found, CallError>> {
-        self.lookup(vec![pattern], count)
-    }
-
     /// Resolves term ids, in any order. Unknown ids are omitted.
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>>;
 
-    /// The version that is read, if it is known. Labels of new blank nodes depend on it.
-    fn version(&self) -> Option<Version> {
+    /// The views behind it, if they run pieces and have exactly its facts.
+    fn pieces(&self) -> Option<&dyn Pieces> {
         None
+    }
+}
+
+/// Views that run pieces of a query.
+pub trait Pieces: Send + Sync {
+    /// The rows from all partitions of its subjects; none if they are too many for one share.
+    fn run<'a>(
+        &'a self,
+        piece: &'a Piece,
+        subjects: Subjects,
+    ) -> BoxFuture<'a, Result<Option<Vec<PieceRows>>, CallError>>;
+
+    /// The statistics of each pattern.
+    fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>, CallError>>;
+
+    /// The calls since this was last asked, if they are recorded.
+    fn take_traffic(&self) -> Vec<Traffic>;
+}
+
+/// The subjects of a piece.
+#[derive(Clone, Copy)]
+pub enum Subjects {
+    /// Any.
+    All,
+    /// A constant.
+    One(TermId),
+    /// Those at this position of its keys.
+    Given(usize),
+}
+
+/// Adds calls to a list that is sorted by views.
+pub fn add_traffic(all: &mut Vec<Traffic>, more: Traffic) {
+    match all.binary_search_by(|known| known.view.cmp(&more.view)) {
+        Ok(i) => {
+            all[i].calls += more.calls;
+            all[i].hedges += more.hedges;
+            all[i].bytes += more.bytes;
+        }
+        Err(i) => all.insert(i, more),
     }
 }
 

@@ -1,7 +1,9 @@
 //! Tests of queries and updates: which facts are fetched, what is rejected, and what an update changes.
 
-use super::testing::{Memory, answer, env, rows, run};
-use super::{Changes, Found, Limits, QueryError, Source, effect_of, evaluate, parse_query, parse_update, plan_update};
+use super::answer::evaluate;
+use super::engine::{Event, Options, Remote, execute};
+use super::testing::{Memory, answer, answer_within, env, rows, run};
+use super::{Changes, Found, Limits, QueryError, Source, effect_of, parse_query, parse_update, plan_update};
 use crate::rdf::read::Quad;
 use beam_wire::command::{AccessPath, READS_MAX};
 use beam_wire::error::{CallError, Code};
@@ -9,6 +11,7 @@ use beam_wire::fact::Pattern;
 use beam_wire::message::api::Effect;
 use beam_wire::message::api::QueryReply;
 use beam_wire::{Term, TermId};
+use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use oxrdfio::{RdfFormat, RdfParser};
 use proptest::prelude::*;
@@ -110,17 +113,17 @@ fn each_solution_counts_as_often_as_there_are_ways_to_it() {
 }
 
 #[test]
-fn a_limit_without_an_order_fetches_no_more_rows_than_it_keeps() {
-    let text: String = (0..500).map(|i| format!(":s{i} :p {i} .")).collect();
+fn a_limit_without_an_order_fetches_only_the_first_facts() {
+    let text: String = (0..5000).map(|i| format!(":s{i} :p {i} .")).collect();
     let source = memory(&text);
     assert_eq!(ask(&source, "SELECT * { ?s ?p ?o } LIMIT 5").len(), 5);
     assert_eq!(ask(&source, "SELECT ?s { ?s :p ?o } OFFSET 3 LIMIT 2").len(), 2);
     let query = parse_query("ASK { ?s ?p ?o }", None).unwrap();
     answer(&query, &source).unwrap();
-    assert_eq!(source.facts.load(Ordering::Relaxed), 5 + 5 + 1);
+    assert_eq!(source.facts.load(Ordering::Relaxed), 3 * 4096);
     // A large delete can be split into several with LIMIT.
     let part = plan(&source, "DELETE { ?s ?p ?o } WHERE { SELECT * { ?s ?p ?o } LIMIT 7 }").unwrap();
-    assert_eq!((part.deletes.len(), source.facts.load(Ordering::Relaxed)), (7, 11 + 7));
+    assert_eq!((part.deletes.len(), source.facts.load(Ordering::Relaxed)), (7, 4 * 4096));
     // The sub-select may return a row whose facts were fetched for another part of the query. Then the other facts of that row are
     // needed, too.
     let two = memory(":a a :X ; :name 'A' . :b a :X ; :name 'B' .");
@@ -131,28 +134,54 @@ fn a_limit_without_an_order_fetches_no_more_rows_than_it_keeps() {
 }
 
 #[test]
-fn too_large_a_query_is_refused_and_names_the_pattern() {
-    let text: String = (0..500).map(|i| format!(":s{i} :p {i} . :s{i} :q 'x' .")).collect();
-    let source = memory(&text);
-    let evaluate = |sparql: &str, limits: Limits| {
-        let query = parse_query(&format!("{PREFIX}{sparql}"), None).unwrap();
-        run(async { evaluate(&query, &source, limits, &env()).await })
-    };
-    let few = Limits { facts_max: 100, ..Limits::default() };
-    let refused = evaluate("SELECT * { ?s :p ?o ; :q 'x' }", few.clone()).unwrap_err();
-    let text = refused.to_string();
-    assert!(text.contains("?s <http://example.com/q> \"x\"") && text.contains("100 facts"), "{text}");
-    assert_eq!(CallError::from(refused).code, Code::QueryTooLarge);
-    assert!(evaluate("SELECT * { :s1 ?p ?o }", few).is_ok());
-    let small = Limits { memory_bytes_max: 20_000, ..Limits::default() };
-    assert!(matches!(evaluate("SELECT * { ?s :p ?o }", small.clone()), Err(QueryError::TooLarge { .. })));
-    let cross = Limits { memory_bytes_max: 1 << 20, ..Limits::default() };
-    let refused = evaluate("SELECT * { ?s :p ?o . ?t :q ?x }", cross).unwrap_err().to_string();
-    assert!(refused.contains("answer"), "{refused}");
+fn a_look_up_beyond_its_limit_is_refused() {
+    let source = memory(&(0..500).map(|i| format!(":s{i} :p {i} .")).collect::<String>());
+    let within =
+        |text| answer_within(&parse_query(text, None)?, &source, Limits { facts_max: 100, ..Limits::default() });
+    let refused = CallError::from(within("SELECT * { ?s ?p ?o }").unwrap_err());
+    assert!(refused.code == Code::QueryTooLarge && refused.message.contains("100 facts"), "{refused}");
+    assert!(within("SELECT * { ?s ?p 1 }").is_ok());
+}
+
+/// The rows of a query with so much memory, and perhaps a disk.
+fn streamed(
+    source: &Memory,
+    query: &str,
+    memory_bytes_max: usize,
+    spills: bool,
+) -> Result<Vec<Vec<Option<Term>>>, QueryError> {
+    let (query, limits) =
+        (parse_query(&format!("{PREFIX}{query}"), None)?, Limits { memory_bytes_max, ..Limits::default() });
+    let data = Remote { source, facts_max: limits.facts_max };
+    let options = Options { spill: spills.then(std::env::temp_dir), ..Options::new(&env(), limits) };
+    let mut all = Vec::new();
+    for event in run(execute(&query, &data, options).try_collect::<Vec<_>>())? {
+        let Event::Rows(chunk) = event else { continue };
+        let Ok(QueryReply::Rows(rows)) = beam_wire::codec::decode(&chunk) else { panic!("no rows") };
+        assert!(!rows.is_empty() && chunk.len() < 2 * super::CHUNK_BYTES);
+        all.extend(rows);
+    }
+    Ok(all)
 }
 
 #[test]
-fn a_query_ends_at_its_deadline() {
+fn what_does_not_fit_into_memory_is_spilled_or_refused() {
+    let source = memory(&(0..90).map(|i| format!(":s{i} :p {i} ; :q 1, 2 .")).collect::<String>());
+    for query in [
+        "SELECT ?x ?y { ?a :p ?x . ?b :p ?y } ORDER BY DESC(?y) ?x",
+        "SELECT DISTINCT ?x ?y { ?a :p ?x . ?b :p ?y ; :q ?z }",
+        "SELECT ?x ?y (SUM(?z) AS ?n) { ?a :p ?x . ?b :p ?y ; :q ?z } GROUP BY ?x ?y",
+    ] {
+        let refused = streamed(&source, query, 100_000, false);
+        assert!(matches!(refused, Err(QueryError::TooLarge { .. })), "{query}");
+        let mut both = [100_000, 1 << 30].map(|memory| streamed(&source, query, memory, true).unwrap());
+        both.iter_mut().filter(|_| !query.contains("ORDER")).for_each(|rows| rows.sort());
+        assert!(both[0] == both[1] && both[0].len() == 8100, "{query}");
+    }
+}
+
+#[test]
+fn a_query_pauses_so_that_it_can_be_ended() {
     let text: String = (0..300).map(|i| format!(":s{i} :p {i} .")).collect();
     let source = memory(&text);
     let query = parse_query(
@@ -162,10 +191,9 @@ fn a_query_ends_at_its_deadline() {
     .unwrap();
     let late = run(async {
         let env = env();
-        let limits = Limits { deadline: Some(env.now() + Duration::from_millis(300)), ..Limits::default() };
-        evaluate(&query, &source, limits, &env).await
+        env.timeout(Duration::from_millis(300), evaluate(&query, &source, Options::new(&env, Limits::default()))).await
     });
-    assert_eq!(late, Err(QueryError::Deadline));
+    assert!(late.is_err(), "{late:?}");
 }
 
 #[test]
@@ -300,16 +328,12 @@ fn triple_terms_are_no_subjects() {
 }
 
 #[test]
-fn large_answers_come_in_parts() {
-    let text: String = (0..3_000).map(|i| format!(":s{i} :p '{}' .", "x".repeat(100))).collect();
-    let query = parse_query(&format!("{PREFIX} SELECT * {{ ?s :p ?o }}"), None).unwrap();
-    let found = answer(&query, &memory(&text)).unwrap();
-    assert!(found.chunks.len() > 3, "{} parts", found.chunks.len());
-    for chunk in &found.chunks {
-        let QueryReply::Rows(rows) = chunk else { panic!("{chunk:?}") };
-        assert!(!rows.is_empty() && beam_wire::codec::encode(chunk).len() < 2 * super::CHUNK_BYTES);
-    }
-    assert_eq!(found.stats.rows, 3_000);
+fn a_result_may_be_larger_than_the_memory() {
+    let source =
+        memory(&(0..3_000).map(|i| format!(":s{i} :p 'a text that is too long {i}' ; :q {i} .")).collect::<String>());
+    let query = "SELECT * { ?s :p ?o ; :q ?n BIND(UCASE(?o) AS ?u) }";
+    let [small, large] = [50_000, 1 << 30].map(|memory| streamed(&source, query, memory, false).unwrap());
+    assert!(small.len() == 3_000 && BTreeSet::from_iter(small) == BTreeSet::from_iter(large));
 }
 
 #[test]

@@ -1,23 +1,39 @@
 //! For tests: a source in memory, which also checks how it is called.
 
-use super::facts::{DEFAULT_GRAPH, Facts, Index, id_of};
+use super::answer::Answer;
+use super::engine::Options;
 use super::source::{BATCH_MAX, Found, Source};
-use super::{Answer, Limits, Query, QueryError, STACK_BYTES, evaluate};
-use crate::rdf::convert::{from_oxrdf, to_oxrdf};
+use super::{Limits, Query, QueryError, Reads, STACK_BYTES, parse_query, parse_update, plan_update};
+use crate::rdf::convert::{from_quad, to_oxrdf, to_quad};
 use beam_wire::env::{Dns, DnsError, Env, SrvAnswer};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
-use beam_wire::message::api::QueryReply;
+use beam_wire::message::api::Shape;
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
-use oxrdf::{Dataset, GraphName, Quad};
-use std::collections::HashSet;
+use oxrdf::{Dataset, Quad};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+/// A result.
+pub type Table = (Shape, Vec<Vec<Option<oxrdf::Term>>>);
+
+/// What suites of tests run on.
+pub trait Database {
+    fn replace(&mut self, dataset: &Dataset);
+    fn query(&self, text: &str, base: Option<&str>) -> Result<Table, String>;
+    /// Returns all facts afterwards.
+    fn update(&mut self, text: &str, base: Option<&str>) -> Result<Dataset, String>;
+}
+
 /// Facts and terms in memory.
+#[derive(Default)]
 pub struct Memory {
-    index: Index,
+    quads: Vec<Quad>,
+    /// By each of their terms; all under none.
+    index: HashMap<Option<TermId>, BTreeSet<Fact>>,
+    texts: HashMap<TermId, Term>,
     /// The number of returned facts and terms.
     pub facts: AtomicU64,
     pub terms: AtomicU64,
@@ -27,42 +43,37 @@ pub struct Memory {
 
 impl Memory {
     pub fn new(quads: impl IntoIterator<Item = Quad>) -> Self {
-        let mut facts = Facts::new();
-        for quad in quads {
-            let graph = match &quad.graph_name {
-                GraphName::DefaultGraph => DEFAULT_GRAPH,
-                GraphName::NamedNode(n) => number(&mut facts, &n.clone().into()),
-                GraphName::BlankNode(n) => number(&mut facts, &n.clone().into()),
-            };
-            let triple = [quad.subject.into(), quad.predicate.into(), quad.object];
-            let [s, p, o] = triple.map(|t: oxrdf::Term| number(&mut facts, &t));
-            facts.push([s, p, o, graph]);
+        let mut memory = Memory { quads: quads.into_iter().collect(), ..Memory::default() };
+        for quad in memory.quads.iter().map(|quad| from_quad(quad.clone()).unwrap()) {
+            let mut id = |term: Term| *memory.texts.entry(TermId::of(&term)).insert_entry(term).key();
+            let ([subject, predicate, object], graph) =
+                (quad.fact.map(&mut id), quad.graph.map_or(TermId::DEFAULT_GRAPH, id));
+            for key in [None, Some(subject), Some(predicate), Some(object)] {
+                memory.index.entry(key).or_default().insert(Fact { subject, predicate, object, graph });
+            }
         }
-        let (facts, index) = (AtomicU64::default(), facts.index());
-        Self { index, facts, terms: AtomicU64::default(), scans: AtomicU64::default() }
-    }
-
-    pub fn of(dataset: &Dataset) -> Self {
-        Self::new(dataset.iter().map(|q| q.into_owned()))
-    }
-
-    /// Its facts and terms.
-    pub fn into_index(self) -> Index {
-        self.index
-    }
-
-    fn fact(&self, [s, p, o, g]: [u32; 4]) -> Fact {
-        let id = |n| self.index.terms.id(n);
-        Fact { subject: id(s), predicate: id(p), object: id(o), graph: id(g) }
+        memory
     }
 }
 
-fn number(facts: &mut Facts, term: &oxrdf::Term) -> u32 {
-    let number = facts.terms.number(id_of(term));
-    if facts.terms.lacks_term(number) {
-        facts.terms.set_term(number, term.clone());
+impl Database for Memory {
+    fn replace(&mut self, dataset: &Dataset) {
+        *self = Memory::new(dataset.iter().map(|quad| quad.into_owned()));
     }
-    number
+
+    fn query(&self, text: &str, base: Option<&str>) -> Result<Table, String> {
+        let found = parse_query(text, base).and_then(|query| answer(&query, self)).map_err(|e| e.to_string())?;
+        Ok((found.shape, convert(&found.rows)))
+    }
+
+    fn update(&mut self, text: &str, base: Option<&str>) -> Result<Dataset, String> {
+        let update = parse_update(text, base).map_err(|e| e.to_string())?;
+        let changes = run(plan_update(&update, self, Limits::default(), &env())).map_err(|e| e.to_string())?;
+        assert!(update.needs_read() || changes.reads.is_empty(), "a blind update has reads");
+        let deleted: HashSet<Quad> = changes.deletes.iter().map(|quad| to_quad(quad).unwrap()).collect();
+        let kept = self.quads.iter().filter(|quad| !deleted.contains(*quad)).cloned();
+        Ok(kept.chain(changes.inserts.iter().map(|quad| to_quad(quad).unwrap())).collect())
+    }
 }
 
 impl Source for Memory {
@@ -70,31 +81,14 @@ impl Source for Memory {
         assert!((1..=BATCH_MAX).contains(&patterns.len()), "{} patterns in one look-up", patterns.len());
         assert!(limit > 0, "a look-up for nothing");
         assert_eq!(patterns.iter().collect::<HashSet<_>>().len(), patterns.len(), "a pattern is asked twice");
-        let mut found = Found { facts: vec![], complete: true };
-        let mut seen = HashSet::new();
+        let mut facts = BTreeSet::new();
         for pattern in &patterns {
             assert_ne!(pattern.graph, GraphPattern::Named(TermId::DEFAULT_GRAPH), "the default graph has no name");
-            if [pattern.subject, pattern.predicate, pattern.object] == [None; 3] {
-                self.scans.fetch_add(1, Ordering::Relaxed);
-            }
-            let given = [pattern.subject, pattern.predicate, pattern.object];
-            let numbers = given.map(|id| id.map(|id| self.index.terms.find(id)));
-            if numbers.contains(&Some(None)) {
-                continue;
-            }
-            let [s, p, o] = numbers.map(Option::flatten);
-            let mut slice = self.index.slice(s, p, o);
-            while let Some(quad) = self.index.next(&mut slice) {
-                let fact = self.fact(quad);
-                if pattern.matches(&fact) && (patterns.len() == 1 || seen.insert(quad)) {
-                    if found.facts.len() >= limit {
-                        found.complete = false;
-                        break;
-                    }
-                    found.facts.push(fact);
-                }
-            }
+            let key = pattern.subject.or(pattern.object).or(pattern.predicate);
+            self.scans.fetch_add(key.is_none().into(), Ordering::Relaxed);
+            facts.extend(self.index.get(&key).into_iter().flatten().filter(|fact| pattern.matches(fact)));
         }
+        let found = Found { complete: facts.len() <= limit, facts: facts.into_iter().take(limit).collect() };
         self.facts.fetch_add(found.facts.len() as u64, Ordering::Relaxed);
         Box::pin(async move { Ok(found) })
     }
@@ -102,11 +96,8 @@ impl Source for Memory {
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
         assert!((1..=BATCH_MAX).contains(&ids.len()), "{} terms at once", ids.len());
         assert!(ids.iter().all(|id| id.inline().is_none()), "a term is looked up that its id contains");
-        let unknown = ids.iter().filter(|id| self.index.terms.find(**id).is_none()).count();
-        assert_eq!(unknown, 0, "terms are looked up that no fact holds");
         self.terms.fetch_add(ids.len() as u64, Ordering::Relaxed);
-        let text = |id: TermId| Some((id, from_oxrdf(self.index.terms.text(self.index.terms.find(id)?)?).ok()?));
-        let terms = ids.into_iter().filter_map(text).collect();
+        let terms = ids.into_iter().map(|id| (id, self.texts.get(&id).expect("a fact holds it").clone())).collect();
         Box::pin(async move { Ok(terms) })
     }
 }
@@ -136,23 +127,25 @@ pub fn run<F: Future>(f: F) -> F::Output {
 
 /// Evaluates over a source, with the default limits.
 pub fn answer(query: &Query, source: &dyn Source) -> Result<Answer, QueryError> {
-    run(async { evaluate(query, source, Limits::default(), &env()).await })
+    answer_within(query, source, Limits::default())
 }
 
-/// Rows as the evaluator has them.
+/// Evaluates as a transaction does.
+pub fn answer_within(query: &Query, source: &dyn Source, limits: Limits) -> Result<Answer, QueryError> {
+    run(super::answer::evaluate(
+        query,
+        source,
+        Options { reads: Some(Reads::default()), ..Options::new(&env(), limits) },
+    ))
+}
+
 pub fn rows(answer: &Answer) -> Vec<Vec<Option<oxrdf::Term>>> {
-    let term = |t: Term| to_oxrdf(&t).expect("an RDF 1.2 term");
-    let mut rows = vec![];
-    for chunk in answer.chunks.clone() {
-        match chunk {
-            QueryReply::Rows(chunk) => {
-                rows.extend(chunk.into_iter().map(|r| r.into_iter().map(|t| t.map(term)).collect()))
-            }
-            QueryReply::Triples(chunk) => rows.extend(chunk.into_iter().map(|t| t.map(|t| Some(term(t))).to_vec())),
-            other => panic!("{other:?} is no part of an answer"),
-        }
-    }
-    rows
+    convert(&answer.rows)
+}
+
+pub fn convert(rows: &[Vec<Option<Term>>]) -> Vec<Vec<Option<oxrdf::Term>>> {
+    let term = |term: &Option<Term>| term.as_ref().map(|term| to_oxrdf(term).expect("an RDF 1.2 term"));
+    rows.iter().map(|row| row.iter().map(term).collect()).collect()
 }
 
 /// Parses and evaluates on a thread with the stack of a worker.

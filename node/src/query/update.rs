@@ -18,12 +18,13 @@ mod fact_map;
 pub use fact_map::FactMap;
 
 use super::Limits;
-use super::answer::{Stats, evaluate_rows};
+use super::answer::{Answer, evaluate};
+use super::engine::Options;
 use super::error::QueryError;
-use super::fetch::{Dataset, Reads};
 pub use super::overlay::Changes as Planned;
 use super::overlay::Overlay;
-use super::parse::Update;
+use super::parse::{Query, Update};
+use super::reads::Reads;
 use super::rights::{graph_name, only};
 use super::source::Source;
 use crate::rdf::convert::from_oxrdf;
@@ -34,7 +35,7 @@ use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
 use beam_wire::{Term, TermId};
 use oxrdf::Variable;
 use spargebra::GraphUpdateOperation as Operation;
-use spargebra::algebra::{GraphPattern, GraphTarget, QueryDataset};
+use spargebra::algebra::{GraphPattern, GraphTarget};
 use spargebra::term::{
     GraphName, GraphNamePattern, GroundQuadPattern, GroundTermPattern, NamedNodePattern, QuadPattern, TermPattern,
 };
@@ -54,8 +55,6 @@ pub struct Changes {
     pub large: Option<Large>,
     /// Hashes of the access paths that were read, sorted, each once. Empty for an unconditional update.
     pub reads: Vec<u64>,
-    /// Statistics.
-    pub stats: Stats,
 }
 
 /// Changes that do not fit into one entry of the log: first the graphs are cleared, then all facts are deleted, then all are inserted.
@@ -104,7 +103,6 @@ pub async fn plan_update(
             planned: Planned::default(),
             maps: Vec::new(),
             reads: Reads::default(),
-            stats: Stats::default(),
         };
         plan.update(update).await?;
         plan.finish().await
@@ -123,7 +121,6 @@ struct Plan<'p> {
     /// See [`Large::maps`].
     maps: Vec<(FactMap, usize)>,
     reads: Reads,
-    stats: Stats,
 }
 
 impl Plan<'_> {
@@ -197,7 +194,7 @@ impl Plan<'_> {
                 let inner = Box::new((**pattern).clone());
                 let pattern = GraphPattern::Project { inner, variables: variables.clone() };
                 let select = spargebra::Query::Select { dataset: using.clone(), pattern, base_iri };
-                self.delete_insert(&select, using.as_ref(), &variables, delete, insert).await?;
+                self.delete_insert(select, &variables, delete, insert).await?;
             }
             Operation::Clear { graph, .. } | Operation::Drop { graph, .. } => self.clear(graphs_of(graph)).await?,
             // LOAD without SILENT was refused when the update was read.
@@ -208,23 +205,16 @@ impl Plan<'_> {
 
     async fn delete_insert(
         &mut self,
-        select: &spargebra::Query,
-        using: Option<&QueryDataset>,
+        select: spargebra::Query,
         variables: &[Variable],
         delete: &[GroundQuadPattern],
         insert: &[QuadPattern],
     ) -> Result<(), QueryError> {
         let overlay = Overlay::new(self.source, &self.planned);
-        let rows = evaluate_rows(
-            select,
-            Dataset::of(using),
-            &overlay,
-            self.limits,
-            self.env,
-            &mut self.reads,
-            &mut self.stats,
-        )
-        .await?;
+        let options =
+            Options { reads: Some(std::mem::take(&mut self.reads)), ..Options::new(self.env, self.limits.clone()) };
+        let Answer { rows, reads, .. } = evaluate(&Query(select, blake3::hash(&[])), &overlay, options).await?;
+        self.reads = reads;
         // Every solution's deletes come before any solution's inserts.
         let mut inserts = vec![];
         for row in &rows {
@@ -287,8 +277,6 @@ impl Plan<'_> {
     async fn look_up(&mut self, pattern: Pattern) -> Result<Option<Vec<Fact>>, QueryError> {
         let max = self.limits.entry_facts_max.unwrap_or(self.limits.facts_max);
         let found = Overlay::new(self.source, &self.planned).lookup(vec![pattern], max).await?;
-        self.stats.requests += 1;
-        self.stats.facts += found.facts.len() as u64;
         match found.complete {
             true => Ok(Some(found.facts)),
             false if self.limits.entry_facts_max.is_some() => Ok(None),
@@ -362,7 +350,7 @@ impl Plan<'_> {
         let too_many = self.limits.entry_facts_max.is_some_and(|max| facts > max);
         if too_many || !self.maps.is_empty() || !self.planned.clears.is_empty() {
             let large = Some(Large { planned: self.planned, maps: self.maps });
-            return Ok(Changes { large, reads, stats: self.stats, ..Changes::default() });
+            return Ok(Changes { large, reads, ..Changes::default() });
         }
         self.fetch_terms().await?;
         let terms = &self.planned.terms;
@@ -376,7 +364,6 @@ impl Plan<'_> {
             inserts: self.planned.inserts.iter().map(quad).collect(),
             large: None,
             reads,
-            stats: self.stats,
         })
     }
 
@@ -388,9 +375,7 @@ impl Plan<'_> {
             |id: &TermId| *id != TermId::DEFAULT_GRAPH && !self.planned.terms.contains_key(id) && id.inline().is_none();
         let unknown: Vec<TermId> = ids.into_iter().filter(is_unknown).collect();
         for batch in unknown.chunks(super::BATCH_MAX) {
-            self.stats.requests += 1;
             let fetched = self.source.terms(batch.to_vec()).await?;
-            self.stats.terms += fetched.len() as u64;
             if fetched.len() < batch.len() {
                 return Err(QueryError::term_missing());
             }

@@ -2,9 +2,9 @@
 //!
 //! The suites aren't part of the repository. `BEAM_W3C` names their folder. If they are missing, the test prints that and is skipped.
 
-use super::testing::{Memory, answer, env, rows, run};
-use super::{Limits, QueryError, parse_query, parse_update, plan_update};
-use crate::rdf::convert::to_quad;
+use super::cluster::Cluster;
+use super::testing::{Database, Memory};
+use super::{QueryError, parse_query, parse_update};
 use beam_wire::message::api::Shape;
 use oxrdf::dataset::CanonicalizationAlgorithm;
 use oxrdf::vocab::rdf;
@@ -204,7 +204,7 @@ fn same(mut ours: Dataset, mut expected: Dataset) -> Result<(), String> {
     if ours == expected { Ok(()) } else { Err(format!("got\n{a}\nexpected\n{b}")) }
 }
 
-fn query_test(manifest: &Manifest, test: &Term) -> Result<(), String> {
+fn query_test(database: &mut dyn Database, manifest: &Manifest, test: &Term) -> Result<(), String> {
     let action = manifest.one(test, &mf("action")).expect("an action");
     let query_file = manifest.one(&action, &qt("query")).expect("a query");
     let Term::NamedNode(base) = &query_file else { panic!("{query_file} is no file") };
@@ -218,18 +218,19 @@ fn query_test(manifest: &Manifest, test: &Term) -> Result<(), String> {
             data.insert(&own_labels(quad, 1_000_000));
         }
     }
-    let found = answer(&query, &Memory::of(&data)).map_err(|e| e.to_string())?;
+    database.replace(&data);
+    let (shape, found) = database.query(&text, Some(base.as_str()))?;
     let file = manifest.one(test, &mf("result")).expect("a result");
     let path = manifest.path(&file);
     match path.extension().and_then(|e| e.to_str()) {
-        Some("ttl" | "rdf") if found.shape != Shape::Graph => {
+        Some("ttl" | "rdf") if shape != Shape::Graph => {
             let graph =
                 read(&path, base.as_str(), GraphName::DefaultGraph).into_iter().map(oxrdf::Triple::from).collect();
             let results = Manifest { graph, root: PathBuf::new() };
             let expected = results.graph.subjects_for_predicate_object(rdf::TYPE, &rs("ResultSet")).next();
             let expected = results.rows(&Term::from(expected.expect("a result set").into_owned()));
-            let Shape::Solutions { variables } = &found.shape else { return Err(format!("got {:?}", found.shape)) };
-            same(as_graph(&named(variables, &rows(&found))), as_graph(&expected))
+            let Shape::Solutions { variables } = &shape else { return Err(format!("got {:?}", shape)) };
+            same(as_graph(&named(variables, &found)), as_graph(&expected))
         }
         Some("ttl" | "rdf" | "nt") => {
             let expected: Dataset = read(&path, base.as_str(), GraphName::DefaultGraph).into_iter().collect();
@@ -239,10 +240,10 @@ fn query_test(manifest: &Manifest, test: &Term) -> Result<(), String> {
                 };
                 Quad::new(NamedOrBlankNode::try_from(s).expect("a subject"), p, o, GraphName::DefaultGraph)
             };
-            same(rows(&found).into_iter().map(triple).collect(), expected)
+            same(found.into_iter().map(triple).collect(), expected)
         }
         Some("csv") => {
-            let ours = rows(&found).iter().map(|row| csv(row)).collect::<Vec<_>>();
+            let ours = found.iter().map(|row| csv(row)).collect::<Vec<_>>();
             let text = manifest.text(&file).replace("\r\n", "\n");
             let masked = |lines: Vec<String>| {
                 let mut lines: Vec<String> = lines.iter().map(|l| mask_labels(l)).collect();
@@ -260,7 +261,7 @@ fn query_test(manifest: &Manifest, test: &Term) -> Result<(), String> {
                 other => panic!("results in {other:?}"),
             };
             let bytes = std::fs::read(&path).expect("a file");
-            match (QueryResultsParser::from_format(format).for_slice(&bytes).expect("results"), &found.shape) {
+            match (QueryResultsParser::from_format(format).for_slice(&bytes).expect("results"), &shape) {
                 (SliceQueryResultsParserOutput::Boolean(expected), Shape::Boolean(ours)) => {
                     if expected == *ours {
                         Ok(())
@@ -275,7 +276,7 @@ fn query_test(manifest: &Manifest, test: &Term) -> Result<(), String> {
                             row.iter().map(|(v, t)| (v.as_str().to_owned(), t.clone())).collect()
                         })
                         .collect();
-                    let ours = named(variables, &rows(&found));
+                    let ours = named(variables, &found);
                     same(as_graph(&ours), as_graph(&expected_rows))
                 }
                 (_, shape) => Err(format!("got {shape:?}")),
@@ -301,23 +302,12 @@ fn mask_labels(line: &str) -> String {
     line.split(',').map(|c| if c.starts_with("_:") { "_:" } else { c }).collect::<Vec<_>>().join(",")
 }
 
-fn update_test(manifest: &Manifest, test: &Term) -> Result<(), String> {
+fn update_test(database: &mut dyn Database, manifest: &Manifest, test: &Term) -> Result<(), String> {
     let action = manifest.one(test, &mf("action")).expect("an action");
     let request = manifest.one(&action, &ut("request")).expect("a request");
     let Term::NamedNode(base) = &request else { panic!("{request} is no file") };
-    let update = parse_update(&manifest.text(&request), Some(base.as_str())).map_err(|e| e.to_string())?;
-    let mut data = dataset(manifest, &action, ut);
-    let source = Memory::of(&data);
-    let changes = run(plan_update(&update, &source, Limits::default(), &env())).map_err(|e| e.to_string())?;
-    if !update.needs_read() && !changes.reads.is_empty() {
-        return Err("a blind update has reads".into());
-    }
-    for quad in &changes.deletes {
-        data.remove(&to_quad(quad).expect("a quad"));
-    }
-    for quad in &changes.inserts {
-        data.insert(&to_quad(quad).expect("a quad"));
-    }
+    database.replace(&dataset(manifest, &action, ut));
+    let data = database.update(&manifest.text(&request), Some(base.as_str()))?;
     let result = manifest.one(test, &mf("result")).expect("a result");
     same(data, dataset(manifest, &result, ut))
 }
@@ -340,7 +330,18 @@ fn syntax_test(manifest: &Manifest, test: &Term, kind: &str) -> Result<(), Strin
 }
 
 #[test]
-fn w3c_suites_pass() {
+fn w3c_suites_pass_by_look_ups() {
+    run_suites(&mut Memory::default());
+}
+
+#[test]
+fn w3c_suites_pass_on_clusters() {
+    for partitions in [1, 2, 5] {
+        run_suites(&mut Cluster::start(partitions));
+    }
+}
+
+fn run_suites(database: &mut dyn Database) {
     let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/w3c");
     let root = std::env::var_os("BEAM_W3C").map_or_else(beside, PathBuf::from);
     let suites: Vec<PathBuf> =
@@ -370,8 +371,8 @@ fn w3c_suites_pass() {
                 continue;
             }
             let (group, result) = match kind.as_str() {
-                "QueryEvaluationTest" | "CSVResultFormatTest" => ("query", query_test(&manifest, &test)),
-                "UpdateEvaluationTest" => ("update", update_test(&manifest, &test)),
+                "QueryEvaluationTest" | "CSVResultFormatTest" => ("query", query_test(database, &manifest, &test)),
+                "UpdateEvaluationTest" => ("update", update_test(database, &manifest, &test)),
                 kind if kind.contains("SyntaxTest") => ("syntax", syntax_test(&manifest, &test, kind)),
                 other => ("unknown", Err(format!("a test of kind {other}"))),
             };

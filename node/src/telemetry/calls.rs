@@ -29,9 +29,9 @@ fn name(kind: Kind) -> Option<&'static str> {
         Kind::ApiUpdate | Kind::ApiUpdateCounted | Kind::ApiUpdateScoped => "update",
         Kind::ApiTransact => "transact",
         Kind::ApiGraph => "graph",
-        Kind::ViewLookup => "lookup",
+        Kind::ViewLookup | Kind::ViewQuery | Kind::ViewNext | Kind::ViewPiece => "lookup",
         Kind::ViewTerms => "terms",
-        Kind::ViewCount => "count",
+        Kind::ViewCount | Kind::ViewEstimate => "count",
         Kind::ViewVerdict => "verdict",
         _ => return None,
     })

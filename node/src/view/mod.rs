@@ -36,6 +36,7 @@ mod integrity;
 pub mod lifecycle;
 pub mod lookup;
 pub mod maintenance;
+mod query;
 pub mod refusal;
 pub mod serve;
 pub mod status;

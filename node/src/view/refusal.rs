@@ -117,6 +117,9 @@ pub enum Refusal {
     /// It has no such file, or the file has no such block.
     #[error("this view does not have that block: ask for its image again")]
     NoBlock,
+    /// The query of a cursor has been dropped.
+    #[error("this view no longer has that query: start it again")]
+    NoCursor,
     /// The task of the shared scan has panicked.
     #[error("the shared scan of this view ended with an error: copy from another replica")]
     ScanAborted,
@@ -134,7 +137,7 @@ impl From<Refusal> for CallError {
         use Refusal::*;
         let message = refusal.to_string();
         match refusal {
-            NoData | Closed | NoCheckpoint => CallError::elsewhere(Code::Unavailable, message),
+            NoData | Closed | NoCursor | NoCheckpoint => CallError::elsewhere(Code::Unavailable, message),
             Failed(_) | NotRebuilt(_) => CallError::elsewhere(Code::Storage, message),
             ScanAborted => CallError::elsewhere(Code::Internal, message),
             Behind { .. } => CallError::elsewhere(Code::Ahead, message),

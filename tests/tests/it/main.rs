@@ -11,6 +11,7 @@ mod follow;
 mod history;
 mod log;
 mod overload;
+mod queries;
 mod recovery;
 mod refusals;
 mod repartition;

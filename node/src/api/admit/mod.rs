@@ -205,7 +205,7 @@ impl Admission {
 }
 
 impl Admitted<'_> {
-    /// The query is evaluated, and its answer of `chunks` chunks is to be sent. Frees the slot, unless the answers being sent have reached
+    /// The query has its first rows, and holds up to `chunks` chunks while they are sent. Frees the slot, unless the answers being sent have reached
     /// `sending_max`. The time that the reader takes does not count as run time.
     pub fn evaluated(&mut self, chunks: usize) {
         self.ran();

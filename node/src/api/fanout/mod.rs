@@ -17,9 +17,10 @@ mod tally;
 mod tests;
 
 pub use cover::ranges_of;
+pub use part::is_final;
 pub use tally::Tally;
 
-use crate::remote::view::{Asking, Views};
+use crate::remote::view::{Asking, View, Views};
 use beam_wire::env::Env;
 use beam_wire::message::Call;
 use beam_wire::resilience::{Budget, Ejector};
@@ -49,8 +50,13 @@ pub trait Question: Send + Sync {
     fn limit(&self) -> usize {
         usize::MAX
     }
-    /// Drops results of one part that are not needed.
-    fn keep(&self, _found: &mut Vec<Self::Found>) {}
+    /// Whether a view that serves the points can answer it.
+    fn accepts(&self, _view: &View) -> bool {
+        true
+    }
+
+    /// Lets a result note which view has sent it.
+    fn came_from(&self, _view: &Name, _found: &mut Self::Found) {}
     /// Checks a reply and extracts what was asked for.
     fn take(&self, request: &Self::Call, reply: <Self::Call as Call>::Reply) -> Result<Vec<Self::Found>, CallError>;
     /// The number of results that a view should return, if that is known; else 0. With fewer, other views are asked, too. If none has more,
@@ -93,6 +99,11 @@ impl<V: Views> Fanout<V> {
         let health = ViewHealth { ejector: Ejector::new(eject::HEALTH), extra: Budget::new(hedge::BUDGET) };
         let (started, health) = (env.now(), Arc::new(Mutex::new(health)));
         Fanout { env, views, started, hedging, health, total: Tally::default() }
+    }
+
+    /// The views that it asks.
+    pub fn views(&self) -> &V {
+        &self.views
     }
 
     /// The ejected views, without those that DNS no longer names.

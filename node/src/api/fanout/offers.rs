@@ -60,7 +60,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
     pub(super) fn offers(&self, view: &View, ejected: bool) -> Vec<Offer> {
         let (at, status) = (self.q.at(), &view.status);
         let keeps = status.oldest <= at.index || self.facts_of().is_none();
-        if status.epoch != Some(at.epoch) || !status.state.answers() || !keeps {
+        if status.epoch != Some(at.epoch) || !status.state.answers() || !keeps || !self.q.accepts(view) {
             return Vec::new();
         }
         let behind = at.index.0.saturating_sub(status.applied.0);

@@ -152,7 +152,6 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
                     self.heard(&mut sent[number]);
                     hedge.heard(number, self.now());
                     found[number].extend(chunk);
-                    self.q.keep(&mut found[number]);
                 }
                 Some((number, Event::End)) => {
                     self.heard(&mut sent[number]);
@@ -243,10 +242,10 @@ fn attempt(parts: Vec<Part>) -> Attempt<Part> {
 }
 
 /// Whether every other view would return the same error.
-fn is_final(error: &CallError) -> bool {
+pub fn is_final(error: &CallError) -> bool {
     use Code::*;
     match error.code {
-        Invalid | TooLarge | WrongEpoch | QueryTooLarge | OutcomeUnknown => true,
+        Invalid | Unsupported | TooLarge | WrongEpoch | QueryTooLarge | OutcomeUnknown => true,
         // A retryable one is about this view alone: others may keep the version.
         TooOld => !error.is_retryable(),
         _ => false,

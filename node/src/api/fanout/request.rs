@@ -5,9 +5,9 @@ use super::cover::{Part, within};
 use super::hedge::Hedge;
 use super::part::{Asked, Event, Events, Failed};
 use crate::remote::view::{Asking, Views};
-use beam_wire::{CallError, Code, Name, Range};
+use beam_wire::{CallError, Code, Name, Range, codec};
 use futures::future::{BoxFuture, try_join_all};
-use futures::stream::{self, BoxStream, StreamExt};
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use std::collections::BTreeSet;
 
 impl<V: Views, Q: Question> Asked<'_, V, Q> {
@@ -26,7 +26,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
             if !is_hedge {
                 self.probe(part);
             }
-            return self.request(part.clone()).map(move |event| (attempt, event)).boxed();
+            return self.request(part.clone(), is_hedge).map(move |event| (attempt, event)).boxed();
         }
         // No single view serves the whole part. Several are asked, and each of their parts has a hedge of its own, which counts its
         // requests.
@@ -53,7 +53,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
     }
 
     /// One request to one view.
-    fn request(&self, part: Part) -> BoxStream<'_, Event<Q::Found>> {
+    fn request(&self, part: Part, is_hedge: bool) -> BoxStream<'_, Event<Q::Found>> {
         let Some(view) = self.fanout.views.find(&part.view) else {
             let error = CallError::elsewhere(Code::Unavailable, format!("{} is no longer connected", part.view));
             return stream::iter([Event::Failed(Failed::new(Some(part.view), error))]).boxed();
@@ -64,13 +64,16 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
         // The request is made twice: sending consumes one, and replies refer to the other by number.
         let replies = self.fanout.views.call(&view, asking, self.q.request(part.range), deadline);
         let mut found = 0;
+        self.tally.add_traffic(&view, || (1, is_hedge.into(), 0));
         replies
+            .inspect_ok(move |reply| self.tally.add_traffic(&view, || (0, 0, codec::encode(reply).len() as u64)))
             .map(Some)
             .chain(stream::iter([None]))
             .map(move |reply| {
                 let view = Some(part.view.clone());
                 match reply.map(|reply| reply.and_then(|reply| self.q.take(&request, reply))) {
-                    Some(Ok(chunk)) => {
+                    Some(Ok(mut chunk)) => {
+                        chunk.iter_mut().for_each(|found| self.q.came_from(&part.view, found));
                         found += chunk.len();
                         Event::Chunk(chunk)
                     }

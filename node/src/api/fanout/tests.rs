@@ -1,7 +1,7 @@
 //! Questions to views in memory, which answer, are slow or fail as a test says, and record what was asked of them.
 
 use super::*;
-use crate::api::lookup::{Lookups, TermCache, Took};
+use crate::api::lookup::{Estimates, Lookups, TermCache};
 use crate::query::Source;
 use crate::remote::view::tests::view;
 use crate::remote::view::{Record, View, Waiting};
@@ -212,17 +212,26 @@ struct Asker {
     views: FakeViews,
     fanout: Fanout<FakeViews>,
     terms: TermCache,
+    estimates: Estimates,
 }
 
 impl Asker {
     fn new(views: &FakeViews) -> Asker {
         let fanout = Fanout::new(views.env.clone(), views.clone(), true);
-        Asker { views: views.clone(), fanout, terms: TermCache::new(1 << 20) }
+        Asker { views: views.clone(), fanout, estimates: Estimates::default(), terms: TermCache::new(1 << 20) }
     }
 
     fn source(&self) -> Lookups<'_, FakeViews> {
         let deadline = self.views.env.now() + ms(20_000);
-        Lookups { fanout: &self.fanout, terms: &self.terms, at: AT, repeatable: false, deadline, took: Took::default() }
+        Lookups {
+            fanout: &self.fanout,
+            terms: &self.terms,
+            at: AT,
+            estimates: &self.estimates,
+            runs_pieces: false,
+            deadline,
+            tally: Tally::default(),
+        }
     }
 
     async fn lookup(&self, patterns: &[Pattern]) -> Result<Vec<Fact>, CallError> {

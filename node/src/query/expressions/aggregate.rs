@@ -1,7 +1,7 @@
-//! SUM, AVG, MIN, MAX and GROUP_CONCAT. COUNT and SAMPLE are left to the evaluator.
+//! SUM, AVG, MIN, MAX and GROUP_CONCAT. COUNT and SAMPLE need no terms.
 //!
 //! An expression that fails for one solution, because a variable is unbound for example, leaves the whole aggregate unbound (SPARQL 1.1,
-//! 18.5.1): the evaluator sees to that.
+//! 18.5.1): the caller sees to that.
 
 use super::call::{Operation, arithmetic};
 use super::compare::sort_key;
@@ -10,6 +10,7 @@ use super::number::Number;
 use super::value::Value;
 use oxrdf::{BaseDirection, Literal, Term};
 use spareval::AggregateFunctionAccumulator;
+use spargebra::algebra::AggregateFunction;
 use std::cmp::Ordering;
 
 /// An aggregate function.
@@ -23,9 +24,25 @@ pub enum Aggregate {
     Concat(String),
 }
 
+/// The aggregate of one group. Its result is [marked](super::marks).
+pub type Accumulator = Box<dyn AggregateFunctionAccumulator + Send + Sync>;
+
 impl Aggregate {
+    pub fn of(function: &AggregateFunction) -> Option<Aggregate> {
+        Some(match function {
+            AggregateFunction::Sum => Aggregate::Sum,
+            AggregateFunction::Avg => Aggregate::Average,
+            AggregateFunction::Min => Aggregate::Extreme(Ordering::Less),
+            AggregateFunction::Max => Aggregate::Extreme(Ordering::Greater),
+            AggregateFunction::GroupConcat { separator } => {
+                Aggregate::Concat(separator.as_deref().unwrap_or(" ").into())
+            }
+            AggregateFunction::Count | AggregateFunction::Sample | AggregateFunction::Custom(_) => return None,
+        })
+    }
+
     /// Starts a group.
-    pub fn start(&self) -> Box<dyn AggregateFunctionAccumulator + Send + Sync> {
+    pub fn start(&self) -> Accumulator {
         match self {
             Aggregate::Sum => Box::new(Sum::default()),
             Aggregate::Average => Box::new(Average(Sum::default())),

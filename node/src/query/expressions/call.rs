@@ -1,13 +1,14 @@
-//! Computations that the evaluator calls: operations on literals, whose arguments the evaluator passes.
+//! Operations on literals.
 
 use super::cast::cast;
 use super::compare::{equal, ordered};
-use super::marks::{marked, plain};
 use super::number::{Exact, Number};
 use super::time::Duration;
 use super::value::{Operand, Value};
+use beam_wire::term::XSD;
 use oxrdf::vocab::xsd;
 use oxrdf::{Literal, Term};
+use spargebra::algebra::{Expression, Function};
 use std::cmp::Ordering;
 use std::collections::HashSet;
 
@@ -31,8 +32,6 @@ pub enum Operation {
     Floor,
     Round,
     IsNumeric,
-    /// The effective boolean value.
-    Truth,
     Str,
     Datatype,
     StrDt,
@@ -46,19 +45,50 @@ pub enum Operation {
     Tz,
     /// To a datatype of XML Schema, which is named without its namespace.
     Cast(&'static str),
-    /// The operand itself.
-    Itself,
 }
 
-/// A computation, with its constants read once.
-#[derive(Clone, Debug)]
-pub enum Code {
-    /// A term that the evaluator passes.
-    Argument(usize),
-    Constant(Term, Option<Value>),
-    Call(Operation, Vec<Code>),
-    /// IN a list of constants.
-    OneOf(Box<Code>, List),
+impl Operation {
+    /// What an expression does with its operands, if that is one of these.
+    pub fn of(expression: &Expression) -> Option<Operation> {
+        use {Expression as E, Function as F, Operation as O};
+        Some(match expression {
+            E::Equal(..) => O::Equal,
+            E::SameTerm(..) => O::SameTerm,
+            E::Less(..) => O::Less,
+            E::LessOrEqual(..) => O::LessOrEqual,
+            E::Greater(..) => O::Greater,
+            E::GreaterOrEqual(..) => O::GreaterOrEqual,
+            E::Add(..) => O::Add,
+            E::Subtract(..) => O::Subtract,
+            E::Multiply(..) => O::Multiply,
+            E::Divide(..) => O::Divide,
+            E::UnaryPlus(..) => O::Plus,
+            E::UnaryMinus(..) => O::Minus,
+            E::FunctionCall(function, operands) => match function {
+                F::Str => O::Str,
+                F::Datatype => O::Datatype,
+                F::StrDt => O::StrDt,
+                F::IsNumeric => O::IsNumeric,
+                F::Abs => O::Absolute,
+                F::Ceil => O::Ceiling,
+                F::Floor => O::Floor,
+                F::Round => O::Round,
+                F::Year => O::Year,
+                F::Month => O::Month,
+                F::Day => O::Day,
+                F::Hours => O::Hours,
+                F::Minutes => O::Minutes,
+                F::Seconds => O::Seconds,
+                F::Timezone => O::Timezone,
+                F::Tz => O::Tz,
+                F::Custom(name) if operands.len() == 1 => {
+                    O::Cast(super::cast::datatype(name.as_str().strip_prefix(XSD)?)?)
+                }
+                _ => return None,
+            },
+            _ => return None,
+        })
+    }
 }
 
 /// The constants of IN.
@@ -85,7 +115,7 @@ impl List {
     }
 
     /// `None` if no constant is equal, and one of them can't be compared.
-    fn contains(&self, operand: &Operand<'_>) -> Option<bool> {
+    pub fn contains(&self, operand: &Operand<'_>) -> Option<bool> {
         let term = operand.term();
         if self.terms.contains(&*term) {
             return Some(true);
@@ -104,43 +134,12 @@ impl List {
     }
 }
 
-impl Code {
-    pub fn constant(term: Term) -> Self {
-        let value = Value::of(&term);
-        Code::Constant(term, value)
-    }
-
-    /// Computes the result for the evaluator.
-    pub fn run(&self, arguments: &[Term]) -> Option<Term> {
-        Some(marked(self.operand(arguments)?.into_term()))
-    }
-
-    /// As [`Code::run`], for functions of the evaluator that want a number of its own.
-    pub fn run_plain(&self, arguments: &[Term]) -> Option<Term> {
-        Some(self.operand(arguments)?.into_term())
-    }
-
-    fn operand<'a>(&'a self, arguments: &'a [Term]) -> Option<Operand<'a>> {
-        match self {
-            Code::Argument(i) => Some(plain(arguments.get(*i)?).into()),
-            Code::Constant(term, value) => Some(Operand::constant(term, value.as_ref())),
-            Code::OneOf(operand, list) => Some(list.contains(&operand.operand(arguments)?)?.into()),
-            Code::Call(operation, parts) => match &parts[..] {
-                [a] => one(operation, a.operand(arguments)?),
-                [a, b] => two(operation, &a.operand(arguments)?, &b.operand(arguments)?),
-                _ => None,
-            },
-        }
-    }
-}
-
-fn one<'a>(operation: &Operation, operand: Operand<'a>) -> Option<Operand<'a>> {
+/// An operation with one operand.
+pub fn one<'a>(operation: &Operation, operand: Operand<'a>) -> Option<Operand<'a>> {
     use Operation as O;
     let map = |exact, float, double| Some(Value::Number(operand.number()?.map(exact, float, double)));
     let integer = |n: i64| Value::Number(Number::integer(n));
     let value = match operation {
-        O::Itself => return Some(operand),
-        O::Truth => Value::Boolean(operand.truth()?),
         O::IsNumeric => Value::Boolean(operand.number().is_some()),
         O::Plus => match operand.value()?.into_owned() {
             value @ (Value::Number(_) | Value::Duration(_)) => value,
@@ -187,7 +186,8 @@ fn one<'a>(operation: &Operation, operand: Operand<'a>) -> Option<Operand<'a>> {
     Some(value.into())
 }
 
-fn two<'a>(operation: &Operation, a: &Operand<'_>, b: &Operand<'_>) -> Option<Operand<'a>> {
+/// An operation with two operands.
+pub fn two<'a>(operation: &Operation, a: &Operand<'_>, b: &Operand<'_>) -> Option<Operand<'a>> {
     use Operation as O;
     Some(match operation {
         O::Equal => equal(a, b)?.into(),

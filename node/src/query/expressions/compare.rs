@@ -4,7 +4,7 @@ use super::number::{Exact, Number};
 use super::value::{Operand, Value};
 use num_bigint::Sign;
 use oxrdf::vocab::xsd;
-use oxrdf::{Literal, NamedOrBlankNode, Term};
+use oxrdf::{Literal, NamedOrBlankNode, Term, TermRef};
 use std::cmp::Ordering;
 
 /// `=`. `None` if the terms can't be compared: one of them has an unknown datatype, for example.
@@ -90,6 +90,20 @@ pub fn sort_key(term: &Term) -> String {
             };
             format!("i{subject}\0{}\0{}", triple.predicate.as_str(), sort_key(&triple.object))
         }
+    }
+}
+
+/// Appends the [`sort_key`]; that of an IRI or a text without a copy in between.
+pub fn append_sort_key(term: TermRef<'_>, key: &mut Vec<u8>) {
+    let mut append = |parts: &[&str]| parts.iter().for_each(|part| key.extend_from_slice(part.as_bytes()));
+    match term {
+        TermRef::NamedNode(node) => append(&["b", node.as_str()]),
+        TermRef::Literal(text)
+            if text.direction().is_none() && (text.language().is_some() || text.datatype() == xsd::STRING) =>
+        {
+            append(&["g", text.value(), "\0", text.language().unwrap_or_default()]);
+        }
+        _ => append(&[&sort_key(&term.into_owned())]),
     }
 }
 
@@ -208,6 +222,11 @@ mod tests {
             literal("<<( <http://example.com/a> <http://example.com/p> \"1\" )>>"),
             literal("<<( <http://example.com/a> <http://example.com/p> \"2\" )>>"),
         ];
+        for term in &sorted {
+            let mut key = Vec::new();
+            append_sort_key(term.as_ref(), &mut key);
+            assert_eq!(key, sort_key(term).as_bytes());
+        }
         for pair in sorted.windows(2) {
             assert!(sort_key(&pair[0]) < sort_key(&pair[1]), "{} before {}", pair[0], pair[1]);
         }

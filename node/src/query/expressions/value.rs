@@ -139,6 +139,14 @@ impl<'o> Operand<'o> {
         }
     }
 
+    /// Its value if it has no term yet, or else the term.
+    pub fn into_computed(self) -> Result<Value, Term> {
+        match self {
+            Operand { term: None, value: Some(value) } => Ok(value.into_owned()),
+            written => Err(written.into_term()),
+        }
+    }
+
     pub fn number(&self) -> Option<Number> {
         match self.value()?.into_owned() {
             Value::Number(number) => Some(number),

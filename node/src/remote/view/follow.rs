@@ -3,6 +3,7 @@
 use super::table::Shared;
 use beam_wire::env::Task;
 use beam_wire::message::Call;
+use beam_wire::message::query::ViewNext;
 use beam_wire::message::view::{ViewInstances, ViewInstancesReply, ViewStatus, ViewStatusReply};
 use beam_wire::quic::{CallOptions, Lane, NodeAddress};
 use beam_wire::resilience::Backoff;
@@ -78,6 +79,13 @@ async fn listen_to<C: Call>(
 ) -> Result<(), CallError> {
     let peer = shared.peers.peer(&address.target(), Lane::Calls).await?;
     let mut reports = pin!(peer.call(&watch, CallOptions { deadline: None }).await?);
+    if let Some(record) = shared.record(&address.node).filter(|_| shared.for_queries) {
+        let options = CallOptions { deadline: Some(shared.env.now() + SILENCE_MAX) };
+        record.set_runs_queries(match peer.call(&ViewNext { cursor: 0, close: true }, options).await?.next().await {
+            Err(error) if error.code == Code::UnknownKind => false,
+            closed => closed.map(|_| true)?,
+        });
+    }
     loop {
         let message = || format!("no status report for {} s", SILENCE_MAX.as_secs());
         let silent = |_| CallError::elsewhere(Code::Deadline, message());

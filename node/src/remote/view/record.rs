@@ -3,7 +3,7 @@
 use super::View;
 use beam_wire::env::Env;
 use beam_wire::resilience::{HedgePolicy, Latency, LatencyOptions};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -21,13 +21,17 @@ pub enum Asking {
     Verdict,
     /// Numbers of facts.
     Count,
+    /// A query, or a piece of one.
+    Query,
+    /// A further page of a result.
+    Page,
     /// Copies of all that it holds.
     Copy,
     /// Any of these, of a view that must apply more entries before it can answer.
     Behind,
 }
 
-const ASKINGS: usize = 7;
+const ASKINGS: usize = 9;
 
 /// A dozen answers outweigh the assumed latency. The samples are halved at 256, and the p95 of the remaining 128 still rests on six.
 fn latency(assumed: Duration) -> Latency {
@@ -36,6 +40,7 @@ fn latency(assumed: Duration) -> Latency {
 
 /// What a caller has measured of a view. Latencies are those of the first chunk.
 pub struct Record {
+    runs_queries: AtomicBool,
     in_flight: AtomicU32,
     latencies: Mutex<[Latency; ASKINGS]>,
 }
@@ -44,7 +49,20 @@ impl Record {
     /// Nothing is measured yet. A view of another datacenter is assumed to be a long round trip away.
     pub fn new(home: bool) -> Record {
         let assumed = Duration::from_millis(if home { 30 } else { 250 });
-        Record { in_flight: AtomicU32::new(0), latencies: Mutex::new(std::array::from_fn(|_| latency(assumed))) }
+        Record {
+            runs_queries: AtomicBool::new(true),
+            in_flight: AtomicU32::new(0),
+            latencies: Mutex::new(std::array::from_fn(|_| latency(assumed))),
+        }
+    }
+
+    /// False for a node of a version that only answers look-ups.
+    pub fn runs_queries(&self) -> bool {
+        self.runs_queries.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_runs_queries(&self, runs: bool) {
+        self.runs_queries.store(runs, Ordering::Relaxed);
     }
 
     /// Requests that it has not answered yet.

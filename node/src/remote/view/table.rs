@@ -28,6 +28,8 @@ pub(super) struct Shared {
     pub peers: Peers,
     pub directory: Directory,
     pub datacenter: Name,
+    /// Whether views are asked if they run queries. Only api nodes may.
+    pub for_queries: bool,
     state: Mutex<State>,
     changed: Notify,
 }
@@ -52,8 +54,17 @@ struct Known {
 impl RemoteViews {
     /// Starts to follow every view that DNS names, now and later. `datacenter` is the caller's own.
     pub fn start(env: &Env, peers: Peers, directory: Directory, datacenter: Name) -> RemoteViews {
+        RemoteViews::follow(env, peers, directory, datacenter, false)
+    }
+
+    /// As [`RemoteViews::start`], and finds out [`Record::runs_queries`].
+    pub fn for_queries(env: &Env, peers: Peers, directory: Directory, datacenter: Name) -> RemoteViews {
+        RemoteViews::follow(env, peers, directory, datacenter, true)
+    }
+
+    fn follow(env: &Env, peers: Peers, directory: Directory, datacenter: Name, for_queries: bool) -> RemoteViews {
         let (state, changed) = (Mutex::default(), Notify::new());
-        let shared = Arc::new(Shared { env: env.clone(), peers, directory, datacenter, state, changed });
+        let shared = Arc::new(Shared { env: env.clone(), peers, directory, datacenter, for_queries, state, changed });
         let following = env.tasks().serve("views.find", follow_all(shared.clone()));
         RemoteViews { shared, _following: Arc::new(following) }
     }
@@ -132,6 +143,10 @@ impl Views for RemoteViews {
 impl Shared {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("no holder panics")
+    }
+
+    pub fn record(&self, node: &Name) -> Option<Arc<Record>> {
+        self.state().nodes.get(node).map(|known| known.record.clone())
     }
 
     /// Where to connect to a view node.

@@ -64,6 +64,7 @@ pub struct Lookup {
     range: Option<Range>,
     last_point: Option<(TermId, Point)>,
     past: Past,
+    only_deleted: bool,
     limit: u64,
     plans: Vec<Plan>,
     /// The position of the current pattern in `plans`.
@@ -114,7 +115,34 @@ impl Lookup {
         held: &HeldRanges,
         request: &Request<'_>,
     ) -> Result<Lookup, LookupError> {
-        let snapshot = store.snapshot();
+        let mut lookup = Lookup::on(store.snapshot(), shared, held, request)?;
+        lookup.plan(request.patterns);
+        Ok(lookup)
+    }
+
+    /// Finds only the facts that were deleted after the version; none if there are none. [`Lookup::plan`] gives it its patterns.
+    pub fn deleted(
+        snapshot: &Snapshot,
+        shared: &SharedState,
+        held: &HeldRanges,
+        request: &Request<'_>,
+    ) -> Result<Option<Lookup>, LookupError> {
+        let lookup = Lookup { only_deleted: true, ..Lookup::on(snapshot.clone(), shared, held, request)? };
+        Ok(Some(lookup).filter(|lookup| !matches!(lookup.past, Past::None)))
+    }
+
+    /// Sets the patterns, before the first slice.
+    pub fn plan(&mut self, patterns: &[Pattern]) {
+        self.plans = (0..).zip(patterns).map(|(number, pattern)| Plan::new(number, pattern, self.space)).collect();
+        self.plans.sort_by(|a, b| a.order.cmp(&b.order).then(a.prefix.cmp(&b.prefix)));
+    }
+
+    fn on(
+        snapshot: Snapshot,
+        shared: &SharedState,
+        held: &HeldRanges,
+        request: &Request<'_>,
+    ) -> Result<Lookup, LookupError> {
         let progress = snapshot.progress().clone();
         let epoch = progress.rules.as_ref().map(|rules| rules.epoch);
         let index = match request.at {
@@ -140,9 +168,6 @@ impl Lookup {
                 None => Past::Disk,
             }
         };
-        let mut plans: Vec<Plan> =
-            (0..).zip(request.patterns).map(|(number, pattern)| Plan::new(number, pattern, request.space)).collect();
-        plans.sort_by(|a, b| a.order.cmp(&b.order).then(a.prefix.cmp(&b.prefix)));
         Ok(Lookup {
             snapshot,
             index,
@@ -157,7 +182,8 @@ impl Lookup {
             last_point: None,
             past,
             limit: request.limit,
-            plans,
+            plans: Vec::new(),
+            only_deleted: false,
             current: 0,
             stage: Stage::Start,
             found: 0,
@@ -230,11 +256,11 @@ impl Lookup {
     fn step(&mut self) -> Result<Option<Fact>, StorageError> {
         let plan = &self.plans[self.current];
         match &mut self.stage {
-            Stage::Start => {
+            Stage::Start if !self.only_deleted => {
                 if let Some(fact) = plan.exact() {
                     self.stage = Stage::LiveDone;
                     let inserted = self.snapshot.find(plan.order, &fact)?.live;
-                    let live = inserted.is_some_and(|inserted| self.is_live(&fact, inserted, self.index));
+                    let live = inserted.is_some_and(|inserted| self.unsettled.is_live(&fact, inserted, self.index));
                     return Ok((live && self.in_range(&fact)).then_some(fact));
                 }
                 if let Some(cached) = self.cached() {
@@ -264,8 +290,8 @@ impl Lookup {
                     return Ok(None);
                 };
                 let (fact, inserted) = item?;
-                let found = plan.pattern.matches(&fact) && self.is_live(&fact, inserted, self.index);
-                let cached = self.is_live(&fact, inserted, self.applied);
+                let found = plan.pattern.matches(&fact) && self.unsettled.is_live(&fact, inserted, self.index);
+                let cached = self.unsettled.is_live(&fact, inserted, self.applied);
                 match &mut self.to_cache {
                     _ if !cached => {}
                     Some(facts) if facts.len() < FACTS_MAX => facts.push(fact),
@@ -273,17 +299,12 @@ impl Lookup {
                 }
                 Ok((found && self.in_range(&fact)).then_some(fact))
             }
-            Stage::LiveDone => {
+            Stage::Start | Stage::LiveDone => {
                 self.begin_past();
                 Ok(None)
             }
             Stage::Past(_) => self.step_past(),
         }
-    }
-
-    /// Whether a fact with a live row was live at an index.
-    fn is_live(&self, fact: &Fact, inserted: LogIndex, index: LogIndex) -> bool {
-        inserted <= index && self.unsettled.cleared_at(&fact.graph, inserted).is_none_or(|cleared| cleared > index)
     }
 
     /// The cached result for the current prefix, if nothing that the pattern matches was written between its index and

@@ -41,6 +41,7 @@ async fn fold_and_merge(service: &ViewService, quiet: &mut u32) -> Result<(), St
     let env = &service.env;
     loop {
         service.leases.expire(env.now());
+        service.cursors.expire(env.now());
         if !service.store.has_rested() {
             *quiet = 0;
         }

@@ -90,7 +90,7 @@ impl ViewService {
     }
 }
 
-fn check_keys(count: usize) -> Result<(), Refusal> {
+pub(super) fn check_keys(count: usize) -> Result<(), Refusal> {
     match count > KEYS_MAX {
         true => Err(Refusal::TooMany { of: "keys", count: count as u64, max: KEYS_MAX as u64 }),
         false => Ok(()),

@@ -1,11 +1,12 @@
 //! Answers the calls of other nodes.
 //!
 //! [`serve`] takes a call, and picks the view of this node that can answer it best. The view's [`service`] answers it:
-//! [`lookups`] of facts and terms, [`verdicts`] of entries, and [`replication`] by rows or by [`image`]. `maintenance` answers with
+//! [`queries`], [`lookups`] of facts and terms, [`verdicts`] of entries, and [`replication`] by rows or by [`image`]. `maintenance` answers with
 //! checksums.
 
 mod image;
 mod lookups;
+mod queries;
 mod replication;
 pub mod service;
 mod verdicts;
@@ -16,12 +17,13 @@ use super::status::{SharedStatus, WATCH_EVERY, WATCH_PAUSE};
 use super::storage::HeldRanges;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
+use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery};
 use beam_wire::message::view::{
     Served, ViewBlock, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewRules, ViewState,
     ViewStatus, ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::{Handle, Incoming};
-use beam_wire::{CallError, LogIndex, Version};
+use beam_wire::{CallError, LogIndex, Range, Space, Version};
 use service::{ViewService, not_held};
 use std::sync::Arc;
 
@@ -97,6 +99,40 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             let ViewCount { at, space, range, .. } = call.request;
             let service = best(instances, at, |held| held.covers(space, &range))?;
             service.counted(service.clone().count(call)).await
+        }
+        _ => serve_query(instances, call).await,
+    }
+}
+
+async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<(), CallError> {
+    match call.kind {
+        Kind::ViewQuery => {
+            let call: Handle<ViewQuery> = call.open()?;
+            let service = best(instances, call.request.at, |held| {
+                Space::ALL.iter().all(|space| held.covers(*space, &Range::ALL))
+            })?;
+            service.counted(Box::pin(service.clone().query(call))).await
+        }
+        Kind::ViewNext => {
+            let call: Handle<ViewNext> = call.open()?;
+            let parked = services(instances)
+                .into_iter()
+                .find_map(|service| Some((service.cursors.take(call.request.cursor)?, service)));
+            if call.request.close {
+                return Ok(());
+            }
+            let (work, service) = parked.ok_or(Refusal::NoCursor)?;
+            service.counted(Box::pin(service.clone().page(call, work, false))).await
+        }
+        Kind::ViewPiece => {
+            let call: Handle<ViewPiece> = call.open()?;
+            let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
+            service.counted(Box::pin(service.clone().piece(call))).await
+        }
+        Kind::ViewEstimate => {
+            let call: Handle<ViewEstimate> = call.open()?;
+            let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
+            service.counted(Box::pin(service.clone().estimate(call))).await
         }
         other => Err(Refusal::UnknownKind(other).into()),
     }

@@ -1,9 +1,12 @@
 //! The service that answers the calls of a view, from when the view has data until that is closed.
 
 use super::image::Leases;
+use super::queries::Cursors;
+use crate::query::engine::Pool;
 use crate::view::bootstrap::shared_scan::SharedScan;
 use crate::view::error::ViewError;
 use crate::view::lookup::{LookupError, SharedState};
+use crate::view::query::Statistics;
 use crate::view::refusal::Refusal;
 use crate::view::status::SharedStatus;
 use crate::view::storage::{HeldRanges, Store};
@@ -34,6 +37,12 @@ pub struct ViewService {
     pub scan: SharedScan,
     /// The files that other views copy.
     pub leases: Leases,
+    /// The queries that wait for their readers.
+    pub cursors: Cursors,
+    /// The memory of all queries.
+    pub pool: Pool,
+    /// What queries are planned by.
+    pub statistics: Statistics,
     /// Allows one scan of all data at a time.
     pub scanning: Arc<Semaphore>,
     slices: Arc<Semaphore>,
@@ -62,6 +71,9 @@ impl ViewService {
             held,
             scan,
             leases: Leases::default(),
+            cursors: Cursors::default(),
+            pool: Pool::default(),
+            statistics: Statistics::default(),
             scanning: Arc::new(Semaphore::new(1)),
             slices: Arc::new(Semaphore::new(SLICES_MAX)),
             calls_max,
@@ -72,6 +84,7 @@ impl ViewService {
     /// Ends all calls, so that the store can be closed soon.
     pub fn close(&self) {
         self.closed.update(|closed| *closed = true);
+        self.cursors.close();
     }
 
     /// Answers a call. It fails as soon as the service is closed.

@@ -34,7 +34,7 @@ impl Default for StoreOptions {
             memtable_bytes: 16 << 20,
             write_bytes: 96 << 20,
             fold_rows: 400_000,
-            direct_rows: 6_000,
+            direct_rows: if cfg!(test) { 48 } else { 6_000 },
             block_bytes: 512 << 10,
             disks: Arc::new(FileSystem),
         }

@@ -46,6 +46,11 @@ pub struct Clear {
 }
 
 impl Unsettled {
+    /// Whether a fact with a live row was live at an index.
+    pub fn is_live(&self, fact: &beam_wire::Fact, inserted: LogIndex, index: LogIndex) -> bool {
+        inserted <= index && self.cleared_at(&fact.graph, inserted).is_none_or(|cleared| cleared > index)
+    }
+
     /// Whether all rows are as they should be.
     pub fn is_empty(&self) -> bool {
         self.clears.is_empty() && self.applying.is_none()

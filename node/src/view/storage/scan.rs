@@ -15,11 +15,35 @@ type Result<T> = std::result::Result<T, StorageError>;
 impl Snapshot {
     /// The live facts whose keys begin with `prefix`.
     pub fn live_prefix(&self, order: Order, prefix: &Key) -> Result<LiveScan> {
+        LiveScan::new(self, order, self.prefix_layers(order, prefix, usize::MAX)?, None)
+    }
+
+    /// The newest rows with a prefix, deleted ones too, in all layers but the oldest segment.
+    pub fn above_base(
+        &self,
+        order: Order,
+        prefix: &Key,
+    ) -> Result<impl Iterator<Item = Result<([TermId; 4], Row)>> + Send + use<>> {
+        Newest::of(self.prefix_layers(order, prefix, self.layers().segments.len().saturating_sub(1))?)
+    }
+
+    /// Whether [`Snapshot::above_base`] can find anything.
+    pub fn has_rows_above_base(&self) -> bool {
+        self.layers().segments.len() > 1 || self.layers().fresh().next().is_some()
+    }
+
+    /// The number of rows with a prefix in the generations, up to a limit.
+    pub fn fresh_rows(&self, order: Order, prefix: &Key, limit: usize) -> usize {
+        self.fresh_layers(order, prefix, prefix).into_iter().flatten().take(limit).count()
+    }
+
+    /// The generations, and the newest segments.
+    fn prefix_layers(&self, order: Order, prefix: &Key, segments: usize) -> Result<Vec<Layer>> {
         let (terms, mut layers) = (keys::padded(prefix.as_ref()), self.fresh_layers(order, prefix, prefix));
-        for segment in self.layers().folded() {
+        for segment in self.layers().folded().take(segments) {
             layers.extend(segment.rows_with(order, &terms[..prefix.terms()])?.map(Box::new).map(Layer::Folded));
         }
-        LiveScan::new(self, order, layers, None)
+        Ok(layers)
     }
 
     /// The live facts whose keys are in an interval.

@@ -74,7 +74,7 @@ impl Snapshot {
 
     /// The index at which the fact with this row was inserted; none if it is not live.
     #[inline]
-    pub(super) fn inserted(&self, fact: &Fact, row: Row) -> Result<Option<LogIndex>, StorageError> {
+    pub fn inserted(&self, fact: &Fact, row: Row) -> Result<Option<LogIndex>, StorageError> {
         match row {
             Row::Deleted => Ok(None),
             Row::Live(inserted) => Ok(Some(inserted)),

@@ -84,6 +84,11 @@ pub(super) const CHECKSUM_FORMAT: u16 = 1;
 const NEW_TABLES_MAX: usize = 16;
 
 impl Store {
+    /// Where it is.
+    pub fn directory(&self) -> &std::path::Path {
+        &self.directory
+    }
+
     pub(super) fn committed(&self) -> MutexGuard<'_, Arc<Committed>> {
         self.committed.lock().expect("no holder panics")
     }

@@ -22,7 +22,7 @@ async fn copy_image(cluster: &Cluster, directory: &Path, blocks: usize) -> Resul
 
 #[test]
 fn an_interrupted_image_is_resumed_by_block_and_equals_its_source() {
-    for seed in [1, 2, 4, 5] {
+    let resumes = |seed: u64| {
         let model = Model::random_with_bulks(seed, 200);
         SimWorld::run(seed, |world| async move {
             let (env, serves) = (world.env("views"), all(Range::partition(0, 1 + seed as u32 % 2)));
@@ -33,6 +33,9 @@ fn an_interrupted_image_is_resumed_by_block_and_equals_its_source() {
             let sources =
                 vec![source("a", APPLIED, u32::MAX), source("b", APPLIED, u32::MAX), source("c", 20, u32::MAX)];
             let blocks: usize = sources[0].store.snapshot().files().map(|file| file.hashes().blocks.len()).sum();
+            if blocks < 4 {
+                return false;
+            }
             let (cluster, directory) = (Cluster::new(&env, sources), tempfile::tempdir().unwrap());
 
             assert_eq!(copy_image(&cluster, directory.path(), 2).await.unwrap(), (2, false));
@@ -51,8 +54,10 @@ fn an_interrupted_image_is_resumed_by_block_and_equals_its_source() {
             check_checksums(&model, &store, &applier);
             let mut chance = StdRng::seed_from_u64(seed);
             (20..=200).step_by(5).for_each(|index| compare(&model, &store, &applier, &serves, index, &mut chance));
-        });
-    }
+            true
+        })
+    };
+    assert_eq!((1..40).filter(|seed| resumes(*seed)).take(4).count(), 4, "too few histories end with enough facts");
 }
 
 #[test]

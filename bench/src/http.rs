@@ -1,0 +1,108 @@
+//! The same queries on the same data through the gateway, through the SDK, and by oxigraph's server.
+//!
+//! The cluster has three log nodes, and one node that is view and api node. All three ways make the text of each result, as JSON.
+
+use crate::dataset::Dataset;
+use crate::figures::Figures;
+use crate::loaded::Beam;
+use crate::peers::Peer;
+use crate::way::{Way, lookups};
+use anyhow::{Context, Result, ensure};
+use beam_wire::env::Env;
+use futures::future::try_join_all;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The ways take turns this often, so that a busy moment of the machine favours none. Figures are medians.
+const ROUNDS: usize = 3;
+/// Queries whose results are compared.
+const COMPARED: usize = 100;
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// RDF with facts in the default graph, in any format of `beam load`
+    file: PathBuf,
+    /// Also measure oxigraph's server: the path of its binary
+    #[arg(long, value_name = "PATH")]
+    oxigraph: Option<PathBuf>,
+    /// Duration of each measurement
+    #[arg(long, default_value_t = 3, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3600))]
+    seconds: u64,
+    /// Queries in flight; over HTTP each has a connection
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 64], value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=256))]
+    in_flight: Vec<u16>,
+    /// Rows of the large result
+    #[arg(long, default_value_t = 300_000)]
+    rows: usize,
+}
+
+pub fn run(args: Args) -> Result<Figures> {
+    let queries = lookups(&args.file)?;
+    let oxigraph =
+        args.oxigraph.as_deref().map(|binary| Peer::oxigraph(binary, &Dataset::write(&args.file, 1)?)).transpose()?;
+    // One thread, as each client of a server would have.
+    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let beam = Beam::start(&args.file, 1, String::new()).await?;
+        let gateway = beam.start_gateway()?;
+        let mut ways = vec![Way::Http(gateway.address, "/sparql?at=recent"), Way::Sdk(beam.client.clone())];
+        ways.extend(oxigraph.iter().map(Peer::way));
+        compare(&ways, &queries).await?;
+        measure(beam.client.env(), &args, &ways, &queries).await
+    })
+}
+
+/// Compares the numbers of rows: labels of blank nodes differ.
+async fn compare(ways: &[Way], queries: &[String]) -> Result<()> {
+    let mut connections = try_join_all(ways.iter().map(Way::connect)).await?;
+    for query in queries.iter().step_by(queries.len().div_ceil(COMPARED)) {
+        let mut rows = Vec::new();
+        for connection in &mut connections {
+            let result: serde_json::Value = serde_json::from_slice(&connection.ask(query).await?)?;
+            rows.push(result["results"]["bindings"].as_array().context("a result has no bindings")?.len());
+        }
+        ensure!(rows.iter().all(|count| *count == rows[0] && *count > 0), "{query} has {rows:?} rows");
+    }
+    Ok(())
+}
+
+async fn measure(env: &Env, args: &Args, ways: &[Way], queries: &[String]) -> Result<Figures> {
+    let mut figures = Figures::new("http");
+    let mut add = |name: String, unit, by_way: Vec<f64>| {
+        let peer = by_way.get(2).map(|value| ("oxigraph", *value));
+        figures.add_compared(name, by_way[0], unit, Some(("the SDK", by_way[1])), peer);
+    };
+    let time = Duration::from_secs(args.seconds);
+    for in_flight in &args.in_flight {
+        let [rates, p99] = medians(ways, async |way| way.rate(env, queries, *in_flight, time).await).await?;
+        add(format!("small queries, {in_flight} in flight"), "queries/s", rates);
+        add(format!("their p99, {in_flight} in flight"), "us", p99);
+    }
+    let query = format!("SELECT * {{ ?s ?p ?o }} LIMIT {}", args.rows);
+    let large = async |way: &Way| {
+        let (mut connection, began) = (way.connect().await?, env.now());
+        Ok([connection.ask(&query).await?.len() as f64 / 1e6 / (env.now() - began).as_secs_f64()])
+    };
+    let [rates] = medians(ways, large).await?;
+    add(format!("a result of {} rows", args.rows), "MB/s", rates);
+    Ok(figures)
+}
+
+/// For each figure of a measurement, its median on each way.
+async fn medians<const N: usize>(
+    ways: &[Way],
+    measure: impl AsyncFn(&Way) -> Result<[f64; N]>,
+) -> Result<[Vec<f64>; N]> {
+    let mut measured = vec![Vec::new(); ways.len()];
+    for _ in 0..ROUNDS {
+        for (way, rounds) in ways.iter().zip(&mut measured) {
+            rounds.push(measure(way).await?);
+        }
+    }
+    Ok(std::array::from_fn(|figure| {
+        let median = |rounds: &mut Vec<[f64; N]>| {
+            rounds.sort_by(|a, b| a[figure].total_cmp(&b[figure]));
+            rounds[ROUNDS / 2][figure]
+        };
+        measured.iter_mut().map(median).collect()
+    }))
+}

@@ -1,0 +1,189 @@
+//! The same queries on the same data by Beam over QUIC, at several sizes and numbers of partitions, and by other servers over HTTP.
+//! Each server runs alone. A time includes the text of the result: JSON, or N-Triples for a graph.
+
+mod content;
+mod variants;
+
+use crate::dataset::Dataset;
+use crate::figures::Figures;
+use crate::loaded::Beam;
+use crate::peers::Programs;
+use crate::usage::now;
+use crate::way::{Way, lookups};
+use anyhow::{Context, Result, ensure};
+use beam_client::Position;
+use content::Content;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// A time is the median of so many runs after the first, or of fewer once they have taken `RUNS_WITHIN`.
+const RUNS: usize = 9;
+const RUNS_WITHIN: Duration = Duration::from_secs(1);
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// RDF: .nt .nq .ttl .trig .rdf, also .gz and .zst
+    file: PathBuf,
+    /// A directory of .rq files
+    queries: PathBuf,
+    /// The sizes to measure, in copies of the file
+    #[arg(long, value_delimiter = ',', default_values_t = [1])]
+    copies: Vec<u32>,
+    /// The numbers of partitions to measure
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 2])]
+    partitions: Vec<usize>,
+    /// Also run each query in this many other wordings
+    #[arg(long, default_value_t = 0)]
+    variants: u64,
+    /// The cache of all views together. The default is what Virtuoso gets
+    #[arg(long, default_value_t = 2656)]
+    cache_mib: usize,
+    #[command(flatten)]
+    programs: Programs,
+}
+
+struct Query {
+    name: String,
+    text: String,
+}
+
+struct Timed {
+    ms: f64,
+    content: Content,
+}
+
+/// All queries on another server.
+struct Baseline {
+    name: &'static str,
+    load_seconds: f64,
+    timed: Vec<Timed>,
+}
+
+pub fn run(args: Args) -> Result<Figures> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let (queries, lookups, mut figures) = (read_queries(&args.queries)?, lookups(&args.file)?, Figures::new("query"));
+    for copies in &args.copies {
+        let (dataset, mut baselines) = (Dataset::write(&args.file, *copies)?, Vec::new());
+        for peer in args.programs.start(&dataset) {
+            let peer = peer?;
+            let timed = runtime.block_on(time_all(&peer.way(), &queries)).context(peer.name)?;
+            baselines.push(Baseline { name: peer.name, load_seconds: peer.load_seconds, timed });
+        }
+        for partitions in args.partitions.iter().copied() {
+            let (first, facts) = (figures.figures.len(), dataset.facts as f64);
+            runtime.block_on(async {
+                let settings = format!("[view]\ncache_mib = {}\n", args.cache_mib / partitions.max(1));
+                let beam = Beam::start(&dataset.file(), partitions, settings).await?;
+                let [a, b] = of_each(&baselines, |peer| facts / peer.load_seconds);
+                figures.add_compared("loaded and applied", facts / beam.load_seconds, "facts/s", a, b);
+                let way = Way::Sdk(beam.client.clone());
+                let timed = time_all(&way, &queries).await?;
+                compare(&queries, &timed, &baselines, &mut figures);
+                small(&beam, &way, &lookups, &mut figures).await?;
+                for (query, timed) in queries.iter().zip(&timed).filter(|_| args.variants > 0) {
+                    let spread = spread(&way, query, timed, args.variants).await?;
+                    figures.add(format!("{}, worst wording", query.name), spread, "x the best");
+                }
+                anyhow::Ok(())
+            })?;
+            let size = format!("{:.1} M in {partitions}", facts / 1e6);
+            figures.figures[first..].iter_mut().for_each(|figure| figure.name = format!("{size}: {}", figure.name));
+        }
+    }
+    Ok(figures)
+}
+
+fn read_queries(directory: &Path) -> Result<Vec<Query>> {
+    let mut queries = Vec::new();
+    for entry in directory.read_dir().with_context(|| format!("cannot read {}", directory.display()))? {
+        let entry = entry?;
+        if let Some(name) = entry.file_name().to_string_lossy().strip_suffix(".rq") {
+            queries.push(Query { name: name.into(), text: std::fs::read_to_string(entry.path())? });
+        }
+    }
+    ensure!(!queries.is_empty(), "{} has no .rq files", directory.display());
+    queries.sort_by(|a, b| a.name.cmp(&b.name));
+    Ok(queries)
+}
+
+async fn time_all(way: &Way, queries: &[Query]) -> Result<Vec<Timed>> {
+    let mut timed = Vec::new();
+    for query in queries {
+        timed.push(time(way, &query.text, RUNS).await.with_context(|| query.name.clone())?);
+    }
+    Ok(timed)
+}
+
+async fn time(way: &Way, query: &str, runs: usize) -> Result<Timed> {
+    let mut connection = way.connect().await?;
+    let (result, began, mut times) = (connection.ask(query).await?, now(), Vec::new());
+    while times.is_empty() || times.len() < runs && began.elapsed() < RUNS_WITHIN {
+        let sent = now();
+        connection.ask(query).await?;
+        times.push(sent.elapsed());
+    }
+    Ok(Timed { ms: median_ms(times), content: Content::of(query, &result)? })
+}
+
+fn median_ms(mut times: Vec<Duration>) -> f64 {
+    times.sort();
+    times[(times.len() - 1) / 2].as_secs_f64() * 1e3
+}
+
+fn of_each(baselines: &[Baseline], value: impl Fn(&Baseline) -> f64) -> [Option<(&'static str, f64)>; 2] {
+    [0, 1].map(|i| baselines.get(i).map(|peer| (peer.name, value(peer))))
+}
+
+fn compare(queries: &[Query], timed: &[Timed], baselines: &[Baseline], figures: &mut Figures) {
+    for (i, query) in queries.iter().enumerate() {
+        let [a, b] = of_each(baselines, |peer| peer.timed[i].ms);
+        figures.add_compared(&query.name, timed[i].ms, "ms", a, b);
+    }
+    let mean = |timed: &[Timed]| (timed.iter().map(|timed| timed.ms.ln()).sum::<f64>() / timed.len() as f64).exp();
+    let [a, b] = of_each(baselines, |peer| mean(&peer.timed));
+    figures.add_compared("geometric mean", mean(timed), "ms", a, b);
+    for peer in baselines {
+        let differing: Vec<usize> =
+            (0..queries.len()).filter(|i| timed[*i].content != peer.timed[*i].content).collect();
+        figures.add(format!("results equal to {}'s", peer.name), (queries.len() - differing.len()) as f64, "queries");
+        for i in differing {
+            let (name, rows) = (format!("{} differs", queries[i].name), peer.timed[i].content.rows as f64);
+            figures.add_beside(name, timed[i].content.rows as f64, "rows", (peer.name, rows));
+        }
+    }
+}
+
+/// Look-ups, and the first row of all facts.
+async fn small(beam: &Beam, way: &Way, lookups: &[String], figures: &mut Figures) -> Result<()> {
+    for in_flight in [1, 64] {
+        let [rate, _] = way.rate(beam.client.env(), lookups, in_flight, Duration::from_secs(3)).await?;
+        figures.add(format!("look-ups, {in_flight} in flight"), rate, "queries/s");
+    }
+    let mut times = Vec::new();
+    for _ in 0..RUNS {
+        let sent = now();
+        beam.client.query("SELECT * { ?s ?p ?o }", Position::Recent).await?.next().await?;
+        times.push(sent.elapsed());
+    }
+    figures.add("first row of all facts", median_ms(times), "ms");
+    Ok(())
+}
+
+/// The time of the slowest wording, divided by that of the fastest.
+async fn spread(way: &Way, query: &Query, original: &Timed, variants: u64) -> Result<f64> {
+    let mut times = vec![(original.ms, query.text.clone())];
+    for seed in 0..variants {
+        let text = variants::variant(&query.text, seed)?;
+        let timed = time(way, &text, if original.ms < 10.0 { RUNS } else { 2 }).await.with_context(|| text.clone())?;
+        // Which rows are within a limit may be open.
+        let is_limited = text.contains(" LIMIT ") && timed.content.rows == original.content.rows;
+        ensure!(timed.content == original.content || is_limited, "{} has another result as {text}", query.name);
+        times.push((timed.ms, text));
+    }
+    times.sort_by(|a, b| a.0.total_cmp(&b.0));
+    let ((best, _), (worst, text)) = (&times[0], &times[times.len() - 1]);
+    if worst / best > 3.0 {
+        eprintln!("{} takes {worst:.1} ms instead of {best:.1} as {text}", query.name);
+    }
+    Ok(worst / best)
+}

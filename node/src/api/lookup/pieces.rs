@@ -1,0 +1,192 @@
+//! Asks views for the pieces of a query, and for statistics.
+
+use super::{Lookups, in_range};
+use crate::api::fanout::{Question, ranges_of};
+use crate::query::{BATCH_MAX, Pieces, Subjects};
+use crate::remote::view::{Asking, Views};
+use beam_wire::fact::Pattern;
+use beam_wire::message::query::{Estimate, Piece, PieceRows, Traffic, ViewEstimate, ViewPiece};
+use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
+use foldhash::HashMap;
+use futures::future::BoxFuture;
+use std::sync::{Mutex, MutexGuard};
+
+/// The most full replies for one share: about a million rows.
+const CHUNKS_MAX: usize = 96;
+const PATTERNS_MAX: usize = 16_384;
+
+/// The statistics that views have sent.
+#[derive(Default)]
+pub struct Estimates(Mutex<Known>);
+
+/// Each with the number of facts that all views had then.
+type Known = HashMap<Pattern, (u64, Estimate)>;
+
+impl Estimates {
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.0.lock().expect("no holder panics")
+    }
+}
+
+impl<V: Views> Pieces for Lookups<'_, V> {
+    fn run<'a>(
+        &'a self,
+        piece: &'a Piece,
+        subjects: Subjects,
+    ) -> BoxFuture<'a, Result<Option<Vec<PieceRows>>, CallError>> {
+        Box::pin(async move {
+            let point = |key: &[TermId]| match subjects {
+                Subjects::All => None,
+                Subjects::One(subject) => Some(subject.point()),
+                Subjects::Given(column) => Some(key[column].point()),
+            };
+            let mut points: Vec<_> = piece.keys.iter().filter_map(|(_, key)| point(key)).zip(0..).collect();
+            points.sort_unstable();
+            let wanted = if points.is_empty() { vec![Range::ALL] } else { ranges_of(points.iter().map(|p| p.0)) };
+            let answer = self
+                .fanout
+                .ask(
+                    &Rows { at: self.at, piece, points, wanted, views: self.fanout.views().table().len() },
+                    self.deadline,
+                    &self.tally,
+                )
+                .await?;
+            Ok(answer.complete.then_some(answer.found))
+        })
+    }
+
+    fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>, CallError>> {
+        Box::pin(async move {
+            let size: u64 = self.fanout.views().table().iter().map(|view| view.status.facts).sum();
+            let current = |pattern| {
+                self.estimates.known().get(pattern).copied().filter(|(then, _)| then.abs_diff(size) <= size / 64)
+            };
+            let mut found: HashMap<Pattern, _> = patterns.iter().filter_map(|p| Some((*p, current(p)?))).collect();
+            let unknown: Vec<Pattern> =
+                patterns.iter().copied().filter(|pattern| !found.contains_key(pattern)).collect();
+            for asked in unknown.chunks(BATCH_MAX) {
+                let parts =
+                    self.fanout.ask(&Statistics { at: self.at, asked }, self.deadline, &self.tally).await?.found;
+                let mut known = self.estimates.known();
+                if known.len() >= PATTERNS_MAX {
+                    known.clear();
+                }
+                for (i, pattern) in asked.iter().enumerate() {
+                    let estimate = parts.iter().skip(i).step_by(asked.len()).fold(Estimate::default(), unite);
+                    known.insert(*pattern, (size, estimate));
+                    found.insert(*pattern, (size, estimate));
+                }
+            }
+            Ok(patterns.iter().map(|pattern| found[pattern].1).collect())
+        })
+    }
+
+    fn take_traffic(&self) -> Vec<Traffic> {
+        self.tally.take_traffic()
+    }
+}
+
+/// Partitions have different subjects. They share an object the more likely, the more facts it has.
+fn unite(a: Estimate, b: &Estimate) -> Estimate {
+    let unshared = a.objects.min(b.objects) as f64 * b.objects as f64 / b.subjects.max(b.objects).max(1) as f64;
+    Estimate {
+        facts: a.facts + b.facts,
+        subjects: a.subjects + b.subjects,
+        objects: a.objects.max(b.objects) + unshared as u64,
+    }
+}
+
+struct Rows<'a> {
+    at: Version,
+    piece: &'a Piece,
+    /// The position of each key by the point of its subject; empty if that is not given.
+    points: Vec<(Point, usize)>,
+    wanted: Vec<Range>,
+    /// Each may send one reply that is not full.
+    views: usize,
+}
+
+impl Question for Rows<'_> {
+    type Call = ViewPiece;
+    type Found = PieceRows;
+
+    fn asking(&self) -> Asking {
+        Asking::Query
+    }
+
+    fn at(&self) -> Version {
+        self.at
+    }
+
+    fn space(&self) -> Option<Space> {
+        Some(Space::Subject)
+    }
+
+    fn wanted(&self) -> &[Range] {
+        &self.wanted
+    }
+
+    fn limit(&self) -> usize {
+        CHUNKS_MAX + self.views
+    }
+
+    fn request(&self, range: Range) -> ViewPiece {
+        let Piece { sparql, default_graphs, named_graphs, given, keys, returned, .. } = self.piece;
+        let keys = match self.points.is_empty() {
+            true => keys.clone(),
+            false => in_range(&self.points, range, |(point, _)| *point).iter().map(|(_, i)| keys[*i].clone()).collect(),
+        };
+        let (sparql, given, returned) = (sparql.clone(), given.clone(), returned.clone());
+        let (default_graphs, named_graphs) = (default_graphs.clone(), named_graphs.clone());
+        let piece = Piece { sparql, default_graphs, named_graphs, given, keys, returned, ..*self.piece };
+        ViewPiece { at: self.at, range, piece }
+    }
+
+    fn take(&self, _: &ViewPiece, rows: PieceRows) -> Result<Vec<PieceRows>, CallError> {
+        let (count, ids) = (rows.keys.len(), rows.ids.len() / size_of::<TermId>());
+        let fits = |column: &[u32], end: usize| column.len() == count && column.iter().all(|i| (*i as usize) < end);
+        let is_valid = rows.columns.len() == self.piece.returned.len()
+            && rows.columns.iter().all(|column| fits(column, ids))
+            && fits(&rows.keys, self.piece.keys.len())
+            && rows.counts.len() == if self.piece.counted { count } else { 0 };
+        match count {
+            0 => Ok(Vec::new()),
+            _ if is_valid => Ok(vec![rows]),
+            _ => Err(CallError::elsewhere(Code::Internal, "the view sent rows that do not fit the piece")),
+        }
+    }
+}
+
+struct Statistics<'a> {
+    at: Version,
+    asked: &'a [Pattern],
+}
+
+impl Question for Statistics<'_> {
+    type Call = ViewEstimate;
+    type Found = Estimate;
+
+    fn asking(&self) -> Asking {
+        Asking::Count
+    }
+
+    fn at(&self) -> Version {
+        self.at
+    }
+
+    fn space(&self) -> Option<Space> {
+        Some(Space::Subject)
+    }
+
+    fn wanted(&self) -> &[Range] {
+        &[Range::ALL]
+    }
+
+    fn request(&self, range: Range) -> ViewEstimate {
+        ViewEstimate { at: self.at, range, patterns: self.asked.to_vec() }
+    }
+
+    fn take(&self, _: &ViewEstimate, estimate: Estimate) -> Result<Vec<Estimate>, CallError> {
+        Ok(vec![estimate])
+    }
+}

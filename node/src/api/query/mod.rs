@@ -1,0 +1,202 @@
+//! Everything that a query does: resolve its version, run it here or in a view ([`whole`]), and stream the result.
+
+mod registry;
+mod resume;
+mod whole;
+
+pub use registry::Registry;
+
+use crate::api::ApiRole;
+use crate::api::fanout::Tally;
+use crate::api::lookup::Lookups;
+use crate::query::engine::{Event, Options, Remote, execute};
+use crate::query::{Limits, Query, QueryError, Reads, Rights, parse_query};
+use crate::remote::view::{RemoteViews, Views};
+use async_fn_stream::try_fn_stream;
+use beam_wire::message::Call;
+use beam_wire::message::api::{ApiQuery, ApiRead, QueryReply};
+use beam_wire::message::query::{ApiExplain, ApiQueries, QueryPlan, ViewQuery, Wanted};
+use beam_wire::message::scope::{ApiQueryScoped, Scope};
+use beam_wire::quic::Handle;
+use beam_wire::{CallError, Position, Version};
+use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+use tokio::time::Instant;
+
+/// The calls with which a query is made.
+pub(super) trait Answered: Call<Reply = QueryReply> {
+    /// The caller is a transaction, and needs to know which facts the answer depends on.
+    const READS: bool;
+
+    /// The query, what its relative IRIs are relative to, and the position to read.
+    fn asked(&self) -> (&str, Option<&str>, Position);
+
+    /// What it sees and may use.
+    fn scope(&self) -> &Scope {
+        &UNRESTRICTED
+    }
+}
+
+/// The scope of calls that have none.
+pub(super) static UNRESTRICTED: Scope = Scope { dataset: None, read: None, write: None, memory_bytes: None };
+
+impl Answered for ApiQueryScoped {
+    const READS: bool = false;
+
+    fn asked(&self) -> (&str, Option<&str>, Position) {
+        self.query.asked()
+    }
+
+    fn scope(&self) -> &Scope {
+        &self.scope
+    }
+}
+
+impl Answered for ApiQuery {
+    const READS: bool = false;
+
+    fn asked(&self) -> (&str, Option<&str>, Position) {
+        (&self.sparql, self.base_iri.as_deref(), self.position)
+    }
+}
+
+impl Answered for ApiRead {
+    const READS: bool = true;
+
+    fn asked(&self) -> (&str, Option<&str>, Position) {
+        (&self.sparql, self.base_iri.as_deref(), self.position)
+    }
+}
+
+/// The chunks of a result that a query may hold while it waits for its reader.
+const CHUNKS_HELD: usize = 16;
+/// Longer texts may not fit into a request to a view.
+const FORWARDED_BYTES_MAX: usize = 512 << 10;
+
+/// A query as it was asked.
+struct Asked {
+    sparql: String,
+    base_iri: Option<String>,
+    position: Position,
+    scope: Scope,
+    wanted: Wanted,
+    reads: bool,
+}
+
+impl Asked {
+    fn new<C: Answered>(request: &C, wanted: Wanted) -> Asked {
+        let ((sparql, base_iri, position), scope) = (request.asked(), request.scope().clone());
+        Asked { sparql: sparql.into(), base_iri: base_iri.map(Into::into), position, scope, wanted, reads: C::READS }
+    }
+
+    fn parse(&self) -> Result<Query, QueryError> {
+        let mut query = parse_query(&self.sparql, self.base_iri.as_deref())?;
+        self.scope.dataset.iter().try_for_each(|dataset| query.set_dataset(dataset))?;
+        Ok(query)
+    }
+}
+
+/// An event, with the version and with the requests and hedges so far.
+type Progress = (Event, Version, [u32; 2]);
+
+impl ApiRole {
+    /// Answers a query: a head, rows or triples, for transactions the hashes of what was read, and a summary.
+    pub(super) async fn query<C: Answered>(&self, mut call: Handle<C>, deadline: Instant) -> Result<(), CallError> {
+        let asked = Asked::new(&call.request, Wanted::Result);
+        let (entry, mut events) =
+            (self.queries.enter(&call.peer.hello.name, &asked.sparql), self.events(asked, deadline));
+        let answering = async {
+            while let Some((event, version, [requests, hedges])) = events.try_next().await? {
+                match event {
+                    Event::Head(shape) => call.reply(&QueryReply::Head { version, shape }).await?,
+                    Event::Rows(rows) => call.reply_encoded(&rows).await?,
+                    Event::End(summary) => {
+                        if C::READS {
+                            let (fine, coarse) = (summary.reads.hashes(), summary.reads.coarsened().hashes());
+                            call.reply(&QueryReply::Reads { fine, coarse }).await?;
+                        }
+                        call.reply(&QueryReply::Summary { facts_fetched: summary.facts, requests, hedges }).await?;
+                    }
+                }
+            }
+            Ok(())
+        };
+        entry.run(answering).await
+    }
+
+    pub(super) async fn explain(&self, mut call: Handle<ApiExplain>, deadline: Instant) -> Result<(), CallError> {
+        let asked = Asked::new(&call.request.query, if call.request.analyze { Wanted::Analysis } else { Wanted::Plan });
+        let (entry, mut events) =
+            (self.queries.enter(&call.peer.hello.name, &asked.sparql), self.events(asked, deadline));
+        let answering = async {
+            while let Some((Event::End(summary), version, _)) = events.try_next().await? {
+                call.reply(&QueryPlan { version, operators: summary.plan }).await?;
+            }
+            Ok(())
+        };
+        entry.run(answering).await
+    }
+
+    pub(super) async fn list_queries(&self, mut call: Handle<ApiQueries>) -> Result<(), CallError> {
+        let _admitted = self.status_calls.enter()?;
+        let cancel = |id| self.queries.cancel(id).into_iter().collect();
+        for query in call.request.cancel.map_or_else(|| self.queries.list(), cancel) {
+            call.reply(&query).await?;
+        }
+        Ok(())
+    }
+
+    fn events(&self, asked: Asked, deadline: Instant) -> BoxStream<'_, Result<Progress, CallError>> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let is_whole = !asked.reads && asked.sparql.len() <= FORWARDED_BYTES_MAX && self.has_whole_views();
+            let (parsed, limits) =
+                ((!is_whole).then(|| asked.parse()).transpose()?, self.limits(&asked.scope, deadline)?);
+            let Asked { sparql, base_iri, position, scope, wanted, reads } = asked;
+            // The version comes first: calls that wait for the log hold no slot.
+            let at = self.resolve(position, deadline).await?;
+            let mut admitted = self.admit(at, deadline).await?;
+            // The result of a transaction's query is checked by the hashes of what it has read, so it need not be repeatable.
+            let repeatable = matches!(position, Position::Exact(_)) && !reads;
+            let tally = if wanted == Wanted::Analysis { Tally::detailed() } else { Tally::default() };
+            let source = Lookups { tally, ..self.source(at, deadline) };
+            let data = Remote { source: &source, facts_max: limits.facts_max };
+            let mut events = match &parsed {
+                Some(query) => {
+                    let (version, reads) = (Some(at), reads.then(Reads::default));
+                    let options = Options { wanted, version, repeatable, reads, ..Options::new(&self.env, limits) };
+                    execute(query, &data, options).err_into().boxed()
+                }
+                None => {
+                    let scope = Scope { memory_bytes: Some(limits.memory_bytes_max as u64), ..scope };
+                    self.in_a_view(
+                        ViewQuery { at, sparql, base_iri, scope, wanted, repeatable },
+                        deadline,
+                        &source.tally,
+                    )
+                }
+            };
+            while let Some(event) =
+                self.env.timeout_at(deadline, events.try_next()).await.map_err(|_| QueryError::Deadline)??
+            {
+                if let Event::Head(_) = event {
+                    admitted.evaluated(CHUNKS_HELD);
+                }
+                out.emit((event, at, [source.tally.requests() as u32, source.tally.hedges() as u32])).await;
+            }
+            Ok(())
+        }))
+    }
+
+    /// The facts of one version.
+    pub(super) fn source(&self, at: Version, deadline: Instant) -> Lookups<'_, RemoteViews> {
+        let runs_pieces = self.views.table().iter().all(|view| view.record.runs_queries());
+        let ApiRole { fanout, terms, estimates, .. } = self;
+        Lookups { fanout, terms, estimates, at, runs_pieces, deadline, tally: Tally::default() }
+    }
+
+    /// What a query may use until its deadline.
+    pub(super) fn limits(&self, scope: &Scope, deadline: Instant) -> Result<Limits, CallError> {
+        let own = &self.options.limits;
+        let memory_bytes_max = scope.memory_bytes.unwrap_or(u64::MAX).min(own.memory_bytes_max as u64) as usize;
+        Ok(Limits { deadline: Some(deadline), memory_bytes_max, rights: Rights::of(scope)?, ..own.clone() })
+    }
+}

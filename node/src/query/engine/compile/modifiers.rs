@@ -1,0 +1,123 @@
+//! Compiles SELECT, DISTINCT, ORDER BY, LIMIT and GROUP BY.
+
+use super::block::Block;
+use super::{Compiler, is_ordered};
+use crate::query::QueryError;
+use crate::query::engine::Result;
+use crate::query::engine::batch::BATCH_ROWS;
+use crate::query::engine::bits::Bits;
+use crate::query::engine::plan::{Aggregation, Function, Group, Modifier, Node, Sort};
+use crate::query::expressions::Aggregate;
+use crate::query::expressions::tree::of_order;
+use oxrdf::Variable;
+use spargebra::algebra::{AggregateExpression, AggregateFunction, Expression, GraphPattern, OrderExpression};
+
+impl Compiler<'_> {
+    /// A projection is no operator: the variables that it hides get numbers of their own.
+    pub(super) fn project(
+        &mut self,
+        variables: &[Variable],
+        inner: impl FnOnce(&mut Self) -> Result<Block>,
+    ) -> Result<Block> {
+        let scope = variables.iter().map(|variable| (variable.clone(), self.var(variable))).collect();
+        let outer = std::mem::replace(&mut self.scope, scope);
+        let (kept, block): (Bits, _) =
+            (self.scope.values().copied().collect(), self.substituting(Bits::default(), inner)?);
+        self.scope = outer;
+        Ok(Block { certain: &block.certain & &kept, maybe: &block.maybe & &kept, ..block })
+    }
+
+    pub(super) fn distinct(&mut self, pattern: &GraphPattern) -> Result<Block> {
+        // If only selected variables are sorted, duplicates are dropped first.
+        if let GraphPattern::Project { inner, variables } = pattern
+            && let GraphPattern::OrderBy { inner, expression } = &**inner
+            && expression.iter().all(|key| matches!(of_order(key), Expression::Variable(v) if variables.contains(v)))
+        {
+            let block = self.project(variables, |this| this.pattern(inner))?;
+            let block = self.without_duplicates(block)?;
+            return self.sort(block, expression);
+        }
+        self.pattern(pattern).and_then(|block| self.without_duplicates(block))
+    }
+
+    fn without_duplicates(&mut self, mut block: Block) -> Result<Block> {
+        self.bind_graph(&mut block)?;
+        let vars = &block.maybe | &self.each_graph;
+        Ok(self.sealed(block, &vars.clone(), |this, input| {
+            let ordered = is_ordered(&input);
+            this.modified(input, Modifier::Distinct { vars, ordered })
+        }))
+    }
+
+    pub(super) fn sort(&mut self, mut block: Block, order: &[OrderExpression]) -> Result<Block> {
+        let (pushable, mut keys) = (block.certain.clone(), Vec::new());
+        for key in order {
+            keys.push((self.computed(&mut block, of_order(key))?, matches!(key, OrderExpression::Desc(_))));
+        }
+        let sort = Modifier::Sort(Sort { keys, limit: usize::MAX });
+        Ok(self.sealed(block, &pushable, |this, input| this.modified(input, sort)))
+    }
+
+    pub(super) fn slice(&mut self, inner: &GraphPattern, skip: usize, take: usize) -> Result<Block> {
+        let block = self.pattern(inner)?;
+        Ok(self.sealed(block, &Bits::default(), |this, input| {
+            let mut input = this.repeatable(input);
+            if let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input {
+                sort.limit = skip.saturating_add(take);
+                if let Node::Join(join) = &mut **input
+                    && sort.limit <= BATCH_ROWS
+                    && !this.cx.options.repeatable
+                {
+                    join.top = Some(sort.clone());
+                }
+            }
+            // A piece also returns the rows that it cannot sort.
+            if this.cx.is_piece { input } else { this.modified(input, Modifier::Slice { skip, take }) }
+        }))
+    }
+
+    pub(super) fn group(
+        &mut self,
+        inner: &GraphPattern,
+        variables: &[Variable],
+        aggregates: &[(Variable, AggregateExpression)],
+    ) -> Result<Block> {
+        let mut group = Group { keys: variables.iter().map(|v| self.var(v)).collect(), aggregates: Vec::new() };
+        let results: Vec<_> = aggregates.iter().map(|(result, _)| self.var(result)).collect();
+        let mut block = self.project(variables, |this| {
+            let mut block = this.pattern(inner)?;
+            this.bind_graph(&mut block)?;
+            let solution = block.maybe.clone();
+            for ((_, aggregate), result) in aggregates.iter().zip(results.iter().copied()) {
+                let (function, argument, distinct) = match aggregate {
+                    AggregateExpression::CountSolutions { distinct } => (Function::Count, None, distinct),
+                    AggregateExpression::FunctionCall { name, expr, distinct } => {
+                        (function(name)?, Some(this.computed(&mut block, expr)?), distinct)
+                    }
+                };
+                let distinct =
+                    distinct.then(|| argument.map_or_else(|| solution.clone(), |var| Bits::from_iter([var])));
+                group.aggregates.push(Aggregation { function, argument, distinct, result });
+            }
+            Ok(block)
+        })?;
+        block.maybe |= &results.into_iter().collect();
+        block.reads_graph &= !variables.is_empty();
+        Ok(self.sealed(block, &group.keys.clone(), |this, input| {
+            // Even a sum depends on the order of its rows, if they have floating-point numbers.
+            let only_counts = group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
+            let input = if only_counts { input } else { this.repeatable(input) };
+            this.modified(input, Modifier::Group(group))
+        }))
+    }
+}
+
+fn function(name: &AggregateFunction) -> Result<Function> {
+    match name {
+        AggregateFunction::Count => Ok(Function::Count),
+        AggregateFunction::Sample => Ok(Function::Sample),
+        name => Aggregate::of(name)
+            .map(Function::Other)
+            .ok_or_else(|| QueryError::Unsupported(format!("unknown function {name}"))),
+    }
+}

@@ -1,0 +1,345 @@
+//! What steps are expected to return and to cost, and which one a join takes next.
+//!
+//! The unit of work is one fact that is scanned into a hash table.
+
+use super::Result;
+use super::bits::Bits;
+use super::context::{Context, lock};
+use super::plan::{Action, Join, Mode, Modifier, Node, Path, Role, Slot, Step, Subquery, Triple};
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::query::Estimate;
+use foldhash::HashMap;
+use std::collections::BTreeSet;
+use std::sync::Mutex;
+
+/// The work of looking up a key in segments, and of sending it to a view instead of receiving a fact.
+const LOCAL_KEY: f64 = 30.0;
+const REMOTE_KEY: f64 = 3.0;
+/// The work of an expression for one row.
+const EXPRESSION: f64 = 8.0;
+/// In a transaction, a scan conflicts with every write of its predicate.
+const CONFLICT: f64 = 1e6;
+/// The share of rows that pass a filter, until that is measured.
+const SELECTIVITY: f64 = 0.3;
+/// For this many of the most promising steps, the `LOOKAHEAD_STEPS` that follow are planned.
+const CANDIDATES: usize = 4;
+const LOOKAHEAD_STEPS: usize = 24;
+/// The patterns of a query for which the statistics of pairs of predicates are used.
+const PAIRS_MAX: usize = 64;
+/// What a step has returned replaces its estimate after this many rows.
+const OBSERVED_MIN: f64 = 200.0;
+
+#[derive(Clone, Copy, Default)]
+pub struct Cost {
+    pub rows: f64,
+    pub work: f64,
+}
+
+/// The statistics of a query's patterns.
+#[derive(Default)]
+pub struct Statistics(Vec<Counts>);
+
+struct Counts {
+    facts: f64,
+    /// By how much a bound subject, predicate and object divide them.
+    divisors: [f64; 3],
+}
+
+impl Statistics {
+    pub async fn of(cx: &Context<'_>, triples: &[[Slot; 3]]) -> Result<Statistics> {
+        let term = |slot| if let Slot::Constant(id) = slot { cx.ids.term_id(id).map(Some) } else { Ok(None) };
+        let mut patterns = Vec::new();
+        for [s, p, o] in triples.iter().copied() {
+            patterns.push(Pattern {
+                subject: term(s)?,
+                predicate: term(p)?,
+                object: term(o)?,
+                graph: GraphPattern::Any,
+            });
+        }
+        let found = ask(cx, patterns.iter().copied().filter(|pattern| pattern.subject.is_none()).collect()).await?;
+        let estimates: Vec<Estimate> =
+            patterns.iter().map(|pattern| found.get(pattern).copied().unwrap_or_else(|| guess(pattern))).collect();
+        let mut statistics = Statistics::new(triples, &estimates);
+        // The subjects of a star most likely come from its smallest pattern.
+        let in_stars =
+            || (0..triples.len()).filter(|i| patterns[*i].subject.is_none() && patterns[*i].predicate.is_some());
+        let pair = |i: usize| {
+            let others = in_stars().take(PAIRS_MAX).filter(|j| triples[*j][0] == triples[i][0]);
+            let first = others
+                .min_by_key(|j| estimates[*j].facts)
+                .filter(|j| *j != i && estimates[*j].facts >= OBSERVED_MIN as u64)?;
+            Some((i, first, Pattern { subject: patterns[first].predicate, ..patterns[i] }))
+        };
+        let pairs: Vec<_> = in_stars().take(PAIRS_MAX).filter_map(pair).collect();
+        let found = ask(cx, pairs.iter().map(|(.., pair)| *pair).collect()).await?;
+        for (i, first, pair) in pairs {
+            if let Some(joint) = found.get(&pair) {
+                let fanout = joint.facts.max(1) as f64 / estimates[first].subjects.max(1) as f64;
+                statistics.0[i].divisors[0] = (estimates[i].facts as f64 / fanout).max(1.0);
+            }
+        }
+        Ok(statistics)
+    }
+
+    fn new(triples: &[[Slot; 3]], estimates: &[Estimate]) -> Statistics {
+        let distinct = |estimate: &Estimate| [estimate.subjects, 20, estimate.objects].map(|n| n.max(1) as f64);
+        let mut domains: HashMap<_, f64> = HashMap::default();
+        for (slots, estimate) in triples.iter().zip(estimates).filter(|(slots, _)| slots[1].var().is_none()) {
+            for (slot, distinct) in slots.iter().zip(distinct(estimate)) {
+                domains.entry(slot.var()).and_modify(|most| *most = most.max(distinct)).or_insert(distinct);
+            }
+        }
+        // The values of a variable may all be among the pattern's, or be spread over all that it has in any pattern.
+        let divisor = |slot: Slot, own: f64| (own * domains.get(&slot.var()).map_or(own, |all| all.max(own))).sqrt();
+        let counts = triples.iter().zip(estimates).map(|(slots, estimate)| Counts {
+            facts: estimate.facts as f64,
+            divisors: std::array::from_fn(|i| divisor(slots[i], distinct(estimate)[i])),
+        });
+        Statistics(counts.collect())
+    }
+}
+
+async fn ask(cx: &Context<'_>, asked: BTreeSet<Pattern>) -> Result<HashMap<Pattern, Estimate>> {
+    let asked = Vec::from_iter(asked);
+    let found = if asked.is_empty() { Vec::new() } else { cx.data.estimates(asked.clone()).await? };
+    Ok(asked.into_iter().zip(found).collect())
+}
+
+/// What is assumed of a pattern without statistics.
+fn guess(pattern: &Pattern) -> Estimate {
+    let (facts, subjects, objects) = match [pattern.subject, pattern.predicate, pattern.object].map(|t| t.is_some()) {
+        [true, _, true] => (1, 1, 1),
+        [true, true, false] => (2, 1, 2),
+        [true, false, false] => (10, 1, 10),
+        [false, _, true] => (100, 100_000, 20_000),
+        [false, true, false] => (100_000, 100_000, 20_000),
+        [false, false, false] => (10_000_000, 1_000_000, 500_000),
+    };
+    Estimate { facts, subjects, objects }
+}
+
+/// The work of looking up a key.
+pub fn key_work(cx: &Context<'_>) -> f64 {
+    if cx.data.dictionary().is_some() { LOCAL_KEY } else { REMOTE_KEY }
+}
+
+impl Triple {
+    /// The facts for one row that binds these variables.
+    pub fn fanout(&self, cx: &Context<'_>, bound: &Bits) -> f64 {
+        let Counts { facts, divisors } = &cx.statistics.0[self.number];
+        let is_bound = |i: &usize| self.slots[*i].var().is_some_and(|var| bound.contains(var));
+        (0..3).filter(is_bound).fold(*facts, |facts, i| facts / divisors[i])
+    }
+
+    pub fn facts(&self, cx: &Context<'_>) -> f64 {
+        cx.statistics.0[self.number].facts
+    }
+
+    fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
+        let found = rows * self.fanout(cx, bound);
+        let conflicts = cx.reads.is_some() && !self.slots[0].is_given(bound) && !self.slots[2].is_given(bound);
+        let read = (rows * LOCAL_KEY).min(self.facts(cx) + rows);
+        Cost { rows: found, work: read + found + if conflicts { CONFLICT } else { 0.0 } }
+    }
+}
+
+impl Path {
+    /// The nodes that are reached from one at an end.
+    pub fn fanout(&self, cx: &Context<'_>, end: usize) -> f64 {
+        let fanout = |triple: &Triple, is_object: bool| {
+            triple.fanout(cx, &triple.slots[2 * usize::from(is_object)].var().into_iter().collect())
+        };
+        let steps = self.edges.iter().filter_map(|e| Some(fanout(e.triple.as_ref()?, e.inverse != (end == 1))));
+        1.0 + (8.0 * steps.sum::<f64>().powi(4)).min(self.facts(cx))
+    }
+
+    fn facts(&self, cx: &Context<'_>) -> f64 {
+        self.edges.iter().filter_map(|edge| Some(edge.triple.as_ref()?.facts(cx))).sum()
+    }
+
+    fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
+        let [forward, backward] = [0, 1].map(|end| self.fanout(cx, end));
+        let (walked, found) = match self.ends.map(|end| end.is_given(bound)) {
+            [true, true] => (forward.min(backward), SELECTIVITY),
+            [true, false] => (forward, forward),
+            [false, true] => (backward, backward),
+            [false, false] => {
+                let nodes = if self.may_be_empty { self.any.facts(cx) } else { 0.0 };
+                [nodes + self.facts(cx) * forward; 2].into()
+            }
+        };
+        Cost { rows: rows * found, work: rows * walked * LOCAL_KEY }
+    }
+}
+
+impl Subquery {
+    /// Of computing it for these rows' keys, and of computing all of it.
+    pub fn costs(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> [Cost; 2] {
+        [self.node.cost(cx, &(bound & &self.pushable), rows), self.node.cost(cx, &(bound & &self.forced), 1.0)]
+    }
+}
+
+impl Step {
+    pub fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
+        let each = |fanout: f64, work: f64| Cost { rows: rows * fanout, work: rows * work };
+        let joined = |size: f64| if self.binds.meets(bound) { size.min(SELECTIVITY) } else { size };
+        match &self.action {
+            Action::Triple(triple) => triple.cost(cx, bound, rows),
+            Action::Path(path) => path.cost(cx, bound, rows),
+            Action::Values(values) => each(joined(values.len as f64), 1.0 + joined(values.len as f64)),
+            Action::Union(branches) => branches.iter().fold(Cost::default(), |sum, branch| {
+                let cost = branch.cost(cx, bound, rows);
+                Cost { rows: sum.rows + cost.rows, work: sum.work + cost.work }
+            }),
+            Action::Subquery(Subquery { role: Role::Graphs, .. }) if self.binds.meets(bound) => each(1.0, 0.0),
+            Action::Subquery(subquery) => {
+                let [keyed, all] = subquery.costs(cx, bound, rows);
+                let found = if subquery.pushable.meets(bound) { keyed.rows } else { rows * joined(all.rows) };
+                Cost { rows: found, work: keyed.work.min(all.work + rows) + found }
+            }
+            Action::Correlated { pattern, mode, .. } => {
+                let Cost { rows: found, work } = pattern.cost(cx, bound, rows);
+                match mode {
+                    // As late as possible, also after steps that only seem not to drop rows.
+                    Mode::Optional => Cost { rows: found.max(1.2 * rows), work },
+                    Mode::Exists(_) => Cost { rows: rows / 2.0, work },
+                    Mode::Mark(_) => Cost { rows, work },
+                }
+            }
+            Action::Filter(_) => each(SELECTIVITY, EXPRESSION),
+            Action::Bind(..) | Action::Unpack { .. } => each(1.0, 3.0 * EXPRESSION),
+            Action::Copy { .. } => each(1.0, 0.0),
+        }
+    }
+}
+
+impl Node {
+    pub fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
+        let (input, modifier) = match self {
+            Node::Join(join) => return join.cost(cx, bound, rows),
+            Node::Modified { input, modifier, .. } => (input.cost(cx, bound, rows), modifier),
+        };
+        let rows = match modifier {
+            Modifier::Group(group) if group.keys.is_subset(bound) => rows,
+            Modifier::Group(_) | Modifier::Distinct { .. } => (input.rows / 2.0).max(input.rows.min(rows)),
+            Modifier::Sort(sort) => input.rows.min(sort.limit as f64),
+            Modifier::Slice { take, .. } => input.rows.min(*take as f64),
+            Modifier::Construct { templates, .. } => input.rows * templates.len() as f64,
+            Modifier::Describe { .. } => input.rows * 10.0,
+        };
+        Cost { rows, work: input.work + input.rows }
+    }
+}
+
+/// What a join remembers while it runs.
+#[derive(Default)]
+pub struct Choices {
+    /// By the pending steps, the bound variables and the magnitude of the rows.
+    best: Mutex<HashMap<(Bits, Bits, i32), Choice>>,
+    /// The rows that went in and came out, by step and bound variables.
+    observed: Mutex<Observed>,
+}
+
+type Observed = HashMap<(usize, Bits), [f64; 2]>;
+
+/// The next step, and the cost of all pending ones for one row.
+type Choice = (usize, Cost);
+
+impl Join {
+    pub fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
+        match &self.steps[..] {
+            [] => Cost { rows, work: 0.0 },
+            [only] => only.cost(cx, bound, rows),
+            _ => {
+                let (_, each) = self.best(cx, &self.all(), bound, rows);
+                Cost { rows: rows * each.rows, work: rows * each.work }
+            }
+        }
+    }
+
+    /// The step to take next, of at least one.
+    pub fn choose(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> usize {
+        let ranked = self.ranked(cx, &lock(&self.choices.observed), pending, bound, rows);
+        match ranked[..] {
+            // For a few rows, planning would take longer than any mistake.
+            [(step, cost), ..] if ranked.len() == 1 || self.steps[step].mentions.meets(bound) && cost.rows < 50.0 => {
+                step
+            }
+            _ => self.best(cx, pending, bound, rows).0,
+        }
+    }
+
+    /// Notes how many rows a step has returned.
+    pub fn observe(&self, step: usize, bound: &Bits, input: usize, output: usize) {
+        if (input as f64) < OBSERVED_MIN {
+            return;
+        }
+        let mut observed = lock(&self.choices.observed);
+        let seen = observed.entry((step, bound & &self.steps[step].mentions)).or_default();
+        if input as f64 >= seen[0] {
+            lock(&self.choices.best).clear();
+        }
+        *seen = [seen[0] + input as f64, seen[1] + output as f64];
+    }
+
+    fn best(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> Choice {
+        let rows = rows.clamp(1.0, 1e15);
+        let key = (pending.clone(), bound & &self.mentions, rows.log(8.0) as i32);
+        *lock(&self.choices.best).entry(key).or_insert_with(|| {
+            let observed = lock(&self.choices.observed);
+            let ranked = self.ranked(cx, &observed, pending, bound, rows).into_iter().take(CANDIDATES);
+            let planned = ranked.map(|first| (first.0, self.greedy(cx, &observed, pending, bound, first)));
+            let (step, total) = planned.min_by(|a, b| a.1.work.total_cmp(&b.1.work)).expect("a step is pending");
+            (step, Cost { rows: total.rows / rows, work: total.work / rows })
+        })
+    }
+
+    /// The cost of the pending steps if the first is given, and then always the most promising one is taken.
+    fn greedy(&self, cx: &Context<'_>, observed: &Observed, pending: &Bits, bound: &Bits, first: Choice) -> Cost {
+        let (mut pending, mut bound, (mut step, mut total)) = (pending.clone(), bound.clone(), first);
+        for _ in 0..LOOKAHEAD_STEPS {
+            pending = pending.without(step);
+            bound |= &self.steps[step].binds;
+            let ready = self.ready(cx, observed, &pending, &bound, total.rows.clamp(1.0, 1e15));
+            let Some((next, cost)) = ready.min_by(by_promise) else { break };
+            (step, total) = (next, Cost { rows: cost.rows, work: total.work + cost.work });
+        }
+        total
+    }
+
+    fn ranked(&self, cx: &Context<'_>, observed: &Observed, pending: &Bits, bound: &Bits, rows: f64) -> Vec<Choice> {
+        let mut ready: Vec<Choice> = self.ready(cx, observed, pending, bound, rows).collect();
+        ready.sort_by(by_promise);
+        if ready.is_empty() {
+            // Only when it is estimated without what its seed will bind.
+            ready.extend(pending.iter().next().map(|step| (step, self.steps[step].cost(cx, bound, rows))));
+        }
+        ready
+    }
+
+    fn ready(
+        &self,
+        cx: &Context<'_>,
+        observed: &Observed,
+        pending: &Bits,
+        bound: &Bits,
+        rows: f64,
+    ) -> impl Iterator<Item = Choice> {
+        pending.iter().filter(|step| self.steps[*step].is_ready(bound, pending)).map(move |step| {
+            let mut cost = self.steps[step].cost(cx, bound, rows);
+            if !observed.is_empty()
+                && let Some([input, output]) = observed.get(&(step, bound & &self.steps[step].mentions))
+            {
+                cost.rows = rows * output / input;
+            }
+            (step, cost)
+        })
+    }
+}
+
+/// Each row that a step returns will be a key of later ones.
+fn by_promise((_, a): &Choice, (_, b): &Choice) -> std::cmp::Ordering {
+    let score = |cost: &Cost| cost.work + cost.rows * 2.0 * LOCAL_KEY;
+    score(a).total_cmp(&score(b))
+}

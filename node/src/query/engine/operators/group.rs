@@ -1,0 +1,210 @@
+//! GROUP BY and DISTINCT, by hashing.
+
+use crate::query::engine::Result;
+use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, WEIGHT};
+use crate::query::engine::bits::Bits;
+use crate::query::engine::context::Cx;
+use crate::query::engine::expression::Integers;
+use crate::query::engine::ids::{Id, UNBOUND};
+use crate::query::engine::plan::{Aggregation, Function, Group};
+use crate::query::engine::spill::Overflow;
+use crate::query::engine::table::KeySet;
+use crate::query::engine::texts::{Slices, borrow};
+use crate::query::expressions::{Accumulator, Aggregate};
+use async_fn_stream::try_fn_stream;
+use futures::TryStreamExt;
+use oxrdf::vocab::xsd;
+use oxrdf::{Literal, TermRef};
+use std::borrow::Cow;
+
+/// The memory of an accumulator without its texts.
+const ACCUMULATOR_BYTES: usize = 192;
+
+/// Gives rows their counts as weights. A row is repeated if its count is too large for one.
+pub fn weights(rows: Batch, counts: &[u64]) -> Batch {
+    const MAX: u64 = UNBOUND as u64 - 1;
+    let parts =
+        |(row, count): (u32, u64)| (0..count.div_ceil(MAX)).map(move |i| (row, (count - i * MAX).min(MAX) as Id));
+    let (repeated, weights): (Vec<u32>, _) = (0..).zip(counts.iter().copied()).flat_map(parts).unzip();
+    rows.gather(&repeated).with(WEIGHT, weights)
+}
+
+pub fn distinct<'a>(cx: Cx<'a>, input: Rows<'a>, vars: &'a Bits, ordered: bool) -> Rows<'a> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let mut inputs = vec![input];
+        while let Some(mut input) = inputs.pop() {
+            let (mut seen, mut overflow) = (KeySet::new(vars), Overflow::default());
+            let mut held = cx.memory.hold("its distinct rows");
+            while let Some(mut batch) = input.try_next().await? {
+                cx.work(batch.len).await;
+                if !ordered {
+                    batch = overflow.divert(cx, batch, &seen, vars, seen.bytes())?;
+                }
+                let new = seen.unseen(&batch);
+                held.resize(seen.bytes())?;
+                if new.len > 0 {
+                    out.emit(new).await;
+                }
+            }
+            inputs.extend(overflow.read());
+        }
+        Ok(())
+    }))
+}
+
+impl Group {
+    /// The variables that it needs.
+    pub fn reads(&self) -> Bits {
+        let mut vars = self.keys.with(WEIGHT);
+        for aggregate in &self.aggregates {
+            vars |= &aggregate.distinct.clone().unwrap_or_else(|| aggregate.argument.into_iter().collect());
+        }
+        vars
+    }
+
+    /// Without keys, there is one group even if there are no rows: the seed.
+    pub fn run<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>, seed: Batch) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let mut inputs = vec![input];
+            while let Some(mut input) = inputs.pop() {
+                let (mut keys, mut groups, mut overflow) =
+                    (KeySet::new(&self.keys), Batch::default(), Overflow::default());
+                let mut states: Vec<State<'_>> = self.aggregates.iter().map(|a| State::new(a, &self.keys)).collect();
+                let (mut held, mut bytes) = (cx.memory.hold("its groups"), 0);
+                while let Some(batch) = input.try_next().await? {
+                    cx.work(batch.len).await;
+                    let batch = overflow.divert(cx, batch, &keys, &self.keys, bytes)?;
+                    let (numbers, added) = keys.insert(&batch);
+                    groups.append(batch.gather_only(&added, &self.keys));
+                    for state in &mut states {
+                        state.grow(groups.len);
+                        state.add(cx, &batch, &numbers).await?;
+                    }
+                    bytes = keys.bytes() + groups.bytes() + states.iter().map(State::bytes).sum::<usize>();
+                    held.resize(bytes)?;
+                }
+                if self.keys.is_empty() {
+                    groups = seed.clone();
+                }
+                for first in (0..groups.len).step_by(BATCH_ROWS) {
+                    let numbers = first..groups.len.min(first + BATCH_ROWS);
+                    let mut batch = groups.slice(numbers.clone());
+                    for state in &mut states {
+                        state.grow(groups.len);
+                        let results = numbers.clone().map(|group| state.finish(cx, group)).collect::<Result<_>>()?;
+                        batch = batch.with(state.aggregation.result, results);
+                    }
+                    out.emit(batch).await;
+                }
+                inputs.extend(overflow.read());
+            }
+            Ok(())
+        }))
+    }
+}
+
+/// One aggregate of all groups.
+struct State<'a> {
+    aggregation: &'a Aggregation,
+    seen: Option<KeySet>,
+    /// The count, the id of the sample, or the sum of the integers that fit.
+    numbers: Vec<i64>,
+    /// For all other terms. None after a row without a value.
+    accumulators: Vec<Option<Accumulator>>,
+    text_bytes: usize,
+    integers: Integers,
+}
+
+impl<'a> State<'a> {
+    fn new(aggregation: &'a Aggregation, keys: &Bits) -> State<'a> {
+        let (numbers, accumulators, integers) = Default::default();
+        let seen = aggregation.distinct.as_ref().map(|vars| KeySet::new(&(vars | keys)));
+        State { aggregation, seen, numbers, accumulators, text_bytes: 0, integers }
+    }
+
+    fn grow(&mut self, groups: usize) {
+        let function = &self.aggregation.function;
+        self.numbers.resize(groups, if matches!(function, Function::Sample) { UNBOUND.into() } else { 0 });
+        if let Function::Other(aggregate) = function {
+            self.accumulators.resize_with(groups, || Some(aggregate.start()));
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        let seen = self.seen.as_ref().map_or(0, KeySet::bytes);
+        seen + size_of_val(&*self.numbers) + self.accumulators.len() * ACCUMULATOR_BYTES + self.text_bytes
+    }
+
+    async fn add(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<()> {
+        let argument: Bits = self.aggregation.argument.into_iter().collect();
+        let (batch, groups): (Cow<'_, Batch>, Cow<'_, [u32]>) = match &mut self.seen {
+            Some(seen) => {
+                let (_, new) = seen.insert(batch);
+                (Cow::Owned(batch.gather_only(&new, &argument)), new.iter().map(|row| groups[*row as usize]).collect())
+            }
+            None => (Cow::Borrowed(batch), groups.into()),
+        };
+        let (weights, values) = (batch.weights(), self.aggregation.argument.map(|var| batch.column(var)));
+        let value = |row: usize| values.as_ref().map_or(0, |values| values[row]);
+        let Function::Other(aggregate) = &self.aggregation.function else {
+            let counts = matches!(self.aggregation.function, Function::Count);
+            for row in (0..batch.len).filter(|row| value(*row) != UNBOUND) {
+                match &mut self.numbers[groups[row] as usize] {
+                    count if counts => *count += i64::from(weights[row]),
+                    sample if *sample == i64::from(UNBOUND) => *sample = value(row).into(),
+                    _ => {}
+                }
+            }
+            return Ok(());
+        };
+        let mut slices = Slices::new(&batch, argument);
+        while let Some((rows, texts)) = slices.next(cx).await? {
+            for row in rows {
+                let (group, weight) = (groups[row] as usize, weights[row]);
+                let (Some(encoded), Some(accumulator)) = (texts.get(value(row)), &mut self.accumulators[group]) else {
+                    self.accumulators[group] = None;
+                    continue;
+                };
+                let times = match aggregate {
+                    Aggregate::Sum if add_integer(&mut self.numbers[group], encoded, weight).is_some() => continue,
+                    Aggregate::Extreme(_) => 1,
+                    _ => weight as usize,
+                };
+                if let Aggregate::Concat(separator) = aggregate {
+                    self.text_bytes += times * (encoded.len() + separator.len());
+                    if self.text_bytes > cx.memory.max {
+                        return Err(cx.memory.exceeded("the texts of GROUP_CONCAT"));
+                    }
+                }
+                std::iter::repeat_n(texts.term(value(row))?, times).for_each(|term| accumulator.accumulate(term));
+            }
+        }
+        Ok(())
+    }
+
+    fn finish(&mut self, cx: Cx<'_>, group: usize) -> Result<Id> {
+        let number = self.numbers[group];
+        match self.aggregation.function {
+            Function::Count => self.integers.id(cx, number),
+            Function::Sample => Ok(number as Id),
+            Function::Other(_) => {
+                let Some(mut accumulator) = self.accumulators[group].take() else { return Ok(UNBOUND) };
+                if number > 0 {
+                    accumulator.accumulate(Literal::from(number).into());
+                }
+                let result =
+                    accumulator.finish().map(|term| crate::query::expressions::marks::plain(&term).into_owned());
+                result.map_or(Ok(UNBOUND), |term| cx.ids.add(term))
+            }
+        }
+    }
+}
+
+/// Adds a positive integer, so that a sum of zero means that there was none.
+fn add_integer(sum: &mut i64, encoded: &[u8], weight: u32) -> Option<()> {
+    let TermRef::Literal(literal) = borrow(encoded)? else { return None };
+    let number =
+        literal.value().parse().ok().filter(|number: &i64| *number > 0 && literal.datatype() == xsd::INTEGER)?;
+    *sum = sum.checked_add(number.checked_mul(weight.into())?)?;
+    Some(())
+}

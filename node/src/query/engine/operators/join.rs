@@ -1,0 +1,161 @@
+//! Takes each batch through the steps of a join, depth first, so that it holds a few batches for each step.
+
+use super::nested::{correlate, join_with};
+use crate::query::engine::Result;
+use crate::query::engine::batch::{Batch, Rows, Var, WEIGHT, coalesce, later};
+use crate::query::engine::bits::Bits;
+use crate::query::engine::context::Cx;
+use crate::query::engine::ids::UNBOUND;
+use crate::query::engine::piece::Star;
+use crate::query::engine::plan::{Action, Join, Slot, Step};
+use crate::query::engine::table::Table;
+use crate::query::engine::texts::Slices;
+use async_fn_stream::try_fn_stream;
+use beam_wire::TermId;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use oxrdf::Term;
+
+/// A step at work on one batch.
+struct Frame<'a> {
+    rows: Rows<'a>,
+    /// What it has returned, split by what is bound.
+    parts: Vec<Batch>,
+    /// The steps that follow.
+    pending: Bits,
+    /// The step, and the variables and rows of its input.
+    input: Option<(usize, Bits, usize)>,
+    returned: usize,
+    /// It holds no ids between its batches.
+    is_scan: bool,
+}
+
+impl Join {
+    pub fn run<'a>(&'a self, cx: Cx<'a>, seed: Batch, mut needed: Bits) -> Rows<'a> {
+        let is_volatile =
+            |step: &Step| matches!(&step.action, Action::Bind(_, e) | Action::Filter(e) if e.uses.volatile);
+        if self.steps.iter().any(is_volatile) {
+            needed = needed.without(WEIGHT);
+        }
+        let rows = try_fn_stream(move |out| async move {
+            let (rows, pending, constants) = (seed.into_rows(), self.all(), cx.ids.end());
+            let mut stack = vec![Frame { rows, parts: Vec::new(), pending, input: None, returned: 0, is_scan: false }];
+            while let (depth, Some(frame)) = (stack.len(), stack.last_mut()) {
+                if let Some(batch) = frame.parts.pop() {
+                    let next = self.advance(cx, batch, &frame.pending, &needed)?;
+                    stack.push(next);
+                    continue;
+                }
+                if self.releases && depth == 2 && frame.is_scan && cx.ids.bytes() > cx.memory.max / 4 {
+                    cx.caches.clear();
+                    cx.ids.release(constants)?;
+                }
+                let Some(batch) = frame.rows.try_next().await? else {
+                    frame
+                        .input
+                        .iter()
+                        .for_each(|(step, bound, rows)| self.observe(*step, bound, *rows, frame.returned));
+                    stack.pop();
+                    continue;
+                };
+                frame.returned += batch.len;
+                cx.work(batch.len).await;
+                match frame.pending.is_empty() {
+                    true => out.emit(batch.keep(&needed)).await,
+                    // Expressions keep the order of rows.
+                    false if frame.pending.iter().all(|i| self.steps[i].is_expression()) => frame.parts.push(batch),
+                    false => frame.parts = batch.split(&self.mentioned_by(&frame.pending)),
+                }
+            }
+            Ok(())
+        });
+        cx.measure(self.number, rows.boxed())
+    }
+
+    /// Begins the next step for a batch.
+    fn advance<'a>(&'a self, cx: Cx<'a>, batch: Batch, pending: &Bits, needed: &Bits) -> Result<Frame<'a>> {
+        let batch = batch.keep(&(needed | &self.mentioned_by(pending)));
+        let (bound, len) = (batch.vars(), batch.len);
+        let chosen = self.choose(cx, pending, &bound, len as f64);
+        let (step, star) = (&self.steps[chosen], Star::around(cx, self, chosen, pending, &bound)?);
+        let pending = star.as_ref().map_or_else(|| pending.without(chosen), |star| pending - &star.steps);
+        let needed = needed | &self.mentioned_by(&pending);
+        let is_scan = matches!(&step.action, Action::Triple(triple) if !triple.is_merged());
+        let (rows, input) = match star {
+            Some(star) => {
+                star.steps
+                    .without(chosen)
+                    .iter()
+                    .for_each(|other| cx.note_piece(self.steps[other].number, step.number));
+                (star.join(cx, batch, needed), None)
+            }
+            None => (step.run(cx, batch, needed), Some((chosen, bound, len))),
+        };
+        let rows = cx.measure(step.number, coalesce(rows, len));
+        Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_scan })
+    }
+}
+
+impl Step {
+    fn run<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
+        let on = &batch.vars() & &self.mentions;
+        match &self.action {
+            Action::Triple(triple) => triple.join(cx, batch, needed),
+            Action::Path(path) => {
+                let table = Table::new(batch, &on);
+                join_with(path.pairs(cx, table.keys()), table, needed)
+            }
+            Action::Values(values) => join_with(values.clone().into_rows(), Table::new(batch, &on), needed),
+            Action::Union(branches) => {
+                let run = move |i: usize| branches[i].run(cx, batch.clone(), needed.clone());
+                stream::iter(0..branches.len()).flat_map(run).boxed()
+            }
+            Action::Subquery(subquery) => later(subquery.join(cx, self, batch, needed)),
+            Action::Correlated { pattern, tag, mode } => {
+                correlate(cx, Table::new(batch, &on), pattern, *tag, *mode, needed)
+            }
+            Action::Filter(condition) => stream::once(condition.filter(cx, batch)).boxed(),
+            Action::Bind(var, expression) => Box::pin(stream::once(async move {
+                let values = expression.values(cx, &batch).await?;
+                Ok(batch.bind(*var, values))
+            })),
+            Action::Copy { to, .. } if on.contains(*to) => batch.into_rows(),
+            Action::Copy { from, to } => {
+                let node = |id: &_| Ok(if cx.is_node(*id)? { *id } else { UNBOUND });
+                let nodes: Result<_> = batch.column(*from).iter().map(node).collect();
+                stream::iter([nodes.map(|nodes| batch.with(*to, nodes))]).boxed()
+            }
+            Action::Unpack { term, parts } if parts.iter().all(|part| part.is_given(&on)) => {
+                stream::iter([pack(cx, batch, *term, parts)]).boxed()
+            }
+            Action::Unpack { term, parts } => stream::once(unpack(cx, batch, *term, parts)).boxed(),
+        }
+    }
+}
+
+fn pack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch> {
+    let [s, p, o] = parts.map(|part| part.column(&batch));
+    let id =
+        |row: usize| Ok(TermId::of_triple([cx.ids.term_id(s[row])?, cx.ids.term_id(p[row])?, cx.ids.term_id(o[row])?]));
+    let terms: Vec<TermId> = (0..batch.len).map(id).collect::<Result<_>>()?;
+    Ok(batch.bind(term, cx.ids.number(terms)?))
+}
+
+async fn unpack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch> {
+    let (batch, mut unpacked) = (cx.filter_by_kind(batch, term, TermId::is_triple)?, Batch::default());
+    let mut slices = Slices::new(&batch, Bits::from_iter([term]));
+    while let Some((rows, texts)) = slices.next(cx).await? {
+        let mut columns = [const { Vec::new() }; 3];
+        for row in rows.clone() {
+            let Term::Triple(triple) = texts.term(batch.cell(term, row))? else {
+                return Err(crate::query::QueryError::term_missing());
+            };
+            for (column, part) in
+                columns.iter_mut().zip([triple.subject.into(), triple.predicate.into(), triple.object])
+            {
+                column.push(cx.ids.add(part)?);
+            }
+        }
+        unpacked.append(Slot::bind_all(batch.slice(rows), parts.iter().copied().zip(columns)));
+    }
+    Ok(unpacked)
+}

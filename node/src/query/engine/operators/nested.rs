@@ -1,0 +1,108 @@
+//! Steps that run a pattern of their own: OPTIONAL, EXISTS, MINUS and sub-selects.
+
+use super::cache::{Key, Of};
+use crate::query::engine::Result;
+use crate::query::engine::batch::{Batch, Rows, Var};
+use crate::query::engine::bits::Bits;
+use crate::query::engine::context::Cx;
+use crate::query::engine::ids::UNBOUND;
+use crate::query::engine::plan::{Join, Mode, Role, Step, Subquery};
+use crate::query::engine::table::{KeySet, Table};
+use async_fn_stream::try_fn_stream;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use oxrdf::Literal;
+
+/// Joins a stream with a table. Rows of the stream may leave variables of its key unbound.
+pub fn join_with(mut rows: Rows<'_>, table: Table, needed: Bits) -> Rows<'_> {
+    if table.rows.is_unit() {
+        return rows;
+    }
+    Box::pin(try_fn_stream(move |out| async move {
+        while let Some(batch) = rows.try_next().await? {
+            for part in batch.split(table.on()) {
+                let on = table.on() & &part.vars();
+                let by_fewer = (on != *table.on()).then(|| Table::new(table.rows.clone(), &on));
+                for joined in by_fewer.as_ref().unwrap_or(&table).join(&part, &needed) {
+                    out.emit(joined).await;
+                }
+            }
+        }
+        Ok(())
+    }))
+}
+
+/// Runs a pattern once for all keys of a table.
+pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode: Mode, needed: Bits) -> Rows<'a> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let (keys, is_optional) = (table.keys(), matches!(mode, Mode::Optional));
+        let (mut matched, mut missing) = (vec![false; keys.len], keys.len);
+        let added = if is_optional { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
+        let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), added.with(tag));
+        while (is_optional || missing > 0)
+            && let Some(batch) = rows.try_next().await?
+        {
+            let keys = batch.column(tag).into_owned();
+            missing -= keys.iter().filter(|key| !std::mem::replace(&mut matched[**key as usize], true)).count();
+            if is_optional {
+                for joined in table.expand(&batch, keys, &needed) {
+                    out.emit(joined).await;
+                }
+            }
+        }
+        let mut exists = vec![false; table.rows.len];
+        for key in (0..matched.len()).filter(|key| matched[*key]) {
+            table.rows_of(key).iter().for_each(|row| exists[*row as usize] = true);
+        }
+        let rest = match mode {
+            Mode::Optional => table.rows.filter(|row| !exists[row]),
+            Mode::Exists(wanted) => table.rows.filter(|row| exists[row] == wanted),
+            Mode::Mark(var) => {
+                let ids = [cx.ids.add(Literal::from(false))?, cx.ids.add(Literal::from(true))?];
+                table.rows.with(var, exists.into_iter().map(|exists| ids[usize::from(exists)]).collect())
+            }
+        };
+        out.emit(rest.keep(&needed)).await;
+        Ok(())
+    }))
+}
+
+impl Subquery {
+    pub async fn join<'a>(&'a self, cx: Cx<'a>, step: &Step, batch: Batch, needed: Bits) -> Result<Rows<'a>> {
+        let on = &batch.vars() & &step.mentions;
+        let pushed = &on & &self.pushable;
+        // Without pushed variables all are kept, so that a LIMIT chooses its rows once, whatever is needed of them.
+        let vars = if self.pushable.is_empty() { step.mentions.clone() } else { &(&needed & &step.mentions) | &on };
+        if matches!(self.role, Role::Graphs) && !on.is_empty() {
+            return Ok(batch.into_rows());
+        }
+        // In a transaction, keys make a smaller read set.
+        let by_keys = on.meets(&self.forced) || cx.reads.is_some() && !pushed.is_empty();
+        if !by_keys && !batch.is_unit() {
+            let costs =
+                (!self.pushable.is_empty()).then(|| self.costs(cx, &on, batch.len as f64).map(|cost| cost.work));
+            let key = Key { of: Of::Subquery(step.number), on: on.clone(), vars: vars.clone() };
+            if let Some(cached) = cx.caches.get(cx, key, costs, || self.run(cx, Batch::of(1), &on, &vars)).await? {
+                return Ok(cached.join(batch, needed));
+            }
+        }
+        let rows = self.run(cx, KeySet::new(&pushed).unseen(&batch), &on, &vars);
+        Ok(join_with(rows, Table::new(batch, &on), needed))
+    }
+
+    fn run<'a>(&'a self, cx: Cx<'a>, keys: Batch, on: &Bits, vars: &Bits) -> Rows<'a> {
+        let vars = vars.clone();
+        match &self.role {
+            Role::Plain | Role::Graphs => self.node.run(cx, keys, &vars),
+            Role::EachKey => {
+                stream::iter(0..keys.len).flat_map(move |i| self.node.run(cx, keys.slice(i..i + 1), &vars)).boxed()
+            }
+            Role::Overlap(shared) => {
+                let shared = shared & on;
+                let overlapping = move |batch: Batch| {
+                    batch.gather(&batch.rows_where(|row| shared.iter().any(|var| batch.cell(var, row) != UNBOUND)))
+                };
+                self.node.run(cx, keys, &vars).map_ok(overlapping).boxed()
+            }
+        }
+    }
+}

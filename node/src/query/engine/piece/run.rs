@@ -1,0 +1,89 @@
+//! Runs a piece on the data of a view.
+
+use crate::query::engine::Result;
+use crate::query::engine::batch::{BATCH_ROWS, Batch, KEY, Rows, Var, WEIGHT, coalesce};
+use crate::query::engine::bits::Bits;
+use crate::query::engine::compile::compile;
+use crate::query::engine::context::{Context, Cx, Options};
+use crate::query::engine::data::{Data, Graphs};
+use crate::query::engine::ids::UNBOUND;
+use crate::query::engine::operators::weights;
+use crate::query::engine::table::KeySet;
+use crate::query::{QueryError, parse};
+use async_fn_stream::try_fn_stream;
+use beam_wire::message::query::{Piece, PieceRows};
+use beam_wire::{CallError, Code};
+use futures::stream::{BoxStream, TryStreamExt};
+
+/// Rows are counted until there are this many distinct ones. The api node adds up the counts.
+const COUNTED_MAX: usize = 8 * BATCH_ROWS;
+
+/// Runs a piece. `data` has only the subjects of its share and range.
+pub fn execute_piece<'a>(piece: &'a Piece, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<PieceRows>> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let named = piece.named_graphs.clone().map_or(Graphs::Named, Graphs::Only);
+        let mut cx = Context::new(data, options, [Graphs::Only(piece.default_graphs.clone()), named]);
+        cx.is_piece = true;
+        let compiled = compile(&mut cx, &parse::parse_query(&piece.sparql, None)?.0).await?;
+        let var = |name: &String| compiled.names.iter().position(|own| own == name).ok_or_else(invalid);
+        let returned: Vec<Var> = piece.returned.iter().map(var).collect::<Result<_>>()?;
+        let mut seed = Batch::of(piece.keys.len());
+        for (i, name) in piece.given.iter().enumerate() {
+            let terms: Option<Vec<_>> = piece.keys.iter().map(|(_, key)| key.get(i).copied()).collect();
+            seed.columns.push((var(name)?, cx.ids.number(terms.ok_or_else(invalid)?)?));
+        }
+        if !piece.given.is_empty() {
+            seed = seed.with(KEY, piece.keys.iter().map(|(number, _)| *number).collect());
+        }
+        let vars: Bits = returned.iter().copied().chain([KEY]).collect();
+        let mut rows = match piece.counted {
+            true => count(compiled.root.run(&cx, seed, &vars.with(WEIGHT)), vars),
+            false => coalesce(compiled.root.run(&cx, seed, &vars), BATCH_ROWS),
+        };
+        while let Some(batch) = rows.try_next().await? {
+            out.emit(encode(&cx, &batch, &returned)?).await;
+        }
+        Ok(())
+    }))
+}
+
+fn invalid() -> QueryError {
+    CallError::never(Code::Invalid, "the variables of a piece are not those of its patterns").into()
+}
+
+fn count(mut rows: Rows<'_>, vars: Bits) -> Rows<'_> {
+    Box::pin(try_fn_stream(move |out| async move {
+        loop {
+            let (mut keys, mut distinct, mut counts) = (KeySet::new(&vars), Batch::default(), Vec::new());
+            while distinct.len < COUNTED_MAX
+                && let Some(batch) = rows.try_next().await?
+            {
+                let (numbers, added) = keys.insert(&batch);
+                distinct.append(batch.gather_only(&added, &vars));
+                counts.resize(distinct.len, 0);
+                numbers.iter().zip(batch.weights()).for_each(|(i, weight)| counts[*i as usize] += u64::from(weight));
+            }
+            let mut counted = weights(distinct, &counts).into_rows();
+            while let Some(batch) = counted.try_next().await? {
+                out.emit(batch).await;
+            }
+            if counts.len() < COUNTED_MAX {
+                return Ok(());
+            }
+        }
+    }))
+}
+
+fn encode(cx: Cx<'_>, batch: &Batch, returned: &[Var]) -> Result<PieceRows> {
+    let (mut seen, mut ids, mut columns) = (KeySet::new(&Bits::from_iter([KEY])), Vec::new(), Vec::new());
+    for var in returned {
+        let column = batch.get(*var).filter(|column| !column.contains(&UNBOUND)).ok_or_else(invalid)?;
+        let (positions, added) = seen.insert(&Batch::of(batch.len).with(KEY, column.to_vec()));
+        for row in added {
+            ids.extend_from_slice(&cx.ids.term_id(column[row as usize])?.0);
+        }
+        columns.push(positions);
+    }
+    let keys = batch.get(KEY).map_or_else(|| vec![0; batch.len], <[_]>::to_vec);
+    Ok(PieceRows { ids: ids.into(), keys, columns, counts: batch.get(WEIGHT).unwrap_or_default().to_vec() })
+}

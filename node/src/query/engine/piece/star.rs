@@ -1,0 +1,239 @@
+//! Cuts pieces out of a join, and fetches their rows.
+
+use super::ALL_SHARES;
+use crate::query::algebra::rename_expression;
+use crate::query::engine::Result;
+use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, Var, WEIGHT};
+use crate::query::engine::bits::Bits;
+use crate::query::engine::context::Cx;
+use crate::query::engine::expression::Expression;
+use crate::query::engine::operators::join_with;
+use crate::query::engine::plan::{Action, Join, Mode, Slot, Step, Triple};
+use crate::query::engine::table::Table;
+use crate::query::source::Subjects;
+use crate::query::{QueryError, parse};
+use async_fn_stream::try_fn_stream;
+use beam_wire::TermId;
+use beam_wire::message::query::{Piece, PieceRows};
+use oxrdf::Variable;
+use spargebra::algebra::GraphPattern;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The rows that the first share should have, and later ones at most.
+const FIRST_ROWS: f64 = BATCH_ROWS as f64 / 8.0;
+const SHARE_ROWS: f64 = BATCH_ROWS as f64 * 16.0;
+/// Keys for which a look-up is faster than a piece, which must be parsed.
+const LOOKUP_KEYS: usize = BATCH_ROWS.div_ceil(128);
+/// The ids of keys and the text of a request, which has 1 MiB at most, and the steps of a star.
+const IDS_MAX: usize = 32_768;
+const TEXT_BYTES_MAX: usize = 64 << 10;
+const STEPS_MAX: usize = 16;
+
+/// Patterns with the same subject.
+pub struct Star {
+    /// The steps of its join that it replaces.
+    pub steps: Bits,
+    subject: Slot,
+    text: String,
+    /// ORDER BY and LIMIT, if the piece is a whole join of which only the first rows are needed.
+    top: String,
+    vars: Bits,
+    /// The rows that are expected for a key.
+    fanout: f64,
+}
+
+impl Star {
+    /// One pattern as a piece; none if a look-up is better.
+    pub fn of(cx: Cx<'_>, triple: &Triple, keys: &Batch) -> Result<Option<Star>> {
+        let is_small = match triple.slots[0].is_given(&keys.vars()) {
+            true => keys.len <= LOOKUP_KEYS,
+            false => triple.slots[2].var().is_none() && triple.facts(cx) <= LOOKUP_KEYS as f64,
+        };
+        if is_small { Ok(None) } else { Star::begin(cx, triple, &keys.vars()) }
+    }
+
+    fn begin(cx: Cx<'_>, triple: &Triple, bound: &Bits) -> Result<Option<Star>> {
+        // An object without a predicate is found in the object space.
+        if cx.data.pieces().is_none() || triple.slots.map(|slot| slot.is_given(bound)) == [false, false, true] {
+            return Ok(None);
+        }
+        let (text, fanout) = (cx.pattern_text(triple, &name)?, triple.fanout(cx, bound));
+        let star = Star {
+            steps: Bits::default(),
+            subject: triple.slots[0],
+            text,
+            top: String::new(),
+            vars: triple.vars(),
+            fanout,
+        };
+        Ok(Some(star).filter(|star| star.text.len() <= TEXT_BYTES_MAX))
+    }
+
+    /// A step with the pending ones that can run in the same piece; none if there are none.
+    pub fn around(cx: Cx<'_>, join: &Join, first: usize, pending: &Bits, bound: &Bits) -> Result<Option<Star>> {
+        // A read set needs the keys of each pattern.
+        let (Action::Triple(triple), None) = (&join.steps[first].action, &cx.reads) else { return Ok(None) };
+        let Some(mut star) = Star::begin(cx, triple, bound)? else { return Ok(None) };
+        star.steps.insert(first);
+        let alone = star.text.len();
+        for i in pending.without(first).iter() {
+            if let Action::Triple(other) = &join.steps[i].action
+                && star.takes(other)
+                && triple.slots[1].var().is_none()
+                && star.add(&cx.pattern_text(other, &name)?)
+            {
+                star.fanout *= other.fanout(cx, &(bound | &star.vars)).max(0.5);
+                star.vars |= &other.vars();
+                star.steps.insert(i);
+            }
+        }
+        for i in (pending - &star.steps).iter().take(4 * STEPS_MAX) {
+            if join.steps[i].is_ready(&(bound | &star.vars), &(pending - &star.steps)) {
+                star.add_condition(cx, i, &join.steps[i], bound)?;
+            }
+        }
+        if let Some(sort) = join.top.as_ref().filter(|_| bound.is_empty() && star.steps == join.all()) {
+            let key =
+                |(var, descends): &(Var, bool)| format!("{}(?{}) ", if *descends { "DESC" } else { "ASC" }, name(*var));
+            star.top = format!(" ORDER BY {}LIMIT {}", sort.keys.iter().map(key).collect::<String>(), sort.limit);
+            star.fanout = star.fanout.min(FIRST_ROWS);
+        }
+        Ok(Some(star).filter(|star| star.text.len() + star.top.len() > alone))
+    }
+
+    fn takes(&self, triple: &Triple) -> bool {
+        triple.slots[0] == self.subject && triple.slots[1].var().is_none()
+    }
+
+    fn add(&mut self, text: &str) -> bool {
+        let fits = self.text.lines().count() < STEPS_MAX && self.text.len() + text.len() <= TEXT_BYTES_MAX;
+        if fits {
+            self.text += " .\n";
+            self.text += text;
+        }
+        fits
+    }
+
+    fn add_condition(&mut self, cx: Cx<'_>, position: usize, step: &Step, bound: &Bits) -> Result<()> {
+        let others = &step.mentions - &self.vars;
+        match &step.action {
+            // The step stays pending, for the rows whose terms the view lacks.
+            Action::Filter(condition) if others.is_empty() => drop(filter_text(condition).map(|text| self.add(&text))),
+            Action::Correlated { pattern, mode: Mode::Exists(exists), .. } if !others.meets(bound) => {
+                let keyword = if *exists { "EXISTS" } else { "NOT EXISTS" };
+                if let [Step { action: Action::Triple(triple), .. }] = &pattern.steps[..]
+                    && self.takes(triple)
+                    && self.add(&format!("FILTER {keyword} {{ {} }}", cx.pattern_text(triple, &name)?))
+                {
+                    self.steps.insert(position);
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub fn join(self, cx: Cx<'_>, batch: Batch, needed: Bits) -> Rows<'_> {
+        let on = &batch.vars() & &self.vars;
+        let vars = &(&needed - &batch.vars()) | &on;
+        let table = Table::new(batch, &on);
+        join_with(self.matches(cx, table.keys(), vars), table, needed)
+    }
+
+    /// Distinct keys, each with the values of `vars` in its matches.
+    pub fn matches(self, cx: Cx<'_>, keys: Batch, vars: Bits) -> Rows<'_> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let views = cx.data.pieces().expect("a star is made only if there are");
+            let returned: Vec<Var> = (&(&vars & &self.vars) - &keys.vars()).iter().collect();
+            let counted = vars.contains(WEIGHT) && !self.vars.is_subset(&vars);
+            let together = IDS_MAX / keys.columns.len().max(1);
+            for first in (0..keys.len).step_by(together) {
+                let keys = keys.slice(first..keys.len.min(first + together));
+                let (mut piece, subjects) = self.piece(cx, &keys, &returned, counted)?;
+                let mut wanted = if counted || keys.len > 1 { SHARE_ROWS } else { FIRST_ROWS };
+                let expected = if counted && returned.is_empty() { 1.0 } else { self.fanout * keys.len as f64 };
+                let (mut from, mut width) =
+                    (ALL_SHARES.start, (ALL_SHARES.end - ALL_SHARES.start) as f64 * wanted / expected);
+                while from < ALL_SHARES.end {
+                    piece.share = [from, from.saturating_add((width as u64).max(1)).min(ALL_SHARES.end)];
+                    width = (piece.share[1] - from) as f64;
+                    let Some(chunks) = views.run(&piece, subjects).await? else {
+                        width = Some(width / 8.0).filter(|width| *width > 1e9).ok_or_else(too_many)?;
+                        continue;
+                    };
+                    let rows: usize = chunks.iter().map(|chunk| chunk.keys.len()).sum();
+                    let mut held = cx.memory.hold("the rows of a piece");
+                    held.resize(rows * (4 + 21 * returned.len()))?;
+                    cx.facts.fetch_add(rows as u64, Relaxed);
+                    for chunk in chunks {
+                        out.emit(decode(cx, chunk, &keys, &returned)?).await;
+                    }
+                    wanted = SHARE_ROWS.min(16.0 * wanted);
+                    (from, width) = (piece.share[1], width * (wanted / rows.max(1) as f64).min(256.0));
+                }
+            }
+            Ok(())
+        }))
+    }
+
+    fn piece(&self, cx: Cx<'_>, keys: &Batch, returned: &[Var], counted: bool) -> Result<(Piece, Subjects)> {
+        let key = |row: usize| keys.columns.iter().map(|(_, ids)| cx.ids.term_id(ids[row])).collect::<Result<_>>();
+        let piece = Piece {
+            sparql: format!("SELECT * {{ {} }}{}", self.text, self.top),
+            default_graphs: cx.default_graphs.listed().unwrap_or_default().to_vec(),
+            named_graphs: cx.named_graphs.listed().map(<[_]>::to_vec),
+            share: [ALL_SHARES.start, ALL_SHARES.end],
+            given: keys.columns.iter().map(|(var, _)| name(*var)).collect(),
+            keys: (0..keys.len).map(|row| Ok((row as u32, key(row)?))).collect::<Result<_>>()?,
+            returned: returned.iter().copied().map(name).collect(),
+            counted,
+        };
+        let subjects = match self.subject {
+            Slot::Constant(id) => Subjects::One(cx.ids.term_id(id)?),
+            Slot::Var(var) => {
+                keys.columns.iter().position(|(own, _)| *own == var).map_or(Subjects::All, Subjects::Given)
+            }
+        };
+        Ok((piece, subjects))
+    }
+}
+
+fn too_many() -> QueryError {
+    QueryError::TooLarge {
+        what: "the patterns of a single subject have millions of rows".into(),
+        advice: "match its predicates with many values in branches of a UNION",
+    }
+}
+
+fn name(var: Var) -> String {
+    format!("v{var}")
+}
+
+/// None if the view would not read the same expression, or if all filters of a star could exceed the limits of the parser.
+fn filter_text(condition: &Expression) -> Option<String> {
+    let mut expression = Some(condition.source.clone()).filter(|_| !condition.uses.is_local)?;
+    // By way of names that no query has.
+    let interim = |var: &Var| Variable::new_unchecked(format!("_: {var}"));
+    let names = &condition.uses.names;
+    names.iter().for_each(|(old, var)| rename_expression(&mut expression, old, &interim(var)));
+    names
+        .iter()
+        .for_each(|(_, var)| rename_expression(&mut expression, &interim(var), &Variable::new_unchecked(name(*var))));
+    let text = format!("FILTER({expression})");
+    crate::query::syntax::check(&format!("ASK {{ {} }}", text.repeat(2 * STEPS_MAX))).ok()?;
+    let spargebra::Query::Ask { pattern: GraphPattern::Project { inner, .. }, .. } =
+        parse::parse_query(&format!("ASK {{ {text} }}"), None).ok()?.0
+    else {
+        return None;
+    };
+    matches!(*inner, GraphPattern::Filter { expr, .. } if expr == expression).then_some(text)
+}
+
+fn decode(cx: Cx<'_>, chunk: PieceRows, keys: &Batch, returned: &[Var]) -> Result<Batch> {
+    let ids = cx.ids.number(chunk.ids.as_chunks().0.iter().copied().map(TermId))?;
+    let mut batch = keys.gather(&chunk.keys);
+    for (var, positions) in returned.iter().zip(chunk.columns) {
+        batch = batch.with(*var, positions.into_iter().map(|i| ids[i as usize]).collect());
+    }
+    Ok(if chunk.counts.is_empty() { batch } else { batch.with(WEIGHT, chunk.counts) })
+}

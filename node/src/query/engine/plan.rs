@@ -1,0 +1,259 @@
+//! The operators of a query.
+
+use super::batch::{Batch, Var};
+use super::bits::Bits;
+use super::cost::Choices;
+use super::data::Graphs;
+use super::expression::Expression;
+use super::ids::Id;
+use crate::query::expressions::Aggregate;
+
+/// Turns rows that are given, the *seed*, into rows.
+pub enum Node {
+    Join(Join),
+    Modified { number: usize, input: Box<Node>, modifier: Modifier },
+}
+
+/// An operator whose result depends on all rows of its input together.
+pub enum Modifier {
+    Group(Group),
+    /// `ordered`: the order of the input is kept.
+    Distinct {
+        vars: Bits,
+        ordered: bool,
+    },
+    Sort(Sort),
+    Slice {
+        skip: usize,
+        take: usize,
+    },
+    /// A row of `triple` for each row and template.
+    Construct {
+        templates: Vec<[Slot; 3]>,
+        triple: [Var; 3],
+    },
+    /// The facts about the values of variables, and about the blank nodes in these facts.
+    Describe {
+        vars: Bits,
+        facts: Triple,
+    },
+}
+
+pub struct Group {
+    pub keys: Bits,
+    pub aggregates: Vec<Aggregation>,
+}
+
+pub struct Aggregation {
+    pub function: Function,
+    /// None for `*`.
+    pub argument: Option<Var>,
+    /// Rows that agree in these variables count once.
+    pub distinct: Option<Bits>,
+    pub result: Var,
+}
+
+pub enum Function {
+    Count,
+    Sample,
+    Other(Aggregate),
+}
+
+#[derive(Clone)]
+pub struct Sort {
+    /// True for descending.
+    pub keys: Vec<(Var, bool)>,
+    /// No more rows are needed.
+    pub limit: usize,
+}
+
+/// Steps that may run in any order in which each is [ready](Step::is_ready).
+pub struct Join {
+    pub number: usize,
+    pub steps: Vec<Step>,
+    pub mentions: Bits,
+    /// Nothing above it holds ids from one batch to the next.
+    pub releases: bool,
+    /// Only the first rows in this order are needed.
+    pub top: Option<Sort>,
+    pub choices: Choices,
+}
+
+/// Extends, multiplies or drops each row by itself.
+pub struct Step {
+    pub number: usize,
+    pub action: Action,
+    /// The variables that it reads or binds.
+    pub mentions: Bits,
+    /// Those that it usually binds.
+    pub binds: Bits,
+    /// Those that must be bound before.
+    pub needs: Bits,
+    /// The positions of the steps that must run before.
+    pub after: Bits,
+}
+
+pub enum Action {
+    Triple(Triple),
+    Path(Path),
+    Values(Batch),
+    Union(Vec<Join>),
+    Subquery(Subquery),
+    /// Runs a pattern with the bindings of each row. `tag` numbers them meanwhile.
+    Correlated {
+        pattern: Join,
+        tag: Var,
+        mode: Mode,
+    },
+    Filter(Expression),
+    Bind(Var, Expression),
+    /// Binds early what a later filter compares. It never changes the result.
+    Copy {
+        from: Var,
+        to: Var,
+    },
+    /// Takes a triple term apart, or puts it together.
+    Unpack {
+        term: Var,
+        parts: [Slot; 3],
+    },
+}
+
+#[derive(Clone, Copy)]
+pub enum Mode {
+    Optional,
+    /// Keeps the rows that have a match, or those that have none.
+    Exists(bool),
+    /// Binds whether there is a match.
+    Mark(Var),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Slot {
+    Var(Var),
+    Constant(Id),
+}
+
+#[derive(Clone)]
+pub struct Triple {
+    /// Its position in the statistics.
+    pub number: usize,
+    pub slots: [Slot; 3],
+    /// None outside of GRAPH.
+    pub graph: Option<Slot>,
+    pub graphs: Graphs,
+}
+
+/// A property path as an automaton. State 0 is at its subject, state 1 at its object.
+pub struct Path {
+    pub text: String,
+    pub ends: [Slot; 2],
+    pub may_be_empty: bool,
+    pub edges: Vec<Edge>,
+    /// Matches all facts. The patterns of all edges have its subject and object.
+    pub any: Triple,
+    /// Where a walk began, and where it is.
+    pub origin: Var,
+    pub node: Var,
+}
+
+pub struct Edge {
+    pub states: [usize; 2],
+    /// None if it stays at its node.
+    pub triple: Option<Triple>,
+    /// It leads from the object of a fact to its subject.
+    pub inverse: bool,
+    /// Predicates that do not count.
+    pub except: Vec<Id>,
+}
+
+/// Rows that are computed by themselves, and then joined.
+pub struct Subquery {
+    pub node: Box<Node>,
+    /// Variables that may be in its seed, and those that must be if they are bound.
+    pub pushable: Bits,
+    pub forced: Bits,
+    pub role: Role,
+}
+
+pub enum Role {
+    Plain,
+    /// It runs for each key by itself.
+    EachKey,
+    /// The right side of MINUS: rows match only if both bind one of these variables.
+    Overlap(Bits),
+    /// It lists the named graphs, unless the graph is bound.
+    Graphs,
+}
+
+impl Slot {
+    pub fn var(self) -> Option<Var> {
+        if let Slot::Var(var) = self { Some(var) } else { None }
+    }
+
+    pub fn is_given(self, bound: &Bits) -> bool {
+        self.var().is_none_or(|var| bound.contains(var))
+    }
+
+    pub fn column(self, batch: &Batch) -> Vec<Id> {
+        match self {
+            Slot::Var(var) => batch.column(var).into_owned(),
+            Slot::Constant(id) => vec![id; batch.len],
+        }
+    }
+
+    /// Binds slots to columns of terms, and drops the rows in which a slot has another value already.
+    pub fn bind_all(mut batch: Batch, columns: impl IntoIterator<Item = (Slot, Vec<Id>)>) -> Batch {
+        let mut compared = Vec::new();
+        for (slot, column) in columns {
+            match slot {
+                Slot::Var(var) if batch.get(var).is_none() => batch = batch.with(var, column),
+                _ => compared.push((slot.column(&batch), column)),
+            }
+        }
+        if compared.is_empty() { batch } else { batch.filter(|row| compared.iter().all(|(a, b)| a[row] == b[row])) }
+    }
+}
+
+impl Triple {
+    /// Whether several graphs count as one, so that a triple may be found more than once.
+    pub fn is_merged(&self) -> bool {
+        self.graph.is_none() && self.graphs.listed().is_some_and(|graphs| graphs.len() > 1)
+    }
+
+    pub fn vars(&self) -> Bits {
+        self.slots.iter().chain(&self.graph).filter_map(|slot| slot.var()).collect()
+    }
+
+    /// The variables of a pattern without constants.
+    pub fn all_vars(&self) -> [Var; 3] {
+        self.slots.map(|slot| slot.var().expect("it has no constants"))
+    }
+}
+
+impl Step {
+    pub fn is_expression(&self) -> bool {
+        matches!(self.action, Action::Bind(..) | Action::Filter(_))
+    }
+
+    pub fn is_ready(&self, bound: &Bits, pending: &Bits) -> bool {
+        let has_input = match &self.action {
+            Action::Copy { .. } => self.mentions.meets(bound),
+            Action::Unpack { term, parts } => bound.contains(*term) || parts.iter().all(|part| part.is_given(bound)),
+            _ => self.needs.is_subset(bound),
+        };
+        has_input && !self.after.meets(pending)
+    }
+}
+
+impl Join {
+    pub fn all(&self) -> Bits {
+        (0..self.steps.len()).collect()
+    }
+
+    pub fn mentioned_by(&self, steps: &Bits) -> Bits {
+        let mut vars = Bits::default();
+        steps.iter().for_each(|step| vars |= &self.steps[step].mentions);
+        vars
+    }
+}

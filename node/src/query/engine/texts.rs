@@ -1,0 +1,152 @@
+//! The terms of some ids, encoded as on the disk and on the wire.
+
+use super::Result;
+use super::batch::Batch;
+use super::bits::Bits;
+use super::context::Context;
+use super::ids::{Id, UNBOUND};
+use crate::query::QueryError;
+use crate::rdf::convert::to_oxrdf;
+use beam_wire::codec;
+use foldhash::HashMap;
+use oxrdf::{BlankNodeRef, LiteralRef, NamedNodeRef, Term, TermRef};
+use std::ops::Range;
+
+/// The texts that are held at a time, unless a single row has more.
+const BYTES_MAX: usize = if cfg!(test) { 1 << 10 } else { 8 << 20 };
+
+/// Encoded terms by their ids.
+pub struct Texts {
+    bytes: Vec<u8>,
+    spans: HashMap<Id, Range<u32>>,
+    bytes_max: usize,
+}
+
+impl Texts {
+    /// Adds an encoded term.
+    pub fn add(&mut self, id: Id, term: &[u8]) {
+        self.spans.insert(id, self.bytes.len() as u32..(self.bytes.len() + term.len()) as u32);
+        self.bytes.extend_from_slice(term);
+    }
+
+    /// Whether it has too much. Fewer terms are then asked for.
+    pub fn is_full(&self) -> bool {
+        self.bytes.len() > self.bytes_max
+    }
+
+    #[inline]
+    pub(super) fn get(&self, id: Id) -> Option<&[u8]> {
+        self.spans.get(&id).map(|span| &self.bytes[span.start as usize..span.end as usize])
+    }
+
+    pub(super) fn term(&self, id: Id) -> Result<Term> {
+        decode(self.get(id).ok_or_else(QueryError::term_missing)?)
+    }
+}
+
+pub fn decode(encoded: &[u8]) -> Result<Term> {
+    let term = borrow(encoded).map(TermRef::into_owned).or_else(|| to_oxrdf(&codec::decode(encoded).ok()?).ok());
+    term.ok_or_else(QueryError::term_missing)
+}
+
+/// Reads an encoded term without copying it. None for triple terms and texts with a direction.
+#[inline]
+pub fn borrow(encoded: &[u8]) -> Option<TermRef<'_>> {
+    /// The first variants of [`beam_wire::Term`].
+    #[derive(serde::Deserialize)]
+    enum Borrowed<'a> {
+        Iri(&'a str),
+        Blank(&'a str),
+        Literal(&'a str, &'a str),
+        LangLiteral(&'a str, &'a str, Option<u8>),
+    }
+    Some(match codec::take_borrowed(encoded).ok()?.0 {
+        Borrowed::Iri(iri) => NamedNodeRef::new_unchecked(iri).into(),
+        Borrowed::Blank(label) => BlankNodeRef::new_unchecked(label).into(),
+        Borrowed::Literal(text, kind) => LiteralRef::new_typed_literal(text, NamedNodeRef::new_unchecked(kind)).into(),
+        Borrowed::LangLiteral(text, tag, None) => LiteralRef::new_language_tagged_literal_unchecked(text, tag).into(),
+        Borrowed::LangLiteral(..) => return None,
+    })
+}
+
+/// Goes through a batch in slices whose texts fit into memory.
+pub struct Slices<'a> {
+    batch: &'a Batch,
+    vars: Bits,
+    /// Variables whose IRIs and blank nodes are not needed.
+    values: Bits,
+    next: usize,
+    rows: usize,
+}
+
+impl<'a> Slices<'a> {
+    pub fn new(batch: &'a Batch, vars: Bits) -> Slices<'a> {
+        Slices { batch, vars, values: Bits::default(), next: 0, rows: super::batch::BATCH_ROWS }
+    }
+
+    /// Also the literals and triple terms of these variables.
+    pub fn and_values(self, vars: &Bits) -> Slices<'a> {
+        Slices { values: vars - &self.vars, ..self }
+    }
+
+    pub async fn next(&mut self, cx: &Context<'_>) -> Result<Option<(Range<usize>, Texts)>> {
+        while self.next < self.batch.len {
+            let rows = self.next..self.batch.len.min(self.next + self.rows);
+            let bytes_max = if rows.len() == 1 { cx.memory.max.min(1 << 30) } else { BYTES_MAX };
+            let texts = load(cx, self.ids(cx, rows.clone())?, bytes_max).await?;
+            cx.work(8 * rows.len()).await;
+            if !texts.is_full() {
+                self.next = rows.end;
+                return Ok(Some((rows, texts)));
+            }
+            if rows.len() == 1 {
+                return Err(cx.memory.exceeded("the terms of one row"));
+            }
+            self.rows = rows.len().div_ceil(8);
+        }
+        Ok(None)
+    }
+
+    fn ids(&self, cx: &Context<'_>, rows: Range<usize>) -> Result<Vec<Id>> {
+        let mut ids = Vec::new();
+        for (var, column) in &self.batch.columns {
+            let bound = column[rows.clone()].iter().copied().filter(|id| *id != UNBOUND);
+            if self.vars.contains(*var) {
+                ids.extend(bound);
+            } else if self.values.contains(*var) {
+                for id in bound {
+                    ids.extend((!cx.is_node(id)?).then_some(id));
+                }
+            }
+        }
+        ids.sort_unstable();
+        ids.dedup();
+        Ok(ids)
+    }
+}
+
+async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<Texts> {
+    let (mut texts, mut wanted) = (Texts { bytes: Vec::new(), spans: HashMap::default(), bytes_max }, Vec::new());
+    texts.spans.reserve(ids.len());
+    // In a loop of its own, the processor waits for many entries of the dictionary at once.
+    let terms = ids.iter().map(|id| cx.ids.term_id(*id)).collect::<Result<Vec<_>>>()?;
+    cx.ids.with_texts(|own| {
+        for (id, term) in ids.iter().copied().zip(terms) {
+            let start = texts.bytes.len() as u32;
+            if texts.is_full() {
+                break;
+            } else if term.is_inline() && term.encode_inline(&mut texts.bytes) {
+                texts.spans.insert(id, start..texts.bytes.len() as u32);
+            } else if let Some(text) = own.get(&id) {
+                texts.add(id, text);
+            } else {
+                wanted.push((id, term));
+            }
+        }
+    });
+    if !wanted.is_empty() && !texts.is_full() {
+        cx.data.texts(wanted, &mut texts).await?;
+    }
+    let is_missing = texts.spans.len() < ids.len() && !texts.is_full() && !cx.is_piece;
+    if is_missing { Err(QueryError::term_missing()) } else { Ok(texts) }
+}

@@ -1,0 +1,224 @@
+//! Runs queries and pieces, a slice of work at a time.
+//!
+//! Between two pages of its result a query is parked under a *cursor*. So a slow reader holds no thread, no call, and no room in the
+//! connection that all calls of its api node share.
+
+use super::service::ViewService;
+use crate::query::engine::{ALL_SHARES, Event, Options, execute, execute_piece};
+use crate::query::{Limits, MEMORY_BYTES, QueryError, Rights, parse_query};
+use crate::view::query::ViewData;
+use crate::view::refusal::Refusal;
+use async_fn_stream::try_fn_stream;
+use beam_wire::message::Call;
+use beam_wire::message::query::{Estimate, PieceRows, ResultChunk, ViewEstimate, ViewPiece, ViewQuery};
+use beam_wire::quic::Handle;
+use beam_wire::{CallError, Range, Space, Version};
+use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Pauses of the engine and items in the first slice, by which the view's latency is judged, and in later ones.
+const FIRST_STEPS: usize = 4;
+const STEPS: usize = 12;
+/// How often a view shows that it is computing, and how long rows wait for more.
+const HEARTBEAT: Duration = Duration::from_millis(50);
+/// A page ends with the slice in which it reaches this size. The first one ends with its first rows.
+const PAGE_BYTES: usize = 1 << 20;
+/// A query that is parked for longer, or that is the oldest of so many, is dropped. Its api node starts it again.
+const PARKED_MAX: Duration = Duration::from_secs(60);
+const CURSORS_MAX: usize = 1024;
+
+type Work<T> = BoxStream<'static, Result<T, QueryError>>;
+type Parked = BTreeMap<u64, (Instant, Work<ResultChunk>)>;
+
+/// The parked queries of a view; none once it is closed. Clones share them.
+#[derive(Clone)]
+pub struct Cursors(Arc<Mutex<Option<Parked>>>);
+
+impl Default for Cursors {
+    fn default() -> Cursors {
+        Cursors(Arc::new(Mutex::new(Some(Parked::new()))))
+    }
+}
+
+impl Cursors {
+    /// Drops the queries that nobody has come back for.
+    pub fn expire(&self, now: Instant) {
+        self.parked().iter_mut().for_each(|parked| parked.retain(|_, (since, _)| now - *since < PARKED_MAX));
+    }
+
+    /// Drops all queries, now and later: they keep the store open.
+    pub(super) fn close(&self) {
+        *self.parked() = None;
+    }
+
+    pub(super) fn take(&self, cursor: u64) -> Option<Work<ResultChunk>> {
+        self.parked().as_mut()?.remove(&cursor).map(|(_, work)| work)
+    }
+
+    fn park(&self, cursor: u64, now: Instant, work: Work<ResultChunk>) {
+        let Some(parked) = &mut *self.parked() else { return };
+        if parked.len() >= CURSORS_MAX
+            && let Some((_, oldest)) = parked.iter().map(|(cursor, (since, _))| (*since, *cursor)).min()
+        {
+            parked.remove(&oldest);
+        }
+        parked.insert(cursor, (now, work));
+    }
+
+    fn parked(&self) -> MutexGuard<'_, Option<Parked>> {
+        self.0.lock().expect("no holder panics")
+    }
+}
+
+impl ViewService {
+    pub(super) async fn query(self, call: Handle<ViewQuery>) -> Result<(), CallError> {
+        let ViewQuery { at, sparql, base_iri, scope, wanted, repeatable } = call.request.clone();
+        Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
+        self.wait_for(at, call.deadline).await?;
+        let memory_bytes_max = scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
+        let limits = Limits { memory_bytes_max, rights: Rights::of(&scope)?, ..Limits::default() };
+        let (service, options) =
+            (self.detached(), Options { wanted, repeatable, version: Some(at), ..self.options(limits) });
+        let work = try_fn_stream(move |out| async move {
+            let mut query = parse_query(&sparql, base_iri.as_deref())?;
+            scope.dataset.iter().try_for_each(|dataset| query.set_dataset(dataset))?;
+            let data = ViewData::open(service, at, Range::ALL, [ALL_SHARES.start, ALL_SHARES.end])?;
+            let mut events = execute(&query, &data, options);
+            while let Some(event) = events.try_next().await? {
+                let chunk = match event {
+                    Event::Head(shape) => ResultChunk::Head(shape),
+                    Event::Rows(rows) => ResultChunk::Rows(rows),
+                    Event::End(summary) => ResultChunk::End { facts: summary.facts, plan: summary.plan },
+                };
+                out.emit(chunk).await;
+            }
+            Ok(())
+        });
+        self.page(call, work.boxed(), true).await
+    }
+
+    /// Replies with the next page of a result.
+    pub(super) async fn page<C: Call<Reply = ResultChunk>>(
+        self,
+        mut call: Handle<C>,
+        work: Work<ResultChunk>,
+        is_first: bool,
+    ) -> Result<(), CallError> {
+        let (mut slices, mut bytes, began) = (Slices::new(work), 0, self.env.now());
+        while let Some(chunks) = slices.next(&self, || ResultChunk::Working).await? {
+            for chunk in chunks {
+                call.reply(&chunk).await?;
+                match chunk {
+                    ResultChunk::Rows(rows) => bytes += rows.len(),
+                    ResultChunk::End { .. } => return Ok(()),
+                    _ => {}
+                }
+            }
+            let is_due = bytes >= PAGE_BYTES || bytes > 0 && (is_first || self.env.now() - began >= HEARTBEAT);
+            if let Some(work) = slices.work.take_if(|_| is_due) {
+                let cursor = self.env.random_u64();
+                self.cursors.park(cursor, self.env.now(), work);
+                call.reply(&ResultChunk::More { cursor }).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn piece(self, mut call: Handle<ViewPiece>) -> Result<(), CallError> {
+        let keys = std::mem::take(&mut call.request.piece.keys);
+        let ViewPiece { at, range, mut piece } = call.request.clone();
+        piece.keys = keys;
+        self.check_held(Space::Subject, &range)?;
+        self.wait_for(at, call.deadline).await?;
+        let (service, options) = (self.clone(), self.options(Limits::default()));
+        let mut slices = Slices::new(Box::pin(try_fn_stream(move |out| async move {
+            let data = ViewData::open(service, at, range, piece.share)?;
+            let mut chunks = execute_piece(&piece, &data, options);
+            while let Some(rows) = chunks.try_next().await? {
+                out.emit(rows).await;
+            }
+            Ok(())
+        })));
+        while let Some(chunks) = slices.next(&self, PieceRows::default).await? {
+            for chunk in chunks {
+                call.reply(&chunk).await?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn estimate(self, mut call: Handle<ViewEstimate>) -> Result<(), CallError> {
+        let ViewEstimate { at, range, patterns } = call.request.clone();
+        super::lookups::check_keys(patterns.len())?;
+        self.check_held(Space::Subject, &range)?;
+        self.wait_for(at, call.deadline).await?;
+        let width = |range: &Range| range.last.0.saturating_sub(range.first.0) as f64 + 1.0;
+        let share = width(&range) / self.held.ranges(Space::Subject).iter().map(width).sum::<f64>();
+        let (snapshot, statistics) = (self.store.snapshot(), self.statistics.clone());
+        let estimate =
+            move || patterns.iter().map(|pattern| statistics.estimate(&snapshot, pattern)).collect::<Vec<_>>();
+        for estimate in self.read(estimate).await {
+            let estimate = estimate.map_err(|error| self.refuse(error.into()))?;
+            let [facts, subjects] = [estimate.facts, estimate.subjects].map(|n| (n as f64 * share).ceil() as u64);
+            call.reply(&Estimate { facts, subjects, ..estimate }).await?;
+        }
+        Ok(())
+    }
+
+    async fn wait_for(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
+        self.check_epoch(at)?;
+        self.status.applied(&self.env, at.index, deadline).await
+    }
+
+    fn options(&self, limits: Limits) -> Options {
+        let limits = Limits { pool: self.pool.clone(), ..limits };
+        Options { spill: Some(self.store.directory().into()), ..Options::new(&self.env, limits) }
+    }
+
+    /// For a query that may be parked: it must not own the cursors that own it.
+    fn detached(&self) -> ViewService {
+        let mut service = self.clone();
+        service.cursors = Cursors::default();
+        service
+    }
+}
+
+/// Polls work on threads that may block. It never waits for anything: it is pending only when it pauses.
+struct Slices<T> {
+    work: Option<Work<T>>,
+    returned_at: Option<Instant>,
+}
+
+impl<T: Send + 'static> Slices<T> {
+    fn new(work: Work<T>) -> Slices<T> {
+        Slices { work: Some(work), returned_at: None }
+    }
+
+    /// The items of one slice, or a heartbeat if one is due. None after the end.
+    async fn next(&mut self, service: &ViewService, heartbeat: fn() -> T) -> Result<Option<Vec<T>>, QueryError> {
+        let Some(mut work) = self.work.take() else { return Ok(None) };
+        let steps = if self.returned_at.is_none() { FIRST_STEPS } else { STEPS };
+        let slice = move || {
+            let mut items = Vec::new();
+            for _ in 0..steps {
+                match work.poll_next_unpin(&mut Context::from_waker(Waker::noop())) {
+                    Poll::Ready(Some(item)) => items.push(item?),
+                    Poll::Ready(None) => return Ok((None, items)),
+                    Poll::Pending => {}
+                }
+            }
+            Ok::<_, QueryError>((Some(work), items))
+        };
+        let ((work, mut items), now) = (service.read(slice).await?, service.env.now());
+        if work.is_some() && self.returned_at.is_none_or(|at| now - at >= HEARTBEAT) {
+            self.returned_at = Some(now);
+            items.extend(items.is_empty().then(heartbeat));
+        }
+        self.work = work;
+        Ok(Some(items))
+    }
+}

@@ -1,0 +1,105 @@
+//! Long results while views fail, readers pause or leave, and operators cancel: in one view, and in pieces.
+
+use anyhow::{Context, Result, ensure};
+use beam_client::{Client, Position};
+use beam_node::disk::sim::Loss;
+use beam_tests::{SimCluster, with_large_stack};
+use beam_wire::env::sim::SimWorld;
+use beam_wire::message::query::{ApiQueries, QueryRecord};
+use beam_wire::quic::{CallOptions, Lane};
+use beam_wire::topology::Topology;
+use beam_wire::{ClientRole, Name, Range, Role};
+use std::collections::HashSet;
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(300);
+const SUBJECTS: usize = 80;
+/// 20 MB, which is more than a connection holds.
+const PAIRS: &str = "SELECT * { ?a <urn:says> ?x . ?b <urn:says> ?y }";
+/// It would take hours.
+const ENDLESS: &str = "SELECT ?x { ?a <urn:says> ?x . ?b ?c ?d . ?e ?f ?g . ?h ?i ?j . ?k ?l ?m }";
+
+#[test]
+fn whole_queries_survive_their_view_and_end_when_told() {
+    with_large_stack(|| SimWorld::run(1, |world| story(world, true)));
+}
+
+#[test]
+fn queries_in_pieces_survive_their_views_and_end_when_told() {
+    with_large_stack(|| SimWorld::run(2, |world| story(world, false)));
+}
+
+async fn story(world: SimWorld, is_whole: bool) -> Result<()> {
+    let change = |topology: &mut Topology| {
+        topology.verdicts.slots_log2 = 12;
+        topology.nodes.retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
+        topology
+            .nodes
+            .iter_mut()
+            .flat_map(|node| &mut node.serves)
+            .filter(|_| is_whole)
+            .for_each(|served| served.range = Range::ALL);
+    };
+    let mut cluster = SimCluster::start(world, 0.0, change).await?;
+    let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
+    cluster.clients(PATIENCE).await?;
+    let client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE).await?;
+    let facts: String = (0..SUBJECTS).map(|i| format!("<urn:{i}> <urn:says> '{i:01600}' ; <urn:is> {i} . ")).collect();
+    client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
+    env.sleep(Duration::from_secs(2)).await;
+    check_plans(&client, is_whole).await?;
+
+    // A reader that pauses holds up no other query, and its own ends when it leaves.
+    let paused = client.query(ENDLESS, Position::Recent).await?;
+    env.sleep(Duration::from_secs(1)).await;
+    ensure!(client.query_all("SELECT * { <urn:1> ?p ?o }", Position::Recent).await?.rows.len() == 2);
+    drop(paused);
+    let mut cancelled = client.query(ENDLESS, Position::Recent).await?;
+    let listed = queries(&mut cluster, &home, None).await?;
+    let with = |outcome| listed.iter().find(|query| query.sparql == ENDLESS && query.outcome.as_deref() == outcome);
+    ensure!(with(Some("abandoned")).is_some(), "{listed:?}");
+    ensure!(queries(&mut cluster, &home, Some(with(None).context("it runs")?.id)).await?.len() == 1);
+    let error = loop {
+        match cancelled.next().await {
+            Ok(row) => ensure!(row.is_some(), "a cancelled result seems complete"),
+            Err(error) => break error,
+        }
+    };
+    ensure!(error.to_string().contains("cancelled"), "{error}");
+
+    // All views of the datacenter fail within a result, and its facts are deleted.
+    let answer = client.query(PAIRS, Position::Recent).await?;
+    for view in cluster.topology.clone().nodes_in(&home).filter(|node| node.has_role(Role::View)) {
+        cluster.kill_node(&view.name, Loss::Nothing).await;
+    }
+    client.update("CLEAR DEFAULT").await?;
+    let rows = answer.all().await?.rows;
+    ensure!([rows.len(), rows.iter().collect::<HashSet<_>>().len()] == [SUBJECTS.pow(2); 2], "{} rows", rows.len());
+    Ok(())
+}
+
+async fn check_plans(client: &Client, is_whole: bool) -> Result<()> {
+    let top = "SELECT ?n { ?s <urn:is> ?n ; <urn:says> ?x } ORDER BY DESC(?n) LIMIT 3";
+    let plan = client.explain(top, Position::Recent).await?.operators;
+    ensure!(plan[0].label.contains("in a view") == is_whole && (plan[0].estimate, plan[0].rows) == (3, 0), "{plan:?}");
+    let plan = client.analyze(top, Position::Recent).await?.operators;
+    ensure!(plan[0].rows == 3 && plan.iter().flat_map(|operator| &operator.traffic).any(|to| to.bytes > 0), "{plan:?}");
+    // Each of the two partitions sends its first rows only.
+    let piece = plan.iter().find(|operator| operator.label.starts_with("in views"));
+    ensure!(piece.map(|piece| piece.rows) == (!is_whole).then_some(6), "{plan:?}");
+    Ok(())
+}
+
+/// The queries of all api nodes.
+async fn queries(cluster: &mut SimCluster, home: &Name, cancel: Option<u64>) -> Result<Vec<QueryRecord>> {
+    let ((peers, directory, _), mut all) = (cluster.nodes(home)?, Vec::new());
+    directory.ready(&cluster.env(), PATIENCE).await?;
+    for api in directory.nodes_everywhere(Role::Api) {
+        let peer = peers.peer(&api.target(), Lane::Calls).await?;
+        let mut replies = peer.call(&ApiQueries { cancel }, CallOptions { deadline: None }).await?;
+        while let Some(query) = replies.next().await? {
+            all.push(query);
+        }
+    }
+    Ok(all)
+}
