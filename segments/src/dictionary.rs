@@ -15,6 +15,8 @@ use beam_wire::TermId;
 use serde::{Deserialize, Serialize};
 
 const PAGE_IDS: usize = 128;
+/// Binary searches that take their steps in turn, so that the processor waits for their memory at once.
+const SEARCHES: usize = 32;
 const ID_BYTES: usize = size_of::<TermId>();
 
 /// An id, and whether the segment stores its term.
@@ -42,7 +44,12 @@ pub(crate) struct DictionaryPage {
 impl DictionaryPage {
     #[inline]
     fn entry(&self, i: usize) -> Entry {
-        (self.ids[i], self.stored[i / 8] >> (i % 8) & 1 == 1)
+        (self.ids[i], self.is_stored(i))
+    }
+
+    #[inline]
+    fn is_stored(&self, i: usize) -> bool {
+        self.stored[i / 8] >> (i % 8) & 1 == 1
     }
 }
 
@@ -79,7 +86,8 @@ impl Segment {
     /// The term id that has a local id.
     #[inline]
     pub fn term_id(&self, local: u32) -> Result<TermId> {
-        self.entry(local).map(|(id, _)| id)
+        self.check_local(local)?;
+        self.with_page(local as usize / PAGE_IDS, |page| page.ids[local as usize % PAGE_IDS])
     }
 
     /// The local id of a term id; none if the segment does not have it.
@@ -88,9 +96,43 @@ impl Segment {
     }
 
     #[inline]
-    pub(crate) fn entry(&self, local: u32) -> Result<Entry> {
+    pub(crate) fn is_stored(&self, local: u32) -> Result<bool> {
         self.check_local(local)?;
-        self.with_page(local as usize / PAGE_IDS, |page| page.entry(local as usize % PAGE_IDS))
+        self.with_page(local as usize / PAGE_IDS, |page| page.is_stored(local as usize % PAGE_IDS))
+    }
+
+    /// As [`Segment::term_id`] for many. Local ids beyond the dictionary give the id of the default graph.
+    pub fn term_ids(&self, locals: &[u32]) -> Result<Vec<TermId>> {
+        let resident =
+            |local: &u32| self.dictionary.get(*local as usize / PAGE_IDS)?.get()?.ids.get(*local as usize % PAGE_IDS);
+        let places: Vec<Option<&TermId>> = locals.iter().map(resident).collect();
+        let mut ids: Vec<TermId> = places.iter().map(|place| *place.unwrap_or(&TermId::DEFAULT_GRAPH)).collect();
+        for i in (0..locals.len()).filter(|i| places[*i].is_none() && locals[*i] < self.ids()) {
+            ids[i] = self.term_id(locals[i])?;
+        }
+        Ok(ids)
+    }
+
+    /// As [`Segment::local_id`] for many.
+    pub fn search_all(&self, ids: &[TermId]) -> Result<Vec<Option<u32>>> {
+        let mut found = Vec::with_capacity(ids.len());
+        let (groups, rest) = ids.as_chunks::<SEARCHES>();
+        for ids in groups {
+            let first = &self.index.dictionary.first;
+            let numbers = search_together(&[&first[..]; SEARCHES], first.len(), ids);
+            let pages = numbers.map(|number| {
+                self.dictionary.get(number).and_then(|page| page.get()).map_or(&[][..], |page| &page.ids)
+            });
+            for (i, position) in search_together(&pages, PAGE_IDS, ids).into_iter().enumerate() {
+                found.push(match pages[i].get(position) {
+                    Some(near) if prefix(near) != prefix(&ids[i]) => None,
+                    Some(near) if *near == ids[i] => Some((numbers[i] * PAGE_IDS + position) as u32),
+                    _ => self.local_id(&ids[i])?,
+                });
+            }
+        }
+        rest.iter().try_for_each(|id| self.local_id(id).map(|local| found.push(local)))?;
+        Ok(found)
     }
 
     #[inline]
@@ -135,6 +177,26 @@ impl Segment {
                 .then(|| DictionaryPage { ids: (0..count).map(id).collect(), stored: *stored })
         })
     }
+}
+
+#[inline]
+fn prefix(TermId([prefix @ .., _]): &TermId) -> u128 {
+    u128::from_be_bytes(*prefix)
+}
+
+/// For each id, the last position in its list whose prefix is not higher, or 0.
+fn search_together(lists: &[&[TermId]; SEARCHES], longest: usize, ids: &[TermId; SEARCHES]) -> [usize; SEARCHES] {
+    let (mut positions, mut left, wanted) = ([0; SEARCHES], longest, ids.each_ref().map(prefix));
+    while left > 1 {
+        let half = left / 2;
+        for ((position, list), wanted) in positions.iter_mut().zip(lists).zip(&wanted) {
+            if let Some(middle) = list.get(*position + half) {
+                *position = std::hint::select_unpredictable(prefix(middle) <= *wanted, *position + half, *position);
+            }
+        }
+        left -= half;
+    }
+    positions
 }
 
 /// Reads the entries of one segment in ascending order, without making pages resident.

@@ -28,12 +28,14 @@
 
 #![deny(missing_docs)]
 
+mod adjacency;
 mod arrays;
 mod build;
 mod column;
 mod dictionary;
 mod error;
 mod filter;
+mod lists;
 mod memory;
 mod merge;
 mod order;
@@ -43,9 +45,11 @@ mod segment;
 mod table;
 mod texts;
 
+pub use adjacency::{Adjacency, Edges};
 pub use arrays::Arrays;
 pub use build::Builder;
 pub use error::SegmentError;
+pub use lists::{Lists, Ranks};
 pub use memory::Memory;
 pub use merge::merge;
 pub use order::Order;
@@ -53,7 +57,7 @@ pub use page::ReadAt;
 pub use rows::{Row, Rows, Terms};
 pub use segment::Segment;
 pub use table::{Block, Blocks};
-pub use texts::{Text, Texts};
+pub use texts::Text;
 
 /// The value of a row that hides the same fact in older segments.
 pub const TOMBSTONE: u64 = 0;

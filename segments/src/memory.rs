@@ -2,8 +2,10 @@
 //!
 //! Pages of filters and dictionaries are read at random, up to four times a row, and a cache with locks would take most of the
 //! time of a scan. So such a page becomes *resident* when it is first read, if there is room, and stays until its segment is
-//! closed. Decompressed terms are cached. Everything else is read from the page cache of the operating system each time.
+//! closed. Decompressed terms and adjacency lists are cached. Everything else is read from the page cache of the operating
+//! system each time.
 
+use crate::adjacency::{Adjacency, Edges};
 use crate::error::Result;
 use crate::texts::TextPage;
 use foldhash::fast::FixedState;
@@ -21,17 +23,18 @@ struct Shared {
     resident: AtomicU64,
     opened: AtomicU64,
     texts: TextCache,
+    lists: Cache<(u64, Edges), Arc<Adjacency>, ByBytes, FixedState>,
 }
 
 /// By segment and page.
 type TextCache = Cache<(u64, usize), Arc<TextPage>, ByBytes, FixedState>;
 
-/// Eighths of the limit up to which pages become resident. Filters come first: applying reads them for every fact. The last two
-/// eighths are for terms.
+/// Eighths of the limit up to which pages become resident. Filters come first: applying reads them for every fact. Of the rest,
+/// two eighths are for terms and one is for adjacency lists.
 #[derive(Clone, Copy)]
 pub(crate) enum Share {
-    Dictionaries = 5,
-    Filters = 6,
+    Dictionaries = 4,
+    Filters = 5,
 }
 
 impl Memory {
@@ -39,12 +42,14 @@ impl Memory {
     pub fn new(limit: u64) -> Memory {
         let pages = (limit >> 14).max(1) as usize;
         let texts = Cache::with(pages, limit / 4, ByBytes, FixedState::default(), DefaultLifecycle::default());
-        Memory(Arc::new(Shared { limit, resident: AtomicU64::new(0), opened: AtomicU64::new(0), texts }))
+        // For so few items it has one shard, so that an item may take most of it.
+        let lists = Cache::with(16, limit / 8, ByBytes, FixedState::default(), DefaultLifecycle::default());
+        Memory(Arc::new(Shared { limit, resident: AtomicU64::new(0), opened: AtomicU64::new(0), texts, lists }))
     }
 
     /// The bytes in use.
     pub fn used(&self) -> u64 {
-        self.0.resident.load(Relaxed) + self.0.texts.weight()
+        self.0.resident.load(Relaxed) + self.0.texts.weight() + self.0.lists.weight()
     }
 }
 
@@ -73,6 +78,20 @@ impl Account {
         }
     }
 
+    /// `decode` is told how large the lists may be.
+    pub fn adjacency(
+        &self,
+        edges: Edges,
+        decode: impl FnOnce(u64) -> Result<Option<Adjacency>>,
+    ) -> Result<Option<Arc<Adjacency>>> {
+        let decode = || decode(self.memory.limit / 12).map_err(Some)?.map(Arc::new).ok_or(None);
+        self.memory
+            .lists
+            .get_or_insert_with(&(self.number, edges), decode)
+            .map(Some)
+            .or_else(|error| error.map_or(Ok(None), Err))
+    }
+
     pub fn text_page(&self, page: usize, read: impl FnOnce() -> Result<TextPage>) -> Result<Arc<TextPage>> {
         if let Some(cached) = self.memory.texts.get(&(self.number, page)) {
             return Ok(cached);
@@ -86,6 +105,7 @@ impl Account {
 impl Drop for Account {
     fn drop(&mut self) {
         self.memory.resident.fetch_sub(*self.bytes.get_mut(), Relaxed);
+        self.memory.lists.retain(|(segment, _), _| *segment != self.number);
         self.memory.texts.retain(|(segment, _), _| *segment != self.number);
     }
 }
@@ -96,5 +116,11 @@ struct ByBytes;
 impl Weighter<(u64, usize), Arc<TextPage>> for ByBytes {
     fn weight(&self, _: &(u64, usize), page: &Arc<TextPage>) -> u64 {
         page.memory_bytes() as u64
+    }
+}
+
+impl Weighter<(u64, Edges), Arc<Adjacency>> for ByBytes {
+    fn weight(&self, _: &(u64, Edges), item: &Arc<Adjacency>) -> u64 {
+        item.bytes() as u64
     }
 }

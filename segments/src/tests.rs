@@ -71,6 +71,13 @@ fn a_segment_has_what_was_added_whatever_memory_it_gets() {
                 assert!(with.eq(rows.clone().into_iter().filter(|(key, _)| key.starts_with(prefix))));
             }
         }
+        let ids: Vec<TermId> = (0..500).map(|_| id(&mut chance, 2 * n)).collect();
+        let locals: Vec<_> = ids.iter().map(|id| segment.local_id(id).unwrap()).collect();
+        assert_eq!(segment.search_all(&ids).unwrap(), locals);
+        let (locals, mut terms) = (Vec::from_iter(0..segment.ids()), BTreeMap::new());
+        let ids = segment.term_ids(&locals).unwrap();
+        segment.terms_at(&locals, |i, term| terms.extend([(ids[i], term.to_vec())])).unwrap();
+        assert_eq!(terms, model.terms);
         for id in (0..100).map(|_| id(&mut chance, n)) {
             assert_eq!(segment.term(&id).unwrap().as_deref(), model.terms.get(&id).map(Vec::as_slice));
             assert_eq!(segment.has_term(&id).unwrap(), model.terms.contains_key(&id));

@@ -12,6 +12,7 @@ use crate::segment::Segment;
 use beam_wire::TermId;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
+use std::hint::black_box;
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 use zstd::bulk::{Compressor, Decompressor};
@@ -59,8 +60,7 @@ impl Deref for Text {
     type Target = [u8];
 
     fn deref(&self) -> &[u8] {
-        let (_, bytes) = &self.page.terms[self.position];
-        &self.page.bytes[bytes.start as usize..bytes.end as usize]
+        self.page.term(self.position)
     }
 }
 
@@ -91,10 +91,18 @@ impl TextPage {
     }
 
     fn find(self: Arc<Self>, segment: &Segment, local: u32) -> Result<Text> {
-        match self.terms.binary_search_by_key(&local, |(local, _)| *local) {
-            Ok(position) => Ok(Text { page: self, position }),
-            Err(_) => Err(damaged(&*segment.file, "a term of the dictionary is missing")),
-        }
+        Ok(Text { position: self.position(segment, local)?, page: self })
+    }
+
+    fn position(&self, segment: &Segment, local: u32) -> Result<usize> {
+        let found = self.terms.binary_search_by_key(&local, |(local, _)| *local);
+        found.map_err(|_| damaged(&*segment.file, "a term of the dictionary is missing"))
+    }
+
+    #[inline]
+    fn term(&self, position: usize) -> &[u8] {
+        let (_, bytes) = &self.terms[position];
+        &self.bytes[bytes.start as usize..bytes.end as usize]
     }
 }
 
@@ -128,7 +136,7 @@ pub(crate) fn write<T: Deref<Target = [u8]>>(
 impl Segment {
     /// Whether the segment stores the term of an id.
     pub fn has_term(&self, id: &TermId) -> Result<bool> {
-        self.local_id(id)?.map_or(Ok(false), |local| Ok(self.entry(local)?.1))
+        self.local_id(id)?.map_or(Ok(false), |local| self.is_stored(local))
     }
 
     /// The term of an id, if the segment stores it.
@@ -138,7 +146,7 @@ impl Segment {
 
     /// The term of a local id, if the segment stores it.
     pub fn term_at(&self, local: u32) -> Result<Option<Text>> {
-        if !self.entry(local)?.1 {
+        if !self.is_stored(local)? {
             return Ok(None);
         }
         let number = self.index.texts.page_of(local);
@@ -146,35 +154,42 @@ impl Segment {
         page.find(self, local).map(Some)
     }
 
-    /// For many terms by ascending local id.
-    pub fn texts(&self) -> Texts<'_> {
-        Texts { segment: self, last: None }
+    /// As [`Segment::term_at`] for ascending local ids. `each` gets the position of an id, and its term.
+    pub fn terms_at(&self, locals: &[u32], mut each: impl FnMut(usize, &[u8])) -> Result<()> {
+        let (index, mut pages, mut found) = (&self.index.texts, Vec::new(), Vec::with_capacity(locals.len()));
+        let mut ids = 0..0;
+        for (i, local) in locals.iter().copied().enumerate() {
+            if !self.is_stored(local)? {
+                continue;
+            }
+            if !ids.contains(&local) {
+                let number = index.page_of(local);
+                pages.push(self.account.text_page(number, || self.read_text_page(&mut PageReader::default(), number))?);
+                ids = index.first[number]..index.first.get(number + 1).copied().unwrap_or(self.ids());
+            }
+            // Stored terms are spread evenly.
+            let guess =
+                local.saturating_sub(ids.start) as usize * pages[pages.len() - 1].terms.len() / ids.len().max(1);
+            found.push((i, pages.len() - 1, guess));
+        }
+        // In loops without branches, the processor loads many of them at once.
+        let guessed =
+            || found.iter().filter_map(|(_, page, guess)| Some((&pages[*page], pages[*page].terms.get(*guess)?)));
+        black_box(guessed().fold(0, |all, (_, (local, _))| all ^ local));
+        black_box(guessed().fold(0, |all, (page, (_, bytes))| {
+            all ^ page.bytes[bytes.start as usize - 1] ^ page.bytes[bytes.end as usize - 1]
+        }));
+        for (i, page, guess) in found {
+            let page = &pages[page];
+            let is_right = page.terms.get(guess).is_some_and(|(local, _)| *local == locals[i]);
+            each(i, page.term(if is_right { guess } else { page.position(self, locals[i])? }));
+        }
+        Ok(())
     }
 
     fn read_text_page(&self, reader: &mut PageReader, number: usize) -> Result<TextPage> {
         let index = &self.index.texts;
         reader.read(&*self.file, &index.section, number, |content| TextPage::decode(content, index.first[number]))
-    }
-}
-
-/// Reads terms through the cache, and stays on a page for as long as it has them.
-pub struct Texts<'a> {
-    segment: &'a Segment,
-    last: Option<Text>,
-}
-
-impl Texts<'_> {
-    /// As [`Segment::term_at`].
-    pub fn term_at(&mut self, local: u32) -> Result<Option<&[u8]>> {
-        let position = |text: &Text| text.page.terms.binary_search_by_key(&local, |(local, _)| *local).ok();
-        match (self.last.as_ref().and_then(position), &mut self.last) {
-            (Some(position), Some(last)) => last.position = position,
-            _ => match self.segment.term_at(local)? {
-                None => return Ok(None),
-                found => self.last = found,
-            },
-        }
-        Ok(self.last.as_deref())
     }
 }
 

@@ -107,7 +107,14 @@ impl Batch {
     }
 
     pub fn rows_where(&self, mut is_wanted: impl FnMut(usize) -> bool) -> Vec<u32> {
-        (0..self.len as u32).filter(|row| is_wanted(*row as usize)).collect()
+        // Without a branch, which would often be mispredicted.
+        let (mut rows, mut count) = (vec![0; self.len], 0);
+        for row in 0..self.len {
+            rows[count] = row as u32;
+            count += usize::from(is_wanted(row));
+        }
+        rows.truncate(count);
+        rows
     }
 
     pub fn filter(self, is_kept: impl FnMut(usize) -> bool) -> Batch {

@@ -7,7 +7,7 @@ use super::data::{Data, Graphs};
 use super::explain::Measurements;
 use super::ids::{Id, Ids, UNBOUND};
 use super::memory::Memory;
-use super::operators::Caches;
+use super::operators::{Caches, Indexes};
 use crate::query::{Limits, Reads};
 use beam_wire::env::Env;
 use beam_wire::message::query::Wanted;
@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 /// A query lets other tasks run after it has handled this many rows: about half a millisecond.
-const PAUSE_ROWS: usize = 16_384;
+const PAUSE_ROWS: usize = 32_768;
 
 /// How a query is run.
 pub struct Options {
@@ -57,9 +57,12 @@ pub struct Context<'a> {
     pub named_graphs: Graphs,
     /// Terms of other partitions are missing.
     pub is_piece: bool,
+    /// No row is returned before all are found.
+    pub reads_all: bool,
     pub statistics: Statistics,
     pub reads: Option<Mutex<Reads>>,
     pub caches: Caches,
+    pub indexes: Indexes,
     pub measurements: Measurements,
     /// Facts that were read.
     pub facts: AtomicU64,
@@ -83,8 +86,10 @@ impl<'a> Context<'a> {
             default_graphs,
             named_graphs,
             is_piece: false,
+            reads_all: false,
             statistics: Statistics::default(),
             caches: Caches::default(),
+            indexes: Indexes::default(),
             measurements: Measurements::default(),
             facts: AtomicU64::new(0),
             blank_prefix: String::new(),

@@ -14,7 +14,7 @@ use std::sync::Mutex;
 
 /// The work of looking up a key in segments, and of sending it to a view instead of receiving a fact.
 const LOCAL_KEY: f64 = 30.0;
-const REMOTE_KEY: f64 = 3.0;
+const REMOTE_KEY: f64 = 1.0;
 /// The work of an expression for one row.
 const EXPRESSION: f64 = 8.0;
 /// In a transaction, a scan conflicts with every write of its predicate.
@@ -207,6 +207,7 @@ impl Step {
                     Mode::Mark(_) => Cost { rows, work },
                 }
             }
+            Action::Filter(condition) if condition.uses.texts.is_empty() => each(SELECTIVITY / 2.0, 1.0),
             Action::Filter(_) => each(SELECTIVITY, EXPRESSION),
             Action::Bind(..) | Action::Unpack { .. } => each(1.0, 3.0 * EXPRESSION),
             Action::Copy { .. } => each(1.0, 0.0),
@@ -260,6 +261,13 @@ impl Join {
 
     /// The step to take next, of at least one.
     pub fn choose(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> usize {
+        // A filter on ids costs next to nothing.
+        let is_free =
+            |step: &Step| matches!(&step.action, Action::Filter(condition) if condition.uses.texts.is_empty());
+        if let Some(step) = pending.iter().find(|i| is_free(&self.steps[*i]) && self.steps[*i].is_ready(bound, pending))
+        {
+            return step;
+        }
         let ranked = self.ranked(cx, &lock(&self.choices.observed), pending, bound, rows);
         match ranked[..] {
             // For a few rows, planning would take longer than any mistake.

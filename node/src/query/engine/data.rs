@@ -29,6 +29,11 @@ pub trait Data: Send + Sync {
     /// Each matching fact once, in any order. Items may be empty: each takes a bounded amount of work.
     fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>>;
 
+    /// The facts of a predicate in a graph by subject, or by object if `inverse`; none unless that pays for so many keys.
+    fn indexed(&self, _predicate: Id, _graph: &TermId, _inverse: bool, _keys: usize) -> Result<Option<Indexed>> {
+        Ok(None)
+    }
+
     /// The number of facts in these graphs with a predicate, or with any, if it is known without reading them.
     fn count(&self, _predicate: Option<TermId>, _graphs: &Graphs) -> Result<Option<u64>> {
         Ok(None)
@@ -46,11 +51,23 @@ pub trait Dictionary: Send + Sync {
     /// How many.
     fn ids(&self) -> Id;
 
-    /// The id of a term, if it has one.
-    fn id(&self, term: &TermId) -> Result<Option<Id>>;
+    /// The id of each term that has one.
+    fn search(&self, terms: &[TermId]) -> Result<Vec<Option<Id>>>;
+    /// The terms with some ids; anything for ids that are not its own.
+    fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>>;
 
     /// The term with an id.
     fn term_id(&self, id: Id) -> Result<TermId>;
+}
+
+/// The facts of a predicate, ready to be joined.
+pub struct Indexed {
+    /// Most of them.
+    pub adjacency: std::sync::Arc<beam_segments::Adjacency>,
+    /// Keys whose lists are not up to date. Their facts must be read.
+    pub changed: Vec<TermId>,
+    /// Only facts with these subjects count; none for all.
+    pub subjects: Option<std::ops::Range<Id>>,
 }
 
 /// Which facts are read.

@@ -208,7 +208,12 @@ impl List<'_> {
             Action::Correlated { mode: Mode::Optional, .. } => "optional".into(),
             Action::Correlated { mode: Mode::Exists(false), .. } => "not exists".into(),
             Action::Correlated { .. } => "exists".into(),
-            Action::Filter(condition) => format!("filter {}", condition.source),
+            Action::Filter(condition) => {
+                // Aggregates have random names.
+                let rename =
+                    |text: String, (old, var): &(oxrdf::Variable, Var)| text.replace(old.as_str(), &self.name(*var));
+                condition.uses.names.iter().fold(format!("filter {}", condition.source), rename)
+            }
             Action::Bind(var, _) => format!("bind ?{}", self.name(*var)),
             Action::Copy { from, to } => format!("copy ?{} to ?{}", self.name(*from), self.name(*to)),
             Action::Unpack { term, parts } => format!("?{} is <<( {} )>>", self.name(*term), text(parts)?),

@@ -2,11 +2,13 @@
 
 use super::Result;
 use super::data::Dictionary;
+use super::hash::Numbering;
 use super::memory::Held;
 use crate::rdf::convert::from_oxrdf;
 use beam_wire::{TermId, codec};
 use foldhash::HashMap;
 use std::collections::hash_map::Entry;
+use std::hash::BuildHasher;
 use std::sync::{Mutex, MutexGuard};
 
 /// The number of a term.
@@ -27,7 +29,7 @@ pub struct Ids<'a> {
 
 struct Own {
     terms: Vec<TermId>,
-    ids: HashMap<TermId, Id>,
+    ids: Numbering,
     /// Encoded terms that the query has written or computed.
     texts: HashMap<Id, Box<[u8]>>,
     text_bytes: usize,
@@ -35,6 +37,20 @@ struct Own {
 }
 
 impl Own {
+    fn number(&mut self, terms: &[TermId]) -> Result<Vec<u32>> {
+        let hash = |TermId([kind, rest @ ..]): &TermId| {
+            (self.texts.hasher().hash_one((u128::from_le_bytes(*rest), kind)) >> 32) as u32
+        };
+        let mut numbers: Vec<u32> = terms.iter().map(hash).collect();
+        self.ids.insert(
+            &mut numbers,
+            &mut self.terms,
+            |own, i, number| own[number] == terms[i],
+            |own, i| own.push(terms[i]),
+        );
+        self.account().map(|()| numbers)
+    }
+
     fn bytes(&self) -> usize {
         (self.terms.len() + self.texts.len()) * ENTRY_BYTES + self.text_bytes
     }
@@ -53,27 +69,29 @@ impl<'a> Ids<'a> {
 
     /// The ids of terms.
     pub fn number(&self, terms: impl IntoIterator<Item = TermId>) -> Result<Vec<Id>> {
-        let (own, mut numbered, mut last) = (&mut *self.own(), Vec::new(), None);
-        for term in terms {
-            numbered.push(match last {
-                Some((same, id)) if same == term => id,
-                _ => last.insert((term, self.number_in(own, term)?)).1,
-            });
-        }
-        own.account()?;
-        Ok(numbered)
+        let terms = Vec::from_iter(terms);
+        let Some(dictionary) = self.dictionary else { return self.own().number(&terms) };
+        // Columns of facts have long runs.
+        let runs = || terms.chunk_by(|a, b| a == b);
+        let distinct = Vec::from_iter(runs().map(|run| run[0]));
+        let known = dictionary.search(&distinct)?;
+        let others = Vec::from_iter(distinct.iter().zip(&known).filter(|(_, id)| id.is_none()).map(|(term, _)| *term));
+        let mut others = self.own().number(&others)?.into_iter().map(|number| self.first_own + number);
+        let ids = known.into_iter().filter_map(|id| id.or_else(|| others.next()));
+        Ok(ids.zip(runs()).flat_map(|(id, run)| std::iter::repeat_n(id, run.len())).collect())
     }
 
-    fn number_in(&self, own: &mut Own, term: TermId) -> Result<Id> {
-        if let Some(dictionary) = self.dictionary
-            && let Some(id) = dictionary.id(&term)?
-        {
-            return Ok(id);
+    /// The terms with some ids.
+    pub fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>> {
+        let own = self.own();
+        let Some(dictionary) = self.dictionary else {
+            return Ok(ids.iter().map(|id| own.terms[*id as usize]).collect());
+        };
+        let mut terms = dictionary.term_ids(ids)?;
+        for (term, id) in terms.iter_mut().zip(ids).filter(|(_, id)| **id >= self.first_own) {
+            *term = own.terms[(id - self.first_own) as usize];
         }
-        Ok(*own.ids.entry(term).or_insert_with(|| {
-            own.terms.push(term);
-            self.first_own + own.terms.len() as Id - 1
-        }))
+        Ok(terms)
     }
 
     /// Facts as columns of ids.
@@ -85,8 +103,8 @@ impl<'a> Ids<'a> {
     /// The id of a term whose text is kept. A triple term that nests too deep is unbound.
     pub(super) fn add(&self, term: impl Into<oxrdf::Term>) -> Result<Id> {
         let Ok(term) = from_oxrdf(term.into()) else { return Ok(UNBOUND) };
-        let (own, term_id) = (&mut *self.own(), TermId::of(&term));
-        let id = self.number_in(own, term_id)?;
+        let term_id = TermId::of(&term);
+        let (id, own) = (self.number([term_id])?[0], &mut *self.own());
         if !term_id.is_inline()
             && let Entry::Vacant(entry) = own.texts.entry(id)
         {
@@ -122,11 +140,11 @@ impl<'a> Ids<'a> {
     /// Takes back the ids from an earlier [`Ids::end`] on. Nothing may hold them any more.
     pub(super) fn release(&self, end: Id) -> Result<()> {
         let own = &mut *self.own();
-        own.terms.truncate((end - self.first_own) as usize);
-        own.ids.retain(|_, id| *id < end);
+        let terms = std::mem::take(&mut own.terms);
+        own.ids = Numbering::default();
         own.texts.retain(|id, _| *id < end);
         own.text_bytes = own.texts.values().map(|text| text.len()).sum();
-        own.account()
+        own.number(&terms[..(end - self.first_own) as usize]).map(drop)
     }
 
     fn own(&self) -> MutexGuard<'_, Own> {

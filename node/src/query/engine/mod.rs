@@ -17,6 +17,7 @@ mod cost;
 mod data;
 mod explain;
 mod expression;
+mod hash;
 mod ids;
 mod memory;
 mod operators;
@@ -29,7 +30,7 @@ mod table;
 mod texts;
 
 pub use context::Options;
-pub use data::{Data, Dictionary, Facts, Graphs, Read};
+pub use data::{Data, Dictionary, Facts, Graphs, Indexed, Read};
 pub use ids::{Id, Ids};
 pub use memory::Pool;
 pub(crate) use memory::{Held, Memory};

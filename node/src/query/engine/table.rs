@@ -2,46 +2,44 @@
 
 use super::batch::{BATCH_ROWS, Batch};
 use super::bits::Bits;
-use super::ids::UNBOUND;
-use foldhash::HashMap;
+use super::hash::Numbering;
+use super::ids::Id;
+use beam_segments::{Lists, Ranks};
+use std::borrow::Cow;
 
-/// The number of a key that is not in a set.
-pub const ABSENT: u32 = u32::MAX;
+/// A bitmap is faster than a hash table if it has at most this many bits for each row.
+const SPAN_PER_ROW: usize = 128;
 
 /// Numbers the distinct values of some variables, in the order of their first rows.
-///
-/// The first level numbers pairs of the first two columns, and each further one pairs of that number and the next column. So each
-/// loop reads two arrays, and each key is one word.
 pub struct KeySet {
     vars: Bits,
-    levels: Vec<HashMap<u64, u32>>,
+    numbering: Numbering,
+    /// The keys, without their last id: given the others, no two of those have the same hash.
+    keys: Vec<Id>,
 }
+
+type Columns<'a> = Vec<Cow<'a, [Id]>>;
 
 impl KeySet {
     pub fn new(vars: &Bits) -> KeySet {
-        KeySet { vars: vars.clone(), levels: vec![HashMap::default(); vars.iter().count().max(2) - 1] }
-    }
-
-    pub fn len(&self) -> usize {
-        self.levels.last().map_or(0, HashMap::len)
+        KeySet { vars: vars.clone(), numbering: Numbering::default(), keys: Vec::new() }
     }
 
     pub fn bytes(&self) -> usize {
-        self.levels.iter().map(|level| 20 * level.capacity()).sum()
+        self.numbering.bytes() + self.keys.capacity() * size_of::<Id>()
     }
 
     /// Returns the number of each row's key, and the rows that have added a key.
     pub fn insert(&mut self, batch: &Batch) -> (Vec<u32>, Vec<u32>) {
-        let mut next = self.len() as u32;
-        let numbers = number(&self.vars, batch, &mut self.levels, |level, key| {
-            let next = level.len() as u32;
-            *level.entry(key).or_insert(next)
-        });
-        let added = batch.rows_where(|row| {
-            let is_new = numbers[row] == next;
-            next += u32::from(is_new);
-            is_new
-        });
+        let ((mut numbers, columns), mut added) = (self.hash(batch), Vec::with_capacity(batch.len));
+        if self.numbering.len() == 0 {
+            self.numbering.reserve(batch.len);
+        }
+        let add = |keys: &mut Vec<Id>, row: usize| {
+            columns.iter().for_each(|column| keys.push(column[row]));
+            added.push(row as u32);
+        };
+        self.numbering.insert(&mut numbers, &mut self.keys, |keys, row, number| is(&columns, row, keys, number), add);
         (numbers, added)
     }
 
@@ -52,40 +50,39 @@ impl KeySet {
     }
 
     pub fn find(&self, batch: &Batch) -> Vec<u32> {
-        number(&self.vars, batch, &self.levels, |level, key| level.get(&key).copied().unwrap_or(ABSENT))
+        let (mut numbers, columns) = self.hash(batch);
+        self.numbering.find(&mut numbers, |row, number| is(&columns, row, &self.keys, number));
+        numbers
+    }
+
+    /// The hashes of rows, and the columns that must be compared.
+    fn hash<'a>(&self, batch: &'a Batch) -> (Vec<u32>, Columns<'a>) {
+        let (mut hashes, mut columns) =
+            (vec![0u32; batch.len], Vec::from_iter(self.vars.iter().map(|var| batch.column(var))));
+        for column in &columns {
+            for (hash, id) in hashes.iter_mut().zip(column.iter()) {
+                // Each step can be undone.
+                let mixed = (*hash ^ id).wrapping_mul(0x9e37_79b1);
+                *hash = (mixed ^ mixed >> 15).wrapping_mul(0x85eb_ca6b);
+            }
+        }
+        columns.pop();
+        (hashes, columns)
     }
 }
 
-fn number<L>(
-    vars: &Bits,
-    batch: &Batch,
-    levels: impl IntoIterator<Item = L>,
-    mut number_of: impl FnMut(&mut L, u64) -> u32,
-) -> Vec<u32> {
-    let mut vars = vars.iter();
-    let mut next_column = || vars.next().map_or_else(|| vec![UNBOUND; batch.len].into(), |var| batch.column(var));
-    let mut numbers = next_column().into_owned();
-    for mut level in levels {
-        // Columns of a scan have long runs.
-        let mut last = None;
-        for (number, id) in numbers.iter_mut().zip(next_column().iter()) {
-            let key = u64::from(*number) << 32 | u64::from(*id);
-            *number = match last {
-                Some((same, found)) if same == key => found,
-                _ => last.insert((key, number_of(&mut level, key))).1,
-            };
-        }
-    }
-    numbers
+#[inline]
+fn is(columns: &Columns<'_>, row: usize, keys: &[Id], number: usize) -> bool {
+    columns.iter().zip(&keys[number * columns.len()..]).all(|(column, id)| column[row] == *id)
 }
 
 /// Rows by the values of some variables, which all of them bind.
 pub struct Table {
     pub rows: Batch,
     keys: KeySet,
-    /// The rows of key `k` are `order[starts[k]..starts[k + 1]]`.
-    starts: Vec<u32>,
-    order: Vec<u32>,
+    /// It replaces `keys` for one variable whose ids are close together.
+    ranks: Option<Ranks>,
+    lists: Lists,
 }
 
 impl Table {
@@ -93,17 +90,13 @@ impl Table {
     pub const ROW_BYTES: usize = 48;
 
     pub fn new(rows: Batch, on: &Bits) -> Table {
-        let mut keys = KeySet::new(on);
-        keys.levels.iter_mut().for_each(|level| level.reserve(rows.len));
-        let (numbers, _) = keys.insert(&rows);
-        let (mut starts, mut order) = (vec![0; keys.len() + 1], vec![0; rows.len]);
-        numbers.iter().for_each(|key| starts[*key as usize] += 1);
-        (1..starts.len()).for_each(|key| starts[key] += starts[key - 1]);
-        for (row, key) in numbers.iter().enumerate().rev() {
-            starts[*key as usize] -= 1;
-            order[starts[*key as usize] as usize] = row as u32;
-        }
-        Table { rows, keys, starts, order }
+        let (mut keys, only) = (KeySet::new(on), only_column(&rows, on));
+        let ranks = only.and_then(|ids| Ranks::new(ids, SPAN_PER_ROW * rows.len));
+        let (numbers, count) = match ranks.as_ref().zip(only) {
+            Some((ranks, ids)) => (ranks.find(ids), ranks.members()),
+            None => (keys.insert(&rows).0, keys.numbering.len()),
+        };
+        Table { lists: Lists::new(count, &numbers, &Vec::from_iter(0..rows.len as u32)), rows, keys, ranks }
     }
 
     pub fn on(&self) -> &Bits {
@@ -112,47 +105,38 @@ impl Table {
 
     /// The distinct keys, by their numbers.
     pub fn keys(&self) -> Batch {
-        let firsts: Vec<u32> = (0..self.keys.len()).map(|key| self.rows_of(key)[0]).collect();
+        let count = self.ranks.as_ref().map_or(self.keys.numbering.len(), Ranks::members);
+        let firsts: Vec<u32> = (0..count).map(|key| self.rows_of(key)[0]).collect();
         self.rows.gather_only(&firsts, self.on())
     }
 
     #[inline]
     pub fn rows_of(&self, key: usize) -> &[u32] {
-        &self.order[self.starts[key] as usize..self.starts[key + 1] as usize]
+        self.lists.get(key as u32)
     }
 
     /// Each row of `other` with each own row of the same key.
     pub fn join<'a>(&'a self, other: &'a Batch, needed: &Bits) -> impl Iterator<Item = Batch> + Send + use<'a> {
-        self.expand(other, self.keys.find(other), needed)
+        let ranked = self.ranks.as_ref().zip(only_column(other, self.on())).map(|(ranks, ids)| ranks.find(ids));
+        self.expand(other, &ranked.unwrap_or_else(|| self.keys.find(other)), needed)
     }
 
     /// As [`Table::join`], if the number of each row's key is known.
     pub fn expand<'a>(
         &'a self,
         other: &'a Batch,
-        keys: Vec<u32>,
+        keys: &[u32],
         needed: &Bits,
     ) -> impl Iterator<Item = Batch> + Send + use<'a> {
         let (needed, own_needed) = (needed.clone(), needed - &other.vars());
-        let (mut row, mut taken) = (0, 0);
-        std::iter::from_fn(move || {
-            let (mut theirs, mut own) = (Vec::with_capacity(keys.len() - row), Vec::with_capacity(keys.len() - row));
-            while row < keys.len() && own.len() < BATCH_ROWS {
-                let matches = if keys[row] == ABSENT { &[] } else { self.rows_of(keys[row] as usize) };
-                for found in matches[taken..].iter().take(BATCH_ROWS - own.len()) {
-                    theirs.push(row as u32);
-                    own.push(*found);
-                    taken += 1;
-                }
-                if taken == matches.len() {
-                    (row, taken) = (row + 1, 0);
-                }
-            }
-            (!own.is_empty()).then(|| {
-                let mut joined = other.gather_only(&theirs, &needed);
-                joined.columns.extend(self.rows.gather_only(&own, &own_needed).columns);
-                joined
-            })
+        self.lists.expand(keys, BATCH_ROWS).map(move |[theirs, own]| {
+            let mut joined = other.gather_only(&theirs, &needed);
+            joined.columns.extend(self.rows.gather_only(&own, &own_needed).columns);
+            joined
         })
     }
+}
+
+fn only_column<'a>(batch: &'a Batch, vars: &Bits) -> Option<&'a [Id]> {
+    batch.get(vars.iter().next()?).filter(|_| vars.iter().count() == 1)
 }

@@ -9,6 +9,7 @@ use crate::query::QueryError;
 use crate::rdf::convert::to_oxrdf;
 use beam_wire::codec;
 use foldhash::HashMap;
+use oxrdf::vocab::xsd;
 use oxrdf::{BlankNodeRef, LiteralRef, NamedNodeRef, Term, TermRef};
 use std::ops::Range;
 
@@ -52,21 +53,44 @@ pub fn decode(encoded: &[u8]) -> Result<Term> {
 /// Reads an encoded term without copying it. None for triple terms and texts with a direction.
 #[inline]
 pub fn borrow(encoded: &[u8]) -> Option<TermRef<'_>> {
-    /// The first variants of [`beam_wire::Term`].
-    #[derive(serde::Deserialize)]
-    enum Borrowed<'a> {
-        Iri(&'a str),
-        Blank(&'a str),
-        Literal(&'a str, &'a str),
-        LangLiteral(&'a str, &'a str, Option<u8>),
-    }
-    Some(match codec::take_borrowed(encoded).ok()?.0 {
-        Borrowed::Iri(iri) => NamedNodeRef::new_unchecked(iri).into(),
-        Borrowed::Blank(label) => BlankNodeRef::new_unchecked(label).into(),
-        Borrowed::Literal(text, kind) => LiteralRef::new_typed_literal(text, NamedNodeRef::new_unchecked(kind)).into(),
-        Borrowed::LangLiteral(text, tag, None) => LiteralRef::new_language_tagged_literal_unchecked(text, tag).into(),
-        Borrowed::LangLiteral(..) => return None,
+    let (variant, mut rest) = encoded.split_first()?;
+    let text = str::from_utf8(take_text(&mut rest)?).ok()?;
+    // The first variants of `beam_wire::Term`.
+    Some(match (variant, take_text(&mut rest)) {
+        (0, _) => NamedNodeRef::new_unchecked(text).into(),
+        (1, _) => BlankNodeRef::new_unchecked(text).into(),
+        (2, Some(kind)) if kind == xsd::STRING.as_str().as_bytes() => LiteralRef::new_simple_literal(text).into(),
+        (2, Some(kind)) => {
+            LiteralRef::new_typed_literal(text, NamedNodeRef::new_unchecked(str::from_utf8(kind).ok()?)).into()
+        }
+        (3, Some(tag)) if rest == [0] => {
+            LiteralRef::new_language_tagged_literal_unchecked(text, str::from_utf8(tag).ok()?).into()
+        }
+        _ => return None,
     })
+}
+
+/// The text of an encoded string, with or without a language. With `any`, also that of another literal or an IRI.
+#[inline]
+pub fn lexical(encoded: &[u8], any: bool) -> Option<&str> {
+    let (variant, mut rest) = encoded.split_first()?;
+    let text = take_text(&mut rest)?;
+    let is_text = match variant {
+        0 => any,
+        2 => any || take_text(&mut rest)? == xsd::STRING.as_str().as_bytes(),
+        _ => *variant == 3,
+    };
+    str::from_utf8(text).ok().filter(|_| is_text)
+}
+
+#[inline]
+fn take_text<'a>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length;
+    (length, *input) = match input.split_first()? {
+        (short @ ..128, rest) => (usize::from(*short), rest),
+        _ => codec::take(input).ok()?,
+    };
+    input.split_off(..length)
 }
 
 /// Goes through a batch in slices whose texts fit into memory.
@@ -128,8 +152,8 @@ impl<'a> Slices<'a> {
 async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<Texts> {
     let (mut texts, mut wanted) = (Texts { bytes: Vec::new(), spans: HashMap::default(), bytes_max }, Vec::new());
     texts.spans.reserve(ids.len());
-    // In a loop of its own, the processor waits for many entries of the dictionary at once.
-    let terms = ids.iter().map(|id| cx.ids.term_id(*id)).collect::<Result<Vec<_>>>()?;
+    texts.bytes.reserve(64 * ids.len());
+    let terms = cx.ids.term_ids(&ids)?;
     cx.ids.with_texts(|own| {
         for (id, term) in ids.iter().copied().zip(terms) {
             let start = texts.bytes.len() as u32;

@@ -1,14 +1,14 @@
 //! Reads the facts of keys: the columns of the base, without the rows that newer layers hide, then those layers, then past versions.
 
 use super::{Result, ViewData};
-use crate::query::engine::{ALL_SHARES, Dictionary, Facts, Graphs, Id, Ids, Read, share_of};
-use crate::view::lookup::{At, Lookup, Request};
+use crate::query::engine::{Dictionary, Facts, Graphs, Id, Ids, Read, share_of};
+use crate::view::lookup::Lookup;
 use crate::view::storage::Row;
 use crate::view::storage::keys::{Key, Order};
 use async_fn_stream::try_fn_stream;
 use beam_segments::{Block, Blocks};
 use beam_wire::fact::GraphPattern;
-use beam_wire::{Fact, LogIndex, Range, Space, TermId};
+use beam_wire::{Fact, Space, TermId};
 use futures::stream::BoxStream;
 use std::collections::VecDeque;
 
@@ -77,7 +77,6 @@ struct Reader<'a> {
     /// Local ids: of the listed graphs, or else of the default graph; and of the subjects of the share.
     graphs: Vec<u64>,
     subjects: std::ops::Range<u64>,
-    /// The values of rows that are certainly facts of the version.
     visible: std::ops::Range<u64>,
     /// Rows of the next block that newer layers hide, ascending.
     hidden: VecDeque<[Id; 4]>,
@@ -98,17 +97,7 @@ impl<'a> Reader<'a> {
         let places = order.permute([0, 1, 2, 3]);
         let graphs = if let Graphs::Only(graphs) = &read.graphs { &graphs[..] } else { &[TermId::DEFAULT_GRAPH] };
         let graphs = graphs.iter().filter_map(|graph| data.id(graph).transpose()).map(|id| id.map(u64::from));
-        let subjects = match data.base.as_ref().filter(|_| data.share != ALL_SHARES) {
-            Some(base) => {
-                let lowest =
-                    |share: u64| TermId(std::array::from_fn(|i| share.to_be_bytes().get(i).copied().unwrap_or(0)));
-                let rank = |share| data.checked(base.search(&lowest(share))).map(|(Ok(id) | Err(id))| u64::from(id));
-                rank(data.share.start)?..rank(data.share.end)?
-            }
-            None => 0..u64::MAX,
-        };
-        let is_settled = data.snapshot.progress().unsettled.clears.is_empty();
-        let first = Row::Live(LogIndex(0)).value();
+        let subjects = data.subjects()?.map_or(0..u64::MAX, |ids| ids.start.into()..ids.end.into());
         Ok(Reader {
             data,
             ids,
@@ -119,7 +108,7 @@ impl<'a> Reader<'a> {
             places,
             graphs: graphs.collect::<Result<_>>()?,
             subjects,
-            visible: first..if is_settled { Row::Live(data.at.index.next()).value() } else { first },
+            visible: data.visible(),
             hidden: VecDeque::new(),
             columns: Facts::default(),
             translated: Vec::new(),
@@ -222,10 +211,21 @@ impl<'a> Reader<'a> {
             }
             return Ok(());
         }
+        if is_plain {
+            let rows: Vec<usize> = (0..subjects.len())
+                .filter(|i| {
+                    subjects[*i].wrapping_sub(self.subjects.start)
+                        < self.subjects.end.saturating_sub(self.subjects.start)
+                })
+                .collect();
+            self.places
+                .iter()
+                .zip(&block.ids)
+                .for_each(|(place, ids)| self.columns[*place].extend(rows.iter().map(|i| ids[*i] as Id)));
+            return Ok(());
+        }
         for (i, subject) in subjects.iter().enumerate() {
-            if self.subjects.contains(subject)
-                && (is_plain || self.is_match(block.row(i), *subject as Id, block.values[i])?)
-            {
+            if self.subjects.contains(subject) && self.is_match(block.row(i), *subject as Id, block.values[i])? {
                 self.places.iter().zip(block.row(i)).for_each(|(place, id)| self.columns[*place].push(id));
             }
         }
@@ -247,11 +247,8 @@ impl<'a> Reader<'a> {
 
     /// The facts of the version that have been deleted since; none if there can be none.
     fn past(&self) -> Result<Option<Lookup>> {
-        let ViewData { service, snapshot, at, .. } = self.data;
         let space = if self.order == Order::Opsg { Space::Object } else { Space::Subject };
-        let request = Request { at: At::Exact(*at), space, range: Range::ALL, patterns: &[], limit: u64::MAX };
-        let lookup = Lookup::deleted(snapshot, &service.shared, &service.held, &request);
-        let Some(mut lookup) = lookup.map_err(|error| service.refuse(error))? else { return Ok(None) };
+        let Some(mut lookup) = self.data.deleted(space)? else { return Ok(None) };
         let patterns = self.read.keys.iter().map(|key| self.read.pattern(self.ids, key, GraphPattern::Any));
         lookup.plan(&patterns.collect::<Result<Vec<_>>>()?);
         Ok(Some(lookup))

@@ -4,22 +4,26 @@
 //! newer layers and past versions are translated ([`facts`]).
 
 mod facts;
+mod indexed;
 mod statistics;
 
 pub use statistics::Statistics;
 
 use crate::query::QueryError;
-use crate::query::engine::{Data, Dictionary, Facts, Graphs, Id, Ids, Read, Texts};
-use crate::view::lookup::{LookupError, check_version};
+use crate::query::engine::{ALL_SHARES, Data, Dictionary, Facts, Graphs, Id, Ids, Indexed, Read, Texts};
+use crate::view::lookup::{At, Lookup, LookupError, Request, check_version};
 use crate::view::serve::service::ViewService;
-use crate::view::storage::{Snapshot, StorageError, read_counter};
+use crate::view::storage::{Row, Snapshot, StorageError, read_counter};
 use beam_segments::Segment;
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
-use beam_wire::{CallError, Range, Space, TermId, Version};
+use beam_wire::{CallError, LogIndex, Range, Space, TermId, Version};
 use futures::future::{BoxFuture, FutureExt, ready};
 use futures::stream::BoxStream;
 use std::sync::Arc;
+
+/// Terms that are read together.
+const TEXTS_TOGETHER: usize = 32;
 
 type Result<T> = std::result::Result<T, QueryError>;
 
@@ -63,16 +67,49 @@ impl ViewData {
         progress.applied == self.at.index && progress.unsettled.is_empty()
     }
 
+    /// The values of rows that are certainly facts of the version.
+    fn visible(&self) -> std::ops::Range<u64> {
+        let (first, is_settled) =
+            (Row::Live(LogIndex(0)).value(), self.snapshot.progress().unsettled.clears.is_empty());
+        first..if is_settled { Row::Live(self.at.index.next()).value() } else { first }
+    }
+
+    /// The local ids of the share; none for all.
+    fn subjects(&self) -> Result<Option<std::ops::Range<Id>>> {
+        let Some(base) = self.base.as_ref().filter(|_| self.share != ALL_SHARES) else { return Ok(None) };
+        let lowest = |share: u64| TermId(std::array::from_fn(|i| share.to_be_bytes().get(i).copied().unwrap_or(0)));
+        let rank = |share| self.checked(base.search(&lowest(share))).map(|(Ok(id) | Err(id))| id);
+        Ok(Some(rank(self.share.start)?..rank(self.share.end)?))
+    }
+
+    /// For the facts of the version that have been deleted since; none if there can be none.
+    fn deleted(&self, space: Space) -> Result<Option<Lookup>> {
+        let ViewData { service, snapshot, at, .. } = self;
+        let request = Request { at: At::Exact(*at), space, range: Range::ALL, patterns: &[], limit: u64::MAX };
+        Ok(Lookup::deleted(snapshot, &service.shared, &service.held, &request)
+            .map_err(|error| service.refuse(error))?)
+    }
+
+    fn id(&self, term: &TermId) -> Result<Option<Id>> {
+        self.checked(self.base.as_ref().map_or(Ok(None), |base| base.local_id(term)))
+    }
+
     fn read_texts(&self, wanted: Vec<(Id, TermId)>, found: &mut Texts) -> std::result::Result<(), StorageError> {
-        let (held, mut reader) = (&self.service.held, self.base.as_ref().map(|base| base.texts()));
-        for (id, term) in wanted {
-            let in_base = reader.as_mut().filter(|_| id < self.ids()).map(|reader| reader.term_at(id)).transpose()?;
-            if let Some(text) = in_base.flatten() {
-                found.add(id, text);
-            } else if held.contains(Space::Term, term.point())
-                && let Some(text) = self.snapshot.term(&term)?
-            {
-                found.add(id, &text);
+        for wanted in wanted.chunks(TEXTS_TOGETHER) {
+            let mut in_base = [false; TEXTS_TOGETHER];
+            if let Some(base) = &self.base {
+                let ids: Vec<Id> = wanted.iter().map(|(id, _)| *id).take_while(|id| *id < base.ids()).collect();
+                base.terms_at(&ids, |i, text| {
+                    in_base[i] = true;
+                    found.add(ids[i], text);
+                })?;
+            }
+            for ((id, term), _) in wanted.iter().zip(in_base).filter(|(_, in_base)| !in_base) {
+                if self.service.held.contains(Space::Term, term.point())
+                    && let Some(text) = self.snapshot.term(term)?
+                {
+                    found.add(*id, &text);
+                }
             }
             if found.is_full() {
                 break;
@@ -87,8 +124,14 @@ impl Dictionary for ViewData {
         self.base.as_ref().map_or(0, |base| base.ids())
     }
 
-    fn id(&self, term: &TermId) -> Result<Option<Id>> {
-        self.checked(self.base.as_ref().map_or(Ok(None), |base| base.local_id(term)))
+    fn search(&self, terms: &[TermId]) -> Result<Vec<Option<Id>>> {
+        self.checked(self.base.as_ref().map_or_else(|| Ok(vec![None; terms.len()]), |base| base.search_all(terms)))
+    }
+
+    fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>> {
+        self.checked(
+            self.base.as_ref().map_or_else(|| Ok(vec![TermId::DEFAULT_GRAPH; ids.len()]), |base| base.term_ids(ids)),
+        )
     }
 
     fn term_id(&self, id: Id) -> Result<TermId> {
@@ -105,10 +148,14 @@ impl Data for ViewData {
         facts::read(self, ids, read)
     }
 
+    fn indexed(&self, predicate: Id, graph: &TermId, inverse: bool, keys: usize) -> Result<Option<Indexed>> {
+        indexed::indexed(self, predicate, graph, inverse, keys)
+    }
+
     fn count(&self, predicate: Option<TermId>, graphs: &Graphs) -> Result<Option<u64>> {
         let named = *graphs == Graphs::Named;
         let has_counter = named || *graphs == Graphs::Only(vec![TermId::DEFAULT_GRAPH]);
-        if !has_counter || !self.is_newest() || self.range.is_some() || self.share != crate::query::engine::ALL_SHARES {
+        if !has_counter || !self.is_newest() || self.range.is_some() || self.share != ALL_SHARES {
             return Ok(None);
         }
         let count = match predicate {

@@ -30,7 +30,7 @@ impl Default for StoreOptions {
     /// Memory is taken only as the data grows, so a dozen views can share one process on a developer's machine.
     fn default() -> Self {
         StoreOptions {
-            cache_bytes: 384 << 20,
+            cache_bytes: 512 << 20,
             memtable_bytes: 16 << 20,
             write_bytes: 96 << 20,
             fold_rows: 400_000,

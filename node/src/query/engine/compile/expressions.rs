@@ -44,6 +44,16 @@ impl Compiler<'_> {
                 block.append(self.one_of(var, ids.collect::<Result<_>>()?));
             }
         }
+        // No term is less than itself. Ids show that, and a self-join has many such rows.
+        if let E::Less(a, b) | E::Greater(a, b) = condition {
+            let (a, b) = match (&**a, &**b) {
+                (E::FunctionCall(F::Str, a), E::FunctionCall(F::Str, b)) => (&a[0], &b[0]),
+                others => others,
+            };
+            if let (E::Variable(_), E::Variable(_)) = (a, b) {
+                self.filter(block, &E::Not(Box::new(E::SameTerm(Box::new(a.clone()), Box::new(b.clone())))))?;
+            }
+        }
         for names in equal_variables(condition) {
             let [a, b] = names.map(|name| self.var(&Variable::new_unchecked(name)));
             for (from, to) in [(a, b), (b, a)].into_iter().filter(|(_, to)| block.certain.contains(*to)) {
@@ -142,6 +152,10 @@ impl Compiler<'_> {
                 let vars = [a, b].map(|variable| self.used(uses, variable));
                 uses.values |= &vars.into_iter().collect();
                 Code::Equal(vars)
+            }
+            (E::Not(_), [E::SameTerm(a, b)]) => {
+                let (E::Variable(a), E::Variable(b)) = (&**a, &**b) else { return Ok(None) };
+                Code::Differ([a, b].map(|variable| self.used(uses, variable)))
             }
             (E::FunctionCall(F::IsIri, _), [E::Variable(v)]) => Code::Kind(self.used(uses, v), TermId::is_iri),
             (E::FunctionCall(F::IsBlank, _), [E::Variable(v)]) => Code::Kind(self.used(uses, v), TermId::is_blank),

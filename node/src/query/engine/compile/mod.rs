@@ -54,6 +54,7 @@ pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
         };
         (compiler.query()?, compiler.triples)
     };
+    cx.reads_all = is_ordered(&compiled.root);
     cx.statistics = Statistics::of(cx, &triples).await?;
     Ok(compiled)
 }

@@ -97,6 +97,9 @@ impl Compiler<'_> {
                 };
                 let distinct =
                     distinct.then(|| argument.map_or_else(|| solution.clone(), |var| Bits::from_iter([var])));
+                // A variable that is always bound need not be fetched to be counted.
+                let counts_rows = matches!(function, Function::Count) && distinct.is_none();
+                let argument = argument.filter(|var| !counts_rows || !block.certain.contains(*var));
                 group.aggregates.push(Aggregation { function, argument, distinct, result });
             }
             Ok(block)

@@ -2,6 +2,7 @@
 
 mod cell;
 mod functions;
+mod kernel;
 
 pub use functions::regex;
 
@@ -10,6 +11,7 @@ use super::batch::{Batch, Var};
 use super::bits::Bits;
 use super::context::{Context, Cx};
 use super::ids::{Id, UNBOUND};
+use super::table::KeySet;
 use super::texts::{Slices, Texts};
 use crate::query::QueryError;
 use crate::query::expressions::{List, Operation, Value};
@@ -50,6 +52,8 @@ pub enum Code {
     Bound(Var),
     Is(Var, Id),
     Equal([Var; 2]),
+    /// `!sameTerm(?a, ?b)`.
+    Differ([Var; 2]),
     Kind(Var, fn(&TermId) -> bool),
     /// `||` and `&&`: one operand with this value decides, even if another fails.
     Until(bool, Vec<Code>),
@@ -78,6 +82,10 @@ impl Code {
 impl Expression {
     /// The rows for which it is true. In a piece, also those whose terms are on other views.
     pub async fn filter(&self, cx: &Context<'_>, batch: Batch) -> Result<Batch> {
+        if let Code::Differ(vars) = self.code {
+            let [a, b] = vars.map(|var| batch.column(var).into_owned());
+            return Ok(batch.filter(|row| a[row] != b[row] && a[row].max(b[row]) != UNBOUND));
+        }
         let kept =
             self.map(cx, &batch, |cell, unknown| Ok(unknown || cell.and_then(|cell| cell.truth()) == Some(true)));
         let kept = kept.await?;
@@ -98,7 +106,22 @@ impl Expression {
         .await
     }
 
-    async fn map<T>(
+    /// Evaluates it once for each distinct input.
+    async fn map<T: Copy>(
+        &self,
+        cx: &Context<'_>,
+        batch: &Batch,
+        convert: impl FnMut(Option<Cell<'_>>, bool) -> Result<T>,
+    ) -> Result<Vec<T>> {
+        if self.uses.volatile {
+            return self.map_each(cx, batch, convert).await;
+        }
+        let (numbers, firsts) = KeySet::new(&self.uses.vars).insert(batch);
+        let results = self.map_each(cx, &batch.gather_only(&firsts, &self.uses.vars), convert).await?;
+        Ok(numbers.iter().map(|number| results[*number as usize]).collect())
+    }
+
+    async fn map_each<T>(
         &self,
         cx: &Context<'_>,
         batch: &Batch,
@@ -107,6 +130,16 @@ impl Expression {
         let mut slices = Slices::new(batch, self.uses.texts.clone()).and_values(&self.uses.values);
         let mut results = Vec::with_capacity(batch.len);
         while let Some((rows, texts)) = slices.next(cx).await? {
+            if let Some(kernel) = kernel::Kernel::of(&self.code) {
+                for id in &batch.column(kernel.var)[rows] {
+                    let encoded = texts.get(*id);
+                    results.push(convert(
+                        encoded.and_then(|encoded| kernel.evaluate(encoded)),
+                        encoded.is_none() && *id != UNBOUND,
+                    )?);
+                }
+                continue;
+            }
             for number in rows {
                 let mut row =
                     Row { cx, batch, number, texts: &texts, lacks_term: false.into(), error: OnceCell::new() };
@@ -154,6 +187,7 @@ impl<'a> Row<'a> {
                 [a, b] if self.checked(self.cx.is_node(a))? || self.checked(self.cx.is_node(b))? => (a == b).into(),
                 _ => functions::binary(&Operation::Equal, self.term(*a)?, self.term(*b)?)?,
             },
+            Code::Differ([a, b]) => (self.id(*a)? != self.id(*b)?).into(),
             Code::Kind(var, is) => is(&self.checked(self.cx.ids.term_id(self.id(*var)?))?).into(),
             Code::Until(decisive, operands) => until(*decisive, operands.iter().map(truth))?.into(),
             Code::Not(operand) => (!truth(&operand[0])?).into(),

@@ -157,7 +157,7 @@ impl<'a> State<'a> {
             }
             return Ok(());
         };
-        let mut slices = Slices::new(&batch, argument);
+        let (mut slices, mut integers) = (Slices::new(&batch, argument), foldhash::HashMap::default());
         while let Some((rows, texts)) = slices.next(cx).await? {
             for row in rows {
                 let (group, weight) = (groups[row] as usize, weights[row]);
@@ -165,8 +165,9 @@ impl<'a> State<'a> {
                     self.accumulators[group] = None;
                     continue;
                 };
+                let mut integer = || *integers.entry(value(row)).or_insert_with(|| positive_integer(encoded));
                 let times = match aggregate {
-                    Aggregate::Sum if add_integer(&mut self.numbers[group], encoded, weight).is_some() => continue,
+                    Aggregate::Sum if add_integer(&mut self.numbers[group], integer(), weight).is_some() => continue,
                     Aggregate::Extreme(_) => 1,
                     _ => weight as usize,
                 };
@@ -200,11 +201,13 @@ impl<'a> State<'a> {
     }
 }
 
-/// Adds a positive integer, so that a sum of zero means that there was none.
-fn add_integer(sum: &mut i64, encoded: &[u8], weight: u32) -> Option<()> {
+/// Only these are added as machine numbers, so that a sum of zero means that there was none.
+fn positive_integer(encoded: &[u8]) -> Option<i64> {
     let TermRef::Literal(literal) = borrow(encoded)? else { return None };
-    let number =
-        literal.value().parse().ok().filter(|number: &i64| *number > 0 && literal.datatype() == xsd::INTEGER)?;
-    *sum = sum.checked_add(number.checked_mul(weight.into())?)?;
+    literal.value().parse().ok().filter(|number| *number > 0 && literal.datatype() == xsd::INTEGER)
+}
+
+fn add_integer(sum: &mut i64, number: Option<i64>, weight: u32) -> Option<()> {
+    *sum = sum.checked_add(number?.checked_mul(weight.into())?)?;
     Some(())
 }

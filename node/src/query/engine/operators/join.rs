@@ -47,6 +47,7 @@ impl Join {
                 }
                 if self.releases && depth == 2 && frame.is_scan && cx.ids.bytes() > cx.memory.max / 4 {
                     cx.caches.clear();
+                    cx.indexes.clear();
                     cx.ids.release(constants)?;
                 }
                 let Some(batch) = frame.rows.try_next().await? else {

@@ -2,6 +2,7 @@
 
 mod cache;
 mod group;
+mod indexed;
 mod join;
 mod nested;
 mod path;
@@ -11,6 +12,7 @@ mod triples;
 
 pub use cache::Caches;
 pub use group::weights;
+pub use indexed::Indexes;
 pub use nested::join_with;
 
 use super::batch::{Batch, Rows, WEIGHT};

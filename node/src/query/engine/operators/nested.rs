@@ -44,7 +44,7 @@ pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode
             let keys = batch.column(tag).into_owned();
             missing -= keys.iter().filter(|key| !std::mem::replace(&mut matched[**key as usize], true)).count();
             if is_optional {
-                for joined in table.expand(&batch, keys, &needed) {
+                for joined in table.expand(&batch, &keys, &needed) {
                     out.emit(joined).await;
                 }
             }

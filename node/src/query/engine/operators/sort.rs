@@ -123,7 +123,7 @@ impl Sort {
             }
             let tied: Vec<u32> = ties.iter().flat_map(|tie| &order[tie.clone()]).copied().collect();
             let ranks = ranks(cx, &rows.gather_only(&tied, &Bits::from_iter([var])), var, by).await?;
-            ties = refine(&mut order, ties, &ranks);
+            ties = refine(&mut order, ties, &ranks, limit);
             cx.work(tied.len()).await;
         }
         order.truncate(limit);
@@ -131,14 +131,18 @@ impl Sort {
     }
 }
 
-/// Sorts each tie by the ranks of its rows. Returns the ties that are left.
-fn refine(order: &mut [u32], ties: Vec<Range<usize>>, ranks: &[u32]) -> Vec<Range<usize>> {
+/// Sorts each tie by the ranks of its rows. Rows beyond the limit may be lost. Returns the ties that are left.
+fn refine(order: &mut [u32], ties: Vec<Range<usize>>, ranks: &[u32], limit: usize) -> Vec<Range<usize>> {
     let (mut ranks, mut ranked, mut left) = (ranks.iter(), Vec::new(), Vec::new());
     for tie in ties {
         ranked.clear();
         ranked.extend(
             order[tie.clone()].iter().zip(&mut ranks).map(|(row, rank)| u64::from(*rank) << 32 | u64::from(*row)),
         );
+        if tie.end > limit {
+            let last = *ranked.select_nth_unstable(limit - tie.start - 1).1 >> 32;
+            ranked.retain(|ranked| ranked >> 32 <= last);
+        }
         ranked.sort_unstable();
         order[tie.clone()].iter_mut().zip(&ranked).for_each(|(row, ranked)| *row = *ranked as u32);
         ranked.chunk_by(|a, b| a >> 32 == b >> 32).fold(tie.start, |start, equal| {

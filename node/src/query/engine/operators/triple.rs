@@ -3,7 +3,7 @@
 use super::cache::{Key, Of};
 use super::nested::join_with;
 use crate::query::engine::Result;
-use crate::query::engine::batch::{Batch, Rows, WEIGHT, later};
+use crate::query::engine::batch::{Batch, Rows, WEIGHT, coalesce, later};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::{Cx, lock};
 use crate::query::engine::cost::key_work;
@@ -12,7 +12,7 @@ use crate::query::engine::piece::Star;
 use crate::query::engine::plan::{Slot, Triple};
 use crate::query::engine::table::{KeySet, Table};
 use async_fn_stream::try_fn_stream;
-use futures::TryStreamExt;
+use futures::{StreamExt, TryStreamExt};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The work of a round trip to a view. It makes a path fetch all of a predicate rather than follow a long chain step by step.
@@ -21,7 +21,17 @@ const CALL_WORK: f64 = 1000.0;
 const GRAPHS_MAX: usize = 8;
 
 impl Triple {
-    pub fn join<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
+    pub fn join<'a>(&'a self, cx: Cx<'a>, mut batch: Batch, needed: Bits) -> Rows<'a> {
+        later(async move {
+            let Some(index) = cx.indexes.get(cx, self, &batch)? else { return Ok(self.join_read(cx, batch, needed)) };
+            let changed = index.take_changed(self, &mut batch);
+            let joined = coalesce(index.join(cx, self, batch, needed.clone()), 1);
+            Ok(if changed.len == 0 { joined } else { joined.chain(self.join_read(cx, changed, needed)).boxed() })
+        })
+    }
+
+    /// By reading the facts of the keys, or all facts once.
+    fn join_read<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
         later(async move {
             let on = &batch.vars() & &self.vars();
             let vars = &(&needed & &self.vars()) | &on;
@@ -29,8 +39,10 @@ impl Triple {
             if batch.is_unit() {
                 return self.matches(cx, batch, &needed & &vars.with(WEIGHT));
             }
+            // All facts of an object are in the object space, perhaps on another view than a piece.
+            let is_elsewhere = cx.is_piece && matches!(self.slots, [Slot::Var(_), Slot::Var(_), Slot::Constant(_)]);
             // Without statistics, the facts may be more than a look-up returns.
-            if cx.data.dictionary().is_some() || cx.data.pieces().is_some() {
+            if cx.data.dictionary().is_some() && !is_elsewhere || cx.data.pieces().is_some() {
                 let call = if cx.data.dictionary().is_some() { 0.0 } else { CALL_WORK };
                 let by_keys = call + if on.is_empty() { self.facts(cx) } else { batch.len as f64 * key_work(cx) };
                 let key = Key { of: Of::Triple(self.number), on: on.clone(), vars: vars.clone() };

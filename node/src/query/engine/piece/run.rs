@@ -79,11 +79,15 @@ fn encode(cx: Cx<'_>, batch: &Batch, returned: &[Var]) -> Result<PieceRows> {
     for var in returned {
         let column = batch.get(*var).filter(|column| !column.contains(&UNBOUND)).ok_or_else(invalid)?;
         let (positions, added) = seen.insert(&Batch::of(batch.len).with(KEY, column.to_vec()));
-        for row in added {
-            ids.extend_from_slice(&cx.ids.term_id(column[row as usize])?.0);
-        }
+        let new: Vec<_> = added.iter().map(|row| column[*row as usize]).collect();
+        ids.extend(cx.ids.term_ids(&new)?.into_iter().map(|term| term.0));
         columns.push(positions);
     }
     let keys = batch.get(KEY).map_or_else(|| vec![0; batch.len], <[_]>::to_vec);
-    Ok(PieceRows { ids: ids.into(), keys, columns, counts: batch.get(WEIGHT).unwrap_or_default().to_vec() })
+    Ok(PieceRows {
+        ids: ids.into_flattened().into(),
+        keys,
+        columns,
+        counts: batch.get(WEIGHT).unwrap_or_default().to_vec(),
+    })
 }

@@ -150,7 +150,7 @@ impl Star {
             for first in (0..keys.len).step_by(together) {
                 let keys = keys.slice(first..keys.len.min(first + together));
                 let (mut piece, subjects) = self.piece(cx, &keys, &returned, counted)?;
-                let mut wanted = if counted || keys.len > 1 { SHARE_ROWS } else { FIRST_ROWS };
+                let mut wanted = if counted || cx.reads_all || keys.len > 1 { SHARE_ROWS } else { FIRST_ROWS };
                 let expected = if counted && returned.is_empty() { 1.0 } else { self.fanout * keys.len as f64 };
                 let (mut from, mut width) =
                     (ALL_SHARES.start, (ALL_SHARES.end - ALL_SHARES.start) as f64 * wanted / expected);
@@ -177,14 +177,14 @@ impl Star {
     }
 
     fn piece(&self, cx: Cx<'_>, keys: &Batch, returned: &[Var], counted: bool) -> Result<(Piece, Subjects)> {
-        let key = |row: usize| keys.columns.iter().map(|(_, ids)| cx.ids.term_id(ids[row])).collect::<Result<_>>();
+        let terms: Vec<_> = keys.columns.iter().map(|(_, ids)| cx.ids.term_ids(ids)).collect::<Result<_>>()?;
         let piece = Piece {
             sparql: format!("SELECT * {{ {} }}{}", self.text, self.top),
             default_graphs: cx.default_graphs.listed().unwrap_or_default().to_vec(),
             named_graphs: cx.named_graphs.listed().map(<[_]>::to_vec),
             share: [ALL_SHARES.start, ALL_SHARES.end],
             given: keys.columns.iter().map(|(var, _)| name(*var)).collect(),
-            keys: (0..keys.len).map(|row| Ok((row as u32, key(row)?))).collect::<Result<_>>()?,
+            keys: (0..keys.len).map(|row| (row as u32, terms.iter().map(|terms| terms[row]).collect())).collect(),
             returned: returned.iter().copied().map(name).collect(),
             counted,
         };

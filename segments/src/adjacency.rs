@@ -1,0 +1,67 @@
+//! The rows of one predicate, decoded for joins. Finding a key in them is a hundred times as fast as finding it in a page.
+
+use crate::error::Result;
+use crate::{Lists, Order, Ranks, Segment, TOMBSTONE};
+use std::sync::Arc;
+
+/// Decoding this many rows takes as long as finding one key in a page.
+const ROWS_PER_KEY: u64 = 128;
+
+/// Which rows, in local ids, and by what they are found.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Edges {
+    /// Their predicate.
+    pub predicate: u32,
+    /// Their graph.
+    pub graph: u32,
+    /// Keys are objects instead of subjects.
+    pub inverse: bool,
+}
+
+/// Adjacency lists, without tombstones.
+pub struct Adjacency {
+    /// Numbers the subjects, or the objects.
+    pub keys: Ranks,
+    /// The objects of each subject, or the subjects of each object, ascending.
+    pub lists: Lists,
+    /// The lowest and the highest value of its rows.
+    pub values: [u64; 2],
+}
+
+impl Adjacency {
+    /// Its memory.
+    pub fn bytes(&self) -> usize {
+        size_of::<Adjacency>() + self.keys.bytes() + self.lists.bytes()
+    }
+}
+
+impl Segment {
+    /// The lists, if they are in memory, or fit there and are worth decoding for so many keys.
+    pub fn adjacency(self: &Arc<Self>, edges: Edges, keys: usize) -> Result<Option<Arc<Adjacency>>> {
+        self.account.adjacency(edges, |bytes_max| {
+            let rows = self.count(Order::Posg, &[edges.predicate])?;
+            let is_worth = rows + u64::from(self.ids()) / 256 <= keys as u64 * ROWS_PER_KEY;
+            (is_worth && 8 * rows + u64::from(self.ids()) / 4 <= bytes_max).then(|| self.decode(edges)).transpose()
+        })
+    }
+
+    fn decode(self: &Arc<Self>, edges: Edges) -> Result<Adjacency> {
+        let (mut blocks, mut values) = (self.blocks(Order::Posg, &[edges.predicate]), [u64::MAX, 0]);
+        let (mut from, mut to) = (Vec::new(), Vec::new());
+        while let Some(block) = blocks.read()? {
+            for (i, value) in block.values.iter().copied().enumerate() {
+                let [_, object, subject, graph] = block.row(i);
+                if graph == edges.graph && value != TOMBSTONE {
+                    from.push(subject);
+                    to.push(object);
+                    values = [values[0].min(value), values[1].max(value)];
+                }
+            }
+        }
+        if edges.inverse {
+            std::mem::swap(&mut from, &mut to);
+        }
+        let keys = Ranks::new(&from, usize::MAX).expect("any span is allowed");
+        Ok(Adjacency { lists: Lists::new(keys.members(), &keys.find(&from), &to), keys, values })
+    }
+}
