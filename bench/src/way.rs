@@ -13,6 +13,7 @@ use hdrhistogram::Histogram;
 use http_body_util::BodyExt;
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -65,17 +66,22 @@ impl Way {
 }
 
 impl Connection {
-    /// The result as JSON, or a graph as N-Triples.
+    /// The result as JSON.
     pub async fn ask(&mut self, query: &str) -> Result<Bytes> {
+        self.ask_as(query, RowFormat::Json).await
+    }
+
+    /// The result as JSON or TSV, or a graph as N-Triples.
+    pub async fn ask_as(&mut self, query: &str, format: RowFormat) -> Result<Bytes> {
         match self {
             Connection::Http(sender, driver, path) => tokio::select! { biased;
-                answer = post(sender, path, query) => answer,
+                answer = post(sender, path, query, format) => answer,
                 ended = driver => bail!("the server has closed the connection: {ended:?}"),
             },
             Connection::Sdk(client) => {
                 let mut answer = client.query(query, Position::Recent).await?;
                 if let Some(value) = answer.boolean() {
-                    return Ok(boolean(RowFormat::Json, Vec::new(), value)?.into());
+                    return Ok(boolean(format, Vec::new(), value)?.into());
                 }
                 if *answer.shape() == Shape::Graph {
                     let mut triples = Triples::start(Format::NTriples, Vec::new());
@@ -84,7 +90,7 @@ impl Connection {
                     }
                     return Ok(triples.finish()?.into());
                 }
-                let mut rows = Rows::start(RowFormat::Json, Vec::new(), answer.variables())?;
+                let mut rows = Rows::start(format, Vec::new(), answer.variables())?;
                 while let Some(row) = answer.next().await? {
                     rows.write(&[row])?;
                 }
@@ -94,14 +100,21 @@ impl Connection {
     }
 }
 
-async fn post(sender: &mut http1::SendRequest<String>, path: &str, query: &str) -> Result<Bytes> {
+async fn post(sender: &mut http1::SendRequest<String>, path: &str, query: &str, format: RowFormat) -> Result<Bytes> {
     let is_graph = query.split_whitespace().any(|word| ["CONSTRUCT", "DESCRIBE"].contains(&word));
+    let accepted = match format {
+        _ if is_graph => "application/n-triples",
+        RowFormat::Tsv => "text/tab-separated-values",
+        _ => "application/sparql-results+json",
+    };
+    // Virtuoso 7.2.5 never answers a query that is the body itself.
+    let form = format!("query={}", utf8_percent_encode(query, NON_ALPHANUMERIC));
     let request = hyper::Request::post(path)
         .header("host", "localhost")
-        .header("content-type", "application/sparql-query")
-        .header("accept", if is_graph { "application/n-triples" } else { "application/sparql-results+json" });
+        .header("content-type", "application/x-www-form-urlencoded")
+        .header("accept", accepted);
     sender.ready().await?;
-    let (head, body) = sender.send_request(request.body(query.to_owned())?).await?.into_parts();
+    let (head, body) = sender.send_request(request.body(form)?).await?.into_parts();
     let body = body.collect().await?.to_bytes();
     ensure!(head.status.is_success(), "{}: {}", head.status, String::from_utf8_lossy(&body));
     Ok(body)

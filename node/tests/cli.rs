@@ -424,6 +424,32 @@ fn commands_for_admins_say_which_certificate_they_need() {
 }
 
 #[test]
+fn queries_are_explained_limited_listed_and_cancelled() {
+    let cluster = Cluster::start();
+    let facts: String = (0..100).map(|i| format!("<urn:{i}> rdf:value {i} . ")).collect();
+    succeeds(&cluster.beam(&["update", &format!("INSERT DATA {{ {facts} }}")]));
+    let json =
+        |arguments: &[&str]| serde_json::from_str::<serde_json::Value>(&succeeds(&cluster.beam(arguments))).unwrap();
+    let query = "SELECT * { ?s rdf:value ?n FILTER(?n < 7) }";
+    assert!(succeeds(&cluster.beam(&["query", "--explain", query])).contains("?s rdf:value ?n"));
+    assert_eq!(json(&["query", "--analyze", "--format", "json", query])["plan"]["rows"], 7);
+
+    let endless = |aggregate| {
+        format!("SELECT ({aggregate} AS ?x) {{ ?a ?p ?b . ?c ?p ?d . ?e ?p ?f . ?g ?p ?h . ?i ?p ?j . ?k ?p ?l }}")
+    };
+    fails(&cluster.beam(&["query", "--memory-mib", "1", &endless("GROUP_CONCAT(?a)")]), 1, &["more than 1 MiB"]);
+    std::thread::scope(|scope| {
+        let running = scope.spawn(|| cluster.beam(&["query", &endless("COUNT(*)")]));
+        let listed = std::iter::repeat_with(|| json(&["status", "--queries", "--output", "json"])["queries"][0].take());
+        let found = listed.take_while(|_| !running.is_finished()).find(|query| query["state"] == "running").unwrap();
+        let cancel = ["cancel", found["id"].as_str().unwrap()];
+        succeeds(&cluster.beam(&cancel));
+        fails(&running.join().unwrap(), 1, &["cancelled"]);
+        fails(&cluster.beam(&cancel), 1, &["no query", "beam status --queries"]);
+    });
+}
+
+#[test]
 fn queries_can_be_read_from_stdin_and_files() {
     let home = tempfile::tempdir().unwrap();
     let mut child = beam(home.path())

@@ -1,5 +1,6 @@
 //! The same queries on the same data by Beam over QUIC, at several sizes and numbers of partitions, and by other servers over HTTP.
-//! Each server runs alone. A time includes the text of the result: JSON, or N-Triples for a graph.
+//! Each server runs alone. A time includes the text of the result: TSV, or N-Triples for a graph. Results are
+//! compared as JSON, which takes Virtuoso up to ten times as long.
 
 mod content;
 mod variants;
@@ -12,6 +13,7 @@ use crate::usage::now;
 use crate::way::{Way, lookups};
 use anyhow::{Context, Result, ensure};
 use beam_client::Position;
+use beam_node::rdf::write::RowFormat;
 use content::Content;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -110,6 +112,7 @@ async fn time_all(way: &Way, queries: &[Query]) -> Result<Vec<Timed>> {
     let mut timed = Vec::new();
     for query in queries {
         timed.push(time(way, &query.text, RUNS).await.with_context(|| query.name.clone())?);
+        eprintln!("{}: {:.1} ms", query.name, timed[timed.len() - 1].ms);
     }
     Ok(timed)
 }
@@ -119,7 +122,7 @@ async fn time(way: &Way, query: &str, runs: usize) -> Result<Timed> {
     let (result, began, mut times) = (connection.ask(query).await?, now(), Vec::new());
     while times.is_empty() || times.len() < runs && began.elapsed() < RUNS_WITHIN {
         let sent = now();
-        connection.ask(query).await?;
+        connection.ask_as(query, RowFormat::Tsv).await?;
         times.push(sent.elapsed());
     }
     Ok(Timed { ms: median_ms(times), content: Content::of(query, &result)? })

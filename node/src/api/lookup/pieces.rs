@@ -43,13 +43,18 @@ impl<V: Views> Pieces for Lookups<'_, V> {
             let mut points: Vec<_> = piece.keys.iter().filter_map(|(_, key)| point(key)).zip(0..).collect();
             points.sort_unstable();
             let wanted = if points.is_empty() { vec![Range::ALL] } else { ranges_of(points.iter().map(|p| p.0)) };
+            let served = self
+                .fanout
+                .views()
+                .table()
+                .iter()
+                .flat_map(|view| &view.status.serves)
+                .filter(|served| served.space == Space::Subject)
+                .map(|served| served.range)
+                .collect();
             let answer = self
                 .fanout
-                .ask(
-                    &Rows { at: self.at, piece, points, wanted, views: self.fanout.views().table().len() },
-                    self.deadline,
-                    &self.tally,
-                )
+                .ask(&Rows { at: self.at, piece, points, wanted, served }, self.deadline, &self.tally)
                 .await?;
             Ok(answer.complete.then_some(answer.found))
         })
@@ -102,8 +107,8 @@ struct Rows<'a> {
     /// The position of each key by the point of its subject; empty if that is not given.
     points: Vec<(Point, usize)>,
     wanted: Vec<Range>,
-    /// Each may send one reply that is not full.
-    views: usize,
+    /// The ranges of all views.
+    served: Vec<Range>,
 }
 
 impl Question for Rows<'_> {
@@ -127,7 +132,8 @@ impl Question for Rows<'_> {
     }
 
     fn limit(&self) -> usize {
-        CHUNKS_MAX + self.views
+        // Each view may send one reply that is not full.
+        CHUNKS_MAX + self.served.len()
     }
 
     fn request(&self, range: Range) -> ViewPiece {
@@ -139,7 +145,11 @@ impl Question for Rows<'_> {
         let (sparql, given, returned) = (sparql.clone(), given.clone(), returned.clone());
         let (default_graphs, named_graphs) = (default_graphs.clone(), named_graphs.clone());
         let piece = Piece { sparql, default_graphs, named_graphs, given, keys, returned, ..*self.piece };
-        ViewPiece { at: self.at, range, piece }
+        // Keys select their subjects by themselves, and a view that is asked for all that it holds need not test any point.
+        let around =
+            self.served.iter().copied().filter(|served| served.first <= range.first && range.last <= served.last);
+        let common = around.reduce(|a, b| Range { first: a.first.max(b.first), last: a.last.min(b.last) });
+        ViewPiece { at: self.at, range: common.filter(|_| !self.points.is_empty()).unwrap_or(range), piece }
     }
 
     fn take(&self, _: &ViewPiece, rows: PieceRows) -> Result<Vec<PieceRows>, CallError> {

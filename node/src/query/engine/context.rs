@@ -59,6 +59,8 @@ pub struct Context<'a> {
     pub is_piece: bool,
     /// No row is returned before all are found.
     pub reads_all: bool,
+    /// The most rows that were expected of a piece without keys.
+    pub expected: AtomicUsize,
     pub statistics: Statistics,
     pub reads: Option<Mutex<Reads>>,
     pub caches: Caches,
@@ -87,6 +89,7 @@ impl<'a> Context<'a> {
             named_graphs,
             is_piece: false,
             reads_all: false,
+            expected: AtomicUsize::new(0),
             statistics: Statistics::default(),
             caches: Caches::default(),
             indexes: Indexes::default(),
@@ -114,9 +117,10 @@ impl<'a> Context<'a> {
 
     /// The rows in which a variable has a term of some kind.
     pub fn filter_by_kind(&self, batch: Batch, var: Var, is_kept: fn(&TermId) -> bool) -> Result<Batch> {
-        let is_kept = |id: &Id| Ok(*id != UNBOUND && is_kept(&self.ids.term_id(*id)?));
-        let kept: Vec<bool> = batch.column(var).iter().map(is_kept).collect::<Result<_>>()?;
-        Ok(batch.filter(|row| kept[row]))
+        let ids = batch.column(var).into_owned();
+        let batch = batch.filter(|row| ids[row] != UNBOUND);
+        let terms = self.ids.term_ids(&batch.column(var))?;
+        Ok(batch.filter(|row| is_kept(&terms[row])))
     }
 
     /// Whether a term is, or contains, a blank node that the query has made.

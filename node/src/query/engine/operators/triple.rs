@@ -3,7 +3,7 @@
 use super::cache::{Key, Of};
 use super::nested::join_with;
 use crate::query::engine::Result;
-use crate::query::engine::batch::{Batch, Rows, WEIGHT, coalesce, later};
+use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, WEIGHT, coalesce, later};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::{Cx, lock};
 use crate::query::engine::cost::key_work;
@@ -44,7 +44,16 @@ impl Triple {
             // Without statistics, the facts may be more than a look-up returns.
             if cx.data.dictionary().is_some() && !is_elsewhere || cx.data.pieces().is_some() {
                 let call = if cx.data.dictionary().is_some() { 0.0 } else { CALL_WORK };
-                let by_keys = call + if on.is_empty() { self.facts(cx) } else { batch.len as f64 * key_work(cx) };
+                // A large batch is most likely one of many from the largest scan.
+                let has_most_keys = cx.reads_all
+                    && batch.len >= BATCH_ROWS / 4
+                    && 1.5 * cx.expected.load(Relaxed) as f64 >= self.facts(cx);
+                let by_keys = call
+                    + if on.is_empty() || has_most_keys {
+                        call + self.facts(cx)
+                    } else {
+                        batch.len as f64 * key_work(cx)
+                    };
                 let key = Key { of: Of::Triple(self.number), on: on.clone(), vars: vars.clone() };
                 let all = || {
                     let vars = vars.clone();

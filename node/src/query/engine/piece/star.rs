@@ -146,6 +146,9 @@ impl Star {
             let views = cx.data.pieces().expect("a star is made only if there are");
             let returned: Vec<Var> = (&(&vars & &self.vars) - &keys.vars()).iter().collect();
             let counted = vars.contains(WEIGHT) && !self.vars.is_subset(&vars);
+            if keys.is_unit() {
+                cx.expected.fetch_max(self.fanout as usize, Relaxed);
+            }
             let together = IDS_MAX / keys.columns.len().max(1);
             for first in (0..keys.len).step_by(together) {
                 let keys = keys.slice(first..keys.len.min(first + together));
