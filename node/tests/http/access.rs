@@ -72,7 +72,9 @@ fn tokens_have_roles_and_limits_until_they_are_revoked() {
     }
     beam.put("default", numbers(2000)).bearer_auth(&writer).expect(204);
 
-    beam.query(EVERYTHING).bearer_auth(&small).refused(413, "too large");
+    let concatenated = "SELECT (GROUP_CONCAT(SHA512(STR(?o))) AS ?all) { ?s ?p ?o }";
+    beam.query(concatenated).bearer_auth(&reader).expect(200);
+    beam.query(concatenated).bearer_auth(&small).refused(413, "too large");
     assert_eq!(beam.query(EVERYTHING).bearer_auth(&reader).expect(200).header("cache-control"), "private, no-cache");
     beam.put("default", numbers(2000)).bearer_auth(&small).refused(413, "10485 bytes");
     let inflates = zstd::encode_all(&b"\n".repeat(1 << 20)[..], 1).unwrap();

@@ -1,9 +1,9 @@
 //! Terms that were looked up recently. The term of an id never changes, so nothing is ever invalidated.
 
 use beam_wire::{Term, TermId};
+use foldhash::fast::FixedState;
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
-use std::hash::{BuildHasherDefault, DefaultHasher};
 
 /// The size of an entry without the text of its term: the id, the slot in the cache, and the overhead of the allocation.
 const ENTRY_BYTES: usize = size_of::<(TermId, Term)>() + 64;
@@ -17,7 +17,7 @@ const SHARDS: usize = 16;
 /// Terms by their ids.
 ///
 /// The hasher has no random seed: the same ids get the same slots in every run, so that simulations are reproducible.
-pub struct TermCache(Cache<TermId, Term, Bytes, BuildHasherDefault<DefaultHasher>>);
+pub struct TermCache(Cache<TermId, Term, Bytes, FixedState>);
 
 impl TermCache {
     /// A cache for about this many bytes of terms.

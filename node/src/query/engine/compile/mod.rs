@@ -54,7 +54,7 @@ pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
         };
         (compiler.query()?, compiler.triples)
     };
-    cx.reads_all = is_ordered(&compiled.root);
+    cx.reads_all = cx.is_piece || is_ordered(&compiled.root);
     cx.statistics = Statistics::of(cx, &triples).await?;
     Ok(compiled)
 }

@@ -91,7 +91,7 @@ impl Join {
             }
             None => (step.run(cx, batch, needed), Some((chosen, bound, len))),
         };
-        let rows = cx.measure(step.number, coalesce(rows, len));
+        let rows = cx.measure(step.number, coalesce(rows, if cx.reads_all { usize::MAX } else { len }));
         Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_scan })
     }
 }
