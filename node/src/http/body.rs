@@ -4,13 +4,14 @@ use super::problem::Problem;
 use beam_wire::Code;
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt};
-use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::combinators::{BoxBody, UnsyncBoxBody};
 use http_body_util::{BodyExt, Full, StreamBody};
-use hyper::body::{Body, Frame, Incoming};
+use hyper::body::{Body, Frame};
 use hyper::header::{AsHeaderName, CONTENT_TYPE, HeaderValue};
 use hyper::{HeaderMap, StatusCode};
 use mime::Mime;
 
+pub type Incoming = BoxBody<Bytes, hyper::Error>;
 pub type Request = hyper::Request<Incoming>;
 
 /// An error in its body aborts the response.

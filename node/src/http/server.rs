@@ -5,6 +5,9 @@ use super::tls::Tls;
 use super::tokens::Credential;
 use beam_wire::env::{Env, Task};
 use futures::future::{BoxFuture, FutureExt, NeverError};
+use http_body_util::combinators::BoxBody;
+use http_body_util::{BodyExt, BodyStream, StreamBody};
+use hyper::body::{Body, Incoming};
 use hyper_util::rt::TokioIo;
 use hyper_util::server::conn::auto;
 use std::convert::Infallible;
@@ -28,6 +31,8 @@ const KEEP_ALIVE: Duration = Duration::from_secs(75);
 const CLOSE_WITHIN: Duration = Duration::from_secs(10);
 /// How long the rest of a refused body is discarded. A socket that is closed with unread data is reset, and the response is lost.
 const LINGER: Duration = Duration::from_secs(2);
+/// What one frame of HTTP/2 carries.
+const FRAME_BYTES: u64 = 16 << 10;
 /// The pause after `accept` has failed, mostly for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 /// The headers of HTTP/2, with the URL: about what HTTP/1.1 allows for a query in it.
@@ -160,7 +165,8 @@ impl Serving {
         connection: Connection,
     ) -> io::Result<()> {
         let connection = Arc::new(connection);
-        let service = Answering { handler: self.handler.clone(), connection: connection.clone() };
+        let service =
+            Answering { env: self.env.clone(), handler: self.handler.clone(), connection: connection.clone() };
         let mut builder = auto::Builder::new(Spawner(self.env.clone()));
         builder.http2().max_header_list_size(HEADER_BYTES_MAX);
         let mut speaking = pin!(builder.serve_connection(TokioIo::new(stream), service));
@@ -176,17 +182,30 @@ impl Serving {
 
 /// Passes the requests of one connection to the handler.
 struct Answering {
+    env: Env,
     handler: Arc<Handler>,
     connection: Arc<Connection>,
 }
 
-impl hyper::service::Service<Request> for Answering {
+impl hyper::service::Service<hyper::Request<Incoming>> for Answering {
     type Response = Response;
     type Error = Infallible;
     type Future = NeverError<BoxFuture<'static, Response>>;
 
-    fn call(&self, request: Request) -> Self::Future {
-        (self.handler)(request, self.connection.clone()).never_error()
+    fn call(&self, request: hyper::Request<Incoming>) -> Self::Future {
+        let is_small = matches!(request.body().size_hint().exact(), Some(1..=FRAME_BYTES));
+        if request.version() != hyper::Version::HTTP_2 || !is_small || request.headers().contains_key("expect") {
+            return (self.handler)(request.map(BoxBody::new), self.connection.clone()).never_error();
+        }
+        // A response before the end of its request resets the stream, and curl 7 then loses the response. Small bodies are awaited.
+        let (env, handler, connection) = (self.env.clone(), self.handler.clone(), self.connection.clone());
+        let answer = async move {
+            let (head, mut body) = request.into_parts();
+            let first = env.timeout(LINGER, body.frame()).await.ok().flatten();
+            let frames = futures::StreamExt::chain(futures::stream::iter(first), BodyStream::new(body));
+            handler(Request::from_parts(head, BoxBody::new(StreamBody::new(frames))), connection).await
+        };
+        FutureExt::boxed(answer).never_error()
     }
 }
 

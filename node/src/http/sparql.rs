@@ -1,7 +1,7 @@
 //! The SPARQL 1.1 Protocol: queries and updates.
 
 use super::access::Slot;
-use super::body::{self, Response, SizeLimit, empty, header, json};
+use super::body::{self, Incoming, Response, SizeLimit, empty, header, json};
 use super::encoding::Coding;
 use super::exchange::Exchange;
 use super::problem::Problem;
@@ -11,7 +11,6 @@ use crate::query::{Request, decode, parse_query, parse_update};
 use beam_client::{ClientError, Dataset, Scope, Statement};
 use beam_wire::{ClientRole, Code};
 use futures::TryStreamExt;
-use hyper::body::Incoming;
 use hyper::{Method, StatusCode};
 use serde_json::json;
 

@@ -3,7 +3,7 @@
 //! A named graph exists while it has facts.
 
 use super::access::Slot;
-use super::body::{Response, empty, streamed};
+use super::body::{Incoming, Response, empty, streamed};
 use super::exchange::Exchange;
 use super::negotiate::{GRAPHS, choose};
 use super::problem::Problem;
@@ -13,7 +13,6 @@ use super::version::{Reading, Session, resolve};
 use crate::rdf::convert::check_iri;
 use beam_client::{Dataset, Scope, Statement};
 use beam_wire::{ClientRole, Position, Term, Version};
-use hyper::body::Incoming;
 use hyper::header::LOCATION;
 use hyper::{Method, StatusCode};
 

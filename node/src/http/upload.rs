@@ -1,6 +1,6 @@
 //! RDF in the body of a request: parsed on a thread while it arrives, and added to a transaction.
 
-use super::body::{self, SizeLimit};
+use super::body::{self, Incoming, SizeLimit};
 use super::encoding::Coding;
 use super::exchange::Exchange;
 use super::negotiate::{GRAPHS, essence, list};
@@ -10,7 +10,6 @@ use beam_client::{Builder, BulkTransaction};
 use beam_wire::Term;
 use bytes::{Buf, Bytes};
 use futures::stream::{BoxStream, Stream, StreamExt, TryStreamExt};
-use hyper::body::Incoming;
 use mime::Mime;
 use std::io::{self, Read};
 use std::path::Path;

@@ -188,7 +188,8 @@ fn tls_has_both_http_versions_client_certificates_and_renewal() {
     };
     assert_eq!(curl(&format!("--http2 -u :{token}")), "2:200");
     assert_eq!(curl(&format!("--http1.1 --tls-max 1.2 -u :{token} -H Host:beam.test")), "1.1:200");
-    assert_eq!(curl(&format!("-u :{token} -H Host:other.test")), "2:403");
+    // A refusal may be ready before the body has arrived.
+    (0..20).for_each(|_| assert_eq!(curl(&format!("-u :{token} -H Host:other.test")), "2:403"));
     assert_eq!(curl("--cert beam-data/certs/reader.pem --key beam-data/certs/reader.key"), "2:200");
     assert_eq!(curl("--cert beam-data/certs/admin.pem --key beam-data/certs/admin.key"), "2:401");
     certify();

@@ -2,7 +2,7 @@
 
 mod assets;
 
-use super::body::{Response, empty, json};
+use super::body::{Incoming, Response, empty, json};
 use super::encoding::Coding;
 use super::exchange::Exchange;
 use super::monitor::Monitor;
@@ -11,7 +11,6 @@ use super::sparql;
 use crate::rdf::prefixes::COMMON;
 use assets::ASSETS;
 use beam_wire::{ClientRole, Code, Name};
-use hyper::body::Incoming;
 use hyper::header::{CONTENT_SECURITY_POLICY, HeaderValue, REFERRER_POLICY};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
