@@ -1,10 +1,10 @@
-//! The rows of one predicate, decoded for joins. Finding a key in them is a hundred times as fast as finding it in a page.
+//! The rows of one predicate, decoded for joins. A key is found in them without reading a page.
 
 use crate::error::Result;
 use crate::{Lists, Order, Ranks, Segment, TOMBSTONE};
 use std::sync::Arc;
 
-/// Decoding this many rows takes as long as finding one key in a page.
+/// Decoding this many rows is assumed to take as long as finding one key in a page.
 const ROWS_PER_KEY: u64 = 128;
 
 /// Which rows, in local ids, and by what they are found.

@@ -11,7 +11,7 @@ use serde_json::json;
 use std::cmp::Reverse;
 use std::time::Duration;
 
-/// An api node that takes longer is left out.
+/// The timeout for each api node.
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// The characters of a query that a table shows.
 const TEXT_MAX: usize = 80;

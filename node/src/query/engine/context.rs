@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// A query lets other tasks run after it has handled this many rows: about half a millisecond.
+/// A query lets other tasks run after it has handled this many rows.
 const PAUSE_ROWS: usize = 32_768;
 
 /// How a query is run.

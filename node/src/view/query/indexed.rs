@@ -6,7 +6,7 @@ use crate::view::storage::keys::{Key, Order};
 use beam_segments::Edges;
 use beam_wire::{Space, TermId};
 
-/// Reading this many rows of newer layers takes as long as finding one key without the lists.
+/// Reading this many rows of newer layers is assumed to take as long as finding one key without the lists.
 const NEWER_PER_KEY: usize = 8;
 const NEWER_MAX: usize = 1 << 18;
 
