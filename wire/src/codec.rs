@@ -1,6 +1,6 @@
 //! Encoding with postcard. Decoding rejects trailing bytes.
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 use postcard::ser_flavors::Flavor;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
@@ -42,11 +42,13 @@ struct Appender<'a>(&'a mut BytesMut);
 impl Flavor for Appender<'_> {
     type Output = ();
 
+    #[inline]
     fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.0.put_u8(byte);
+        self.0.extend_from_slice(&[byte]);
         Ok(())
     }
 
+    #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
         self.0.extend_from_slice(bytes);
         Ok(())

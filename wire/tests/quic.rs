@@ -267,6 +267,42 @@ async fn a_node_can_connect_to_itself() {
 }
 
 #[tokio::test]
+async fn calls_of_a_node_to_itself_need_no_packets_and_end_as_others_do() {
+    let (_, api) = pair();
+    let (peer, running) = (api.dial(&api).await.unwrap(), || api.seen.running.load(Ordering::SeqCst));
+    peer.close("it is not needed");
+
+    let mut call = api.peers.call(&peer, &open_append(), api.soon()).await.unwrap();
+    for index in (1..=20).map(LogIndex) {
+        call.send(&proposals(1, 100_000)).await.unwrap();
+        assert_eq!(call.next().await.unwrap().unwrap().indexes, [index]);
+    }
+    call.finish().await.unwrap();
+    assert!(call.next().await.unwrap().is_none());
+
+    // One handler waits without end, and one writes without end.
+    let hangs = api.peers.call(&peer, &ViewStatus { watch: true }, api.soon()).await.unwrap();
+    let follows =
+        api.peers.call(&peer, &LogRead { epoch: None, from: LogIndex(5), follow: true }, api.soon()).await.unwrap();
+    api.until(|| running() == 2).await;
+    drop((hangs, follows));
+    api.env.timeout(Duration::from_secs(10), api.until(|| running() == 0)).await.expect("before their deadlines");
+
+    let mut late = api.peers.call(&peer, &ViewStatus { watch: true }, api.env.now()).await.unwrap();
+    assert_eq!(late.next().await.unwrap_err().code, Code::Deadline);
+    let mut panics = api.peers.call(&peer, &ViewVerdict { at: version(1) }, api.soon()).await.unwrap();
+    assert_eq!(panics.next().await.unwrap_err().code, Code::Internal);
+}
+
+#[tokio::test]
+async fn a_node_has_no_more_permissions_in_memory() {
+    let (log, _) = pair();
+    let mut call =
+        log.peers.call(&log.dial(&log).await.unwrap(), &ViewVerdict { at: version(1) }, log.soon()).await.unwrap();
+    assert_eq!(call.next().await.unwrap_err().code, Code::Denied);
+}
+
+#[tokio::test]
 async fn after_a_failed_connection_further_ones_fail_immediately() {
     let (log, api) = pair();
     let target = Target { addresses: vec![], ..log.target() };

@@ -24,6 +24,7 @@ pub use sockets::{Sockets, UdpSockets};
 pub use tasks::Ended;
 pub use tasks::{Task, TaskExit, Tasks};
 
+use futures::future::{FutureExt, lazy};
 use random::RandomSource;
 use rustls::crypto::CryptoProvider;
 use rustls::time_provider::TimeProvider;
@@ -143,13 +144,22 @@ impl Env {
     }
 
     /// Awaits `future`, and cancels it after `duration`.
-    pub async fn timeout<F: Future>(&self, duration: Duration, future: F) -> Result<F::Output, Elapsed> {
-        self.timeout_at(now() + duration, future).await
+    pub fn timeout<F: Future>(
+        &self,
+        duration: Duration,
+        future: F,
+    ) -> impl Future<Output = Result<F::Output, Elapsed>> {
+        lazy(move |_| tokio::time::timeout_at(now() + duration, future)).flatten()
     }
 
     /// Awaits `future`, and cancels it at an instant.
-    pub async fn timeout_at<F: Future>(&self, instant: Instant, future: F) -> Result<F::Output, Elapsed> {
-        tokio::time::timeout_at(instant, future).await
+    pub fn timeout_at<F: Future>(
+        &self,
+        instant: Instant,
+        future: F,
+    ) -> impl Future<Output = Result<F::Output, Elapsed>> {
+        // An `async fn` would have room for the future twice.
+        lazy(move |_| tokio::time::timeout_at(instant, future)).flatten()
     }
 
     /// 64 random bits.

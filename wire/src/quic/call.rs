@@ -1,9 +1,11 @@
 //! The client side of a call.
 
 use super::frame::{self, CallHeader, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason};
+use super::stream::{Input, Output};
 use crate::env::Env;
 use crate::error::{CallError, Code};
 use crate::message::Call;
+use futures::{FutureExt, TryFutureExt};
 use std::any::TypeId;
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -43,14 +45,14 @@ impl<C: Call> Caller<C> {
     /// Opens a stream, and sends the request.
     pub(super) async fn open(
         env: &Env,
-        connection: &quinn::Connection,
+        streams: impl Future<Output = Result<(Output, Input), FrameError>>,
         trace: TraceContext,
         request: &C,
         options: CallOptions,
     ) -> Result<Self, CallError> {
         let clock = Deadline { env: env.clone(), at: options.deadline };
         let header = CallHeader { kind: C::KIND as u16, trace, deadline_ms: clock.left_ms() };
-        let (send, receive) = clock.within(connection.open_bi()).await?.map_err(FrameError::Lost)?;
+        let (send, receive) = clock.within(streams).await??;
         let call = PhantomData;
         let mut items = ItemWriter { writer: FrameWriter::new(send), finished: false, clock: clock.clone(), call };
         let replies = ReplyReader { reader: FrameReader::of_replies(receive), over: false, clock, call };
@@ -171,10 +173,10 @@ struct Deadline {
 }
 
 impl Deadline {
-    async fn within<F: Future>(&self, future: F) -> Result<F::Output, CallError> {
+    fn within<F: Future>(&self, future: F) -> impl Future<Output = Result<F::Output, CallError>> {
         match self.at {
-            None => Ok(future.await),
-            Some(at) => self.env.timeout_at(at, future).await.map_err(|_| passed()),
+            None => future.map(Ok).left_future(),
+            Some(at) => self.env.timeout_at(at, future).map_err(|_| passed()).right_future(),
         }
     }
 

@@ -9,11 +9,11 @@
 //!
 //! Payloads are encoded with postcard. If a stream finishes before the last frame, the call was aborted.
 
+use super::stream::{Input, Output};
 use crate::codec::{self, DecodeError};
 use crate::error::{CallError, Code};
 use bytes::{Buf, Bytes, BytesMut};
-use futures::FutureExt;
-use quinn::{ConnectionError, ReadError, RecvStream, SendStream, VarInt, WriteError};
+use quinn::{ConnectionError, VarInt};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -35,8 +35,8 @@ const SMALL_BYTES: usize = 16 << 10;
 /// The size of length and tag.
 const HEAD_BYTES: usize = 5;
 
-/// The maximum number of chunks to read from quinn at once.
-const CHUNKS: usize = 32;
+/// The room for the first frames that are queued. Those of a small call fit.
+const QUEUE_BYTES: usize = 512;
 
 /// The type of a frame. The numbers are stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -163,7 +163,7 @@ impl Drop for Reserved {
 
 /// Reads frames. All methods are cancel-safe.
 pub(super) struct FrameReader {
-    stream: RecvStream,
+    stream: Input,
     /// Received, but not parsed yet.
     buffer: BytesMut,
     /// The maximum payload.
@@ -179,19 +179,19 @@ struct Room {
 }
 
 impl FrameReader {
-    pub fn new(stream: RecvStream) -> Self {
-        Self { stream, buffer: BytesMut::new(), max: FRAME_BYTES_MAX, room: None }
+    pub fn new(stream: impl Into<Input>) -> Self {
+        Self { stream: stream.into(), buffer: BytesMut::new(), max: FRAME_BYTES_MAX, room: None }
     }
 
     /// For the calls of a peer.
-    pub fn of_requests(stream: RecvStream, budget: Arc<Budget>) -> Self {
+    pub fn of_requests(stream: impl Into<Input>, budget: Arc<Budget>) -> Self {
         let mut frames = Self::new(stream);
         frames.room = Some(Box::new(Room { budget, reserved: None }));
         frames
     }
 
     /// For a caller.
-    pub fn of_replies(stream: RecvStream) -> Self {
+    pub fn of_replies(stream: impl Into<Input>) -> Self {
         let mut frames = Self::new(stream);
         frames.max = REPLY_BYTES_MAX;
         frames
@@ -207,16 +207,8 @@ impl FrameReader {
                 return Ok(Some(frame));
             }
             self.make_room()?;
-            let mut chunks = [const { Bytes::new() }; CHUNKS];
-            match self.stream.read_chunks(&mut chunks).await {
-                Ok(Some(count)) => chunks[..count].iter().for_each(|chunk| self.buffer.extend_from_slice(chunk)),
-                Ok(None) if self.buffer.is_empty() => return Ok(None),
-                Ok(None) => return Err(FrameError::Truncated),
-                Err(ReadError::Reset(why)) => return Err(FrameError::Aborted(why)),
-                Err(ReadError::ConnectionLost(e)) => return Err(FrameError::Lost(e)),
-                Err(ReadError::ClosedStream | ReadError::IllegalOrderedRead | ReadError::ZeroRttRejected) => {
-                    return Err(FrameError::Ended);
-                }
+            if !std::future::poll_fn(|cx| self.stream.poll_read(cx, &mut self.buffer)).await? {
+                return if self.buffer.is_empty() { Ok(None) } else { Err(FrameError::Truncated) };
             }
         }
     }
@@ -233,15 +225,7 @@ impl FrameReader {
 
     /// Tells the peer to stop sending.
     pub fn stop(&mut self, why: VarInt) {
-        // Fails only if the stream has already ended.
-        let _ = self.stream.stop(why);
-    }
-}
-
-impl Drop for FrameReader {
-    fn drop(&mut self) {
-        // Consumes an end of stream that has already arrived. Otherwise quinn would tell the peer to stop.
-        let _ = self.stream.read_chunk(1, true).now_or_never();
+        self.stream.stop(why);
     }
 }
 
@@ -275,7 +259,7 @@ impl Tag {
 
 /// Writes frames. If writing is cancelled, the frame is still sent, before the next one.
 pub(super) struct FrameWriter {
-    stream: SendStream,
+    stream: Output,
     /// Queued frames.
     unsent: BytesMut,
     /// Taken from the queue, but not accepted by quinn yet. It is sent first.
@@ -284,17 +268,21 @@ pub(super) struct FrameWriter {
 }
 
 impl FrameWriter {
-    pub fn new(stream: SendStream) -> Self {
-        Self { stream, unsent: BytesMut::new(), sending: Bytes::new(), ended: false }
+    pub fn new(stream: impl Into<Output>) -> Self {
+        Self { stream: stream.into(), unsent: BytesMut::new(), sending: Bytes::new(), ended: false }
     }
 
     /// Queues a frame. [`FrameWriter::flush`] sends it.
     pub fn push<M: Serialize + ?Sized>(&mut self, tag: Tag, message: &M) -> Result<(), FrameError> {
+        if self.unsent.is_empty() {
+            self.unsent.reserve(QUEUE_BYTES);
+        }
         put_frame(&mut self.unsent, tag, message)
     }
 
     /// Queues a frame whose payload is encoded already, and within the limit of its size.
     pub fn push_encoded(&mut self, tag: Tag, payload: &[u8]) {
+        self.unsent.reserve(HEAD_BYTES + payload.len());
         self.unsent.extend_from_slice(&(payload.len() as u32).to_le_bytes());
         self.unsent.extend_from_slice(&[tag as u8]);
         self.unsent.extend_from_slice(payload);
@@ -309,18 +297,12 @@ impl FrameWriter {
     pub async fn flush(&mut self) -> Result<(), FrameError> {
         loop {
             if self.sending.is_empty() {
-                self.sending = self.unsent.split().freeze();
+                self.sending = std::mem::take(&mut self.unsent).freeze();
             }
             if self.sending.is_empty() {
                 return Ok(());
             }
-            // quinn does not copy the bytes.
-            match self.stream.write_chunks(std::slice::from_mut(&mut self.sending)).await {
-                Ok(_) => {}
-                Err(WriteError::Stopped(why)) => return Err(FrameError::Aborted(why)),
-                Err(WriteError::ConnectionLost(e)) => return Err(FrameError::Lost(e)),
-                Err(WriteError::ClosedStream | WriteError::ZeroRttRejected) => return Err(FrameError::Ended),
-            }
+            self.stream.write(&mut self.sending).await?;
         }
     }
 
@@ -328,24 +310,18 @@ impl FrameWriter {
     pub async fn finish(&mut self) -> Result<(), FrameError> {
         self.flush().await?;
         self.ended = true;
-        self.stream.finish().map_err(|_| FrameError::Ended)
+        self.stream.finish()
     }
 
     /// Resets the stream: data that was not received yet may be lost.
     pub fn reset(&mut self, why: VarInt) {
         self.ended = true;
-        // Fails only if the stream has already ended.
-        let _ = self.stream.reset(why);
+        self.stream.reset(why);
     }
 
     /// Resolves when the peer stops receiving or the connection is lost; never if the peer received everything.
     pub fn stopped(&self) -> impl Future<Output = ()> + Send + 'static {
-        let stopped = self.stream.stopped();
-        async move {
-            if let Ok(None) = stopped.await {
-                std::future::pending().await
-            }
-        }
+        self.stream.stopped()
     }
 }
 

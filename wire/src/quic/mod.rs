@@ -26,6 +26,7 @@ mod frame;
 pub mod peer;
 pub mod peers;
 pub mod serve;
+mod stream;
 
 pub use call::{CallOptions, Caller, ItemWriter, ReplyReader};
 #[allow(deprecated, reason = "released programs use the old name")]

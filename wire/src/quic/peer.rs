@@ -5,11 +5,13 @@ use super::call::{CallOptions, Caller};
 use super::frame::{FrameError, TraceContext, reason};
 use super::peers::Lifetime;
 use super::serve::current_trace;
+use super::stream::{Input, Output};
 use crate::env::Env;
 use crate::error::{CallError, Code};
 use crate::identity::Identity;
 use crate::message::Call;
 use crate::message::hello::Hello;
+use futures::TryFutureExt;
 use quinn::{Connection, ConnectionError};
 use rustls::pki_types::CertificateDer;
 use std::net::SocketAddr;
@@ -44,11 +46,13 @@ pub struct Peer {
     connection: Connection,
     info: Arc<PeerInfo>,
     lifetime: Arc<Lifetime>,
+    /// The connection leads back to this endpoint.
+    pub(super) is_self: bool,
 }
 
 impl Peer {
-    pub(super) fn new(env: Env, connection: Connection, info: PeerInfo, lifetime: Lifetime) -> Self {
-        Self { env, connection, info: Arc::new(info), lifetime: Arc::new(lifetime) }
+    pub(super) fn new(env: Env, connection: Connection, info: PeerInfo, lifetime: Lifetime, is_self: bool) -> Self {
+        Self { env, connection, info: Arc::new(info), lifetime: Arc::new(lifetime), is_self }
     }
 
     pub(super) fn lifetime(&self) -> &Lifetime {
@@ -73,9 +77,19 @@ impl Peer {
     /// # Errors
     /// If the connection is lost or the deadline is exceeded.
     pub async fn call<C: Call>(&self, request: &C, options: CallOptions) -> Result<Caller<C>, CallError> {
+        let streams = self.connection.open_bi().map_ok(|(send, receive)| (send.into(), receive.into()));
+        self.call_on(streams.map_err(FrameError::Lost), request, options).await
+    }
+
+    pub(super) fn call_on<C: Call>(
+        &self,
+        streams: impl Future<Output = Result<(Output, Input), FrameError>>,
+        request: &C,
+        options: CallOptions,
+    ) -> impl Future<Output = Result<Caller<C>, CallError>> {
         let new = || TraceContext { trace: self.env.random_u128(), span: 0 };
         let trace = current_trace().unwrap_or_else(new);
-        Caller::open(&self.env, &self.connection, trace, request, options).await
+        Caller::open(&self.env, streams, trace, request, options)
     }
 
     /// Makes a call with exactly one reply, and returns it.

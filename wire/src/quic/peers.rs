@@ -7,14 +7,16 @@ mod places;
 
 pub(super) use lifetime::Lifetime;
 
-use super::frame::{Budget, reason};
+use super::frame::{Budget, FrameReader, FrameWriter, reason};
 use super::peer::{Refusal, certificate};
 use super::serve::dispatch;
-use super::{Endpoint, Lane, Peer, PeerInfo, Service};
+use super::stream::pipe;
+use super::{CallOptions, Caller, Endpoint, Lane, Peer, PeerInfo, Service};
 use crate::env::Env;
 use crate::error::{CallError, Code};
 use crate::identity::{Identity, Role};
 use crate::ids::Name;
+use crate::message::Call;
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use futures::stream::{FuturesUnordered, StreamExt};
@@ -139,6 +141,22 @@ impl Peers {
             }
         };
         dial.await
+    }
+
+    /// As [`Peer::call`], for a peer of this pool. If that is the node itself, the frames stay in memory. Permissions, deadline and
+    /// cancellation are the same.
+    ///
+    /// # Errors
+    /// As [`Peer::call`].
+    pub async fn call<C: Call>(&self, peer: &Peer, request: &C, deadline: Instant) -> Result<Caller<C>, CallError> {
+        let options = CallOptions { deadline: Some(deadline) };
+        if !peer.is_self {
+            return peer.call(request, options).await;
+        }
+        let (requests, replies) = (pipe(), pipe());
+        let caller = peer.call_on(std::future::ready(Ok((requests.0, replies.1))), request, options).await?;
+        self.dispatch(peer, FrameWriter::new(replies.0), FrameReader::new(requests.1));
+        Ok(caller)
     }
 
     /// The peers of all current connections.
@@ -281,7 +299,9 @@ impl Peers {
     fn admit(&self, connection: Connection, info: PeerInfo, our_end: Duration, counted: Option<Counted>) -> Peer {
         let env = &self.inner.env;
         let lifetime = Lifetime::new(env.unix_time(), info.not_after.min(our_end));
-        let peer = Peer::new(env.clone(), connection, info, lifetime);
+        let is_self =
+            info.identity == self.inner.endpoint.certified().0 && info.hello.boot == self.inner.service.hello().boot;
+        let peer = Peer::new(env.clone(), connection, info, lifetime, is_self);
         let id = self.inner.state().insert(peer.clone());
         let peers = self.clone();
         let served = peer.clone();
@@ -331,13 +351,16 @@ impl Peers {
     }
 
     async fn serve(&self, peer: &Peer) {
-        let i = &self.inner;
-        let budget = i.state().budget(&peer.info().identity);
-        while let Ok(streams) = peer.connection().accept_bi().await {
-            let info = peer.shared_info().clone();
-            let call = dispatch(i.env.clone(), i.service.clone(), info, budget.clone(), streams);
-            i.env.tasks().serve("quic.call", call).detach();
+        let budget = self.inner.state().budget(&peer.info().identity);
+        while let Ok((send, receive)) = peer.connection().accept_bi().await {
+            self.dispatch(peer, FrameWriter::new(send), FrameReader::of_requests(receive, budget.clone()));
         }
+    }
+
+    fn dispatch(&self, peer: &Peer, writer: FrameWriter, reader: FrameReader) {
+        let Inner { env, service, .. } = &*self.inner;
+        let call = dispatch(env.clone(), service.clone(), peer.shared_info().clone(), writer, reader);
+        env.tasks().serve("quic.call", call).detach();
     }
 }
 

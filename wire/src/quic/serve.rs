@@ -2,7 +2,7 @@
 
 use super::PeerInfo;
 use super::call::{deadline, passed};
-use super::frame::{self, Budget, CallHeader, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason};
+use super::frame::{self, CallHeader, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason};
 use crate::codec;
 use crate::env::Env;
 use crate::error::{CallError, Code};
@@ -107,11 +107,23 @@ impl<C: Call> Handle<C> {
         self.replies.reply(reply)
     }
 
+    /// As [`Handle::reply`], but it is sent with the next reply, or at the end of the call.
+    ///
+    /// # Errors
+    /// If it does not fit into a frame.
+    pub fn queue(&mut self, reply: &C::Reply) -> Result<(), CallError> {
+        Ok(self.replies.writer.get().push(Tag::Reply, reply)?)
+    }
+
+    /// Sends the replies that are queued.
+    pub async fn flush(&mut self) -> Result<(), CallError> {
+        Ok(self.replies.writer.get().flush().await?)
+    }
+
     /// As [`Handle::reply`], for a reply that is encoded already.
     pub async fn reply_encoded(&mut self, reply: &[u8]) -> Result<(), CallError> {
-        let writer = self.replies.writer.get();
-        writer.push_encoded(Tag::Reply, reply);
-        Ok(writer.flush().await?)
+        self.replies.writer.get().push_encoded(Tag::Reply, reply);
+        self.flush().await
     }
 
     /// Splits the call into its two directions.
@@ -185,11 +197,9 @@ pub(super) async fn dispatch(
     env: Env,
     service: Arc<dyn Service>,
     peer: Arc<PeerInfo>,
-    budget: Arc<Budget>,
-    (send, receive): (quinn::SendStream, quinn::RecvStream),
+    mut writer: FrameWriter,
+    mut reader: FrameReader,
 ) {
-    let mut writer = FrameWriter::new(send);
-    let mut reader = FrameReader::of_requests(receive, budget);
     let stopped = writer.stopped();
     tokio::pin!(stopped);
     let opened = tokio::select! {

@@ -2,7 +2,7 @@
 
 use super::table::Shared;
 use beam_wire::message::Call;
-use beam_wire::quic::{CallOptions, Caller, Lane};
+use beam_wire::quic::{Caller, Lane};
 use beam_wire::{CallError, Code, Name};
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -21,7 +21,7 @@ impl<C: Call> Answering<C> {
                 let unnamed = || CallError::elsewhere(Code::Unavailable, format!("DNS no longer names view {node}"));
                 let target = shared.target(&node).ok_or_else(unnamed)?;
                 let peer = shared.peers.peer(&target, lane).await?;
-                peer.call(&request, CallOptions { deadline: Some(deadline) }).await?
+                shared.peers.call(&peer, &request, deadline).await?
             }
             Answering::Reading(caller) => caller,
             Answering::Ended => return Ok(None),
