@@ -19,6 +19,11 @@ impl SetHash {
         SetHash::from(*blake3::hash(member).as_bytes())
     }
 
+    /// As [`SetHash::of`], for a member that is a byte and then some parts.
+    pub fn of_parts(first: u8, parts: &[&[u8]]) -> SetHash {
+        SetHash::from(*hash_parts(first, parts).as_bytes())
+    }
+
     /// The hash of a set whose one member is a pair of numbers. It takes a few nanoseconds, for sets that change too often for
     /// [`SetHash::of`]. Two different pairs have the same hash with a probability of 2⁻⁶⁴.
     #[inline]
@@ -26,6 +31,19 @@ impl SetHash {
         let both = mix(a.wrapping_add(GOLDEN)) ^ b;
         SetHash([1, 2, 3, 4].map(|lane: u64| mix(both.wrapping_add(lane.wrapping_mul(GOLDEN)))))
     }
+}
+
+/// The BLAKE3 hash of a byte and then some parts. Short ones are joined on the stack, which saves setting up a hasher.
+pub(crate) fn hash_parts(first: u8, parts: &[&[u8]]) -> blake3::Hash {
+    let (mut joined, mut length) = ([first; 192], 1);
+    for part in parts {
+        let Some(room) = joined.get_mut(length..length + part.len()) else {
+            return parts.iter().fold(blake3::Hasher::new().update(&[first]), |all, part| all.update(part)).finalize();
+        };
+        room.copy_from_slice(part);
+        length += part.len();
+    }
+    blake3::hash(&joined[..length])
 }
 
 /// 2⁶⁴ divided by the golden ratio.
@@ -80,6 +98,13 @@ impl fmt::Display for SetHash {
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
+
+    #[test]
+    fn parts_of_any_length_are_hashed_as_if_joined() {
+        for part in (0..=255).map(|length| Vec::from_iter(0..length)) {
+            assert_eq!(SetHash::of_parts(7, &[b"ab", &part]), SetHash::of(&[b"\x07ab", &part[..]].concat()));
+        }
+    }
 
     #[test]
     fn members_can_be_added_and_removed_in_any_order() {

@@ -28,6 +28,7 @@ mod jsonld;
 mod labels;
 mod lines;
 mod nesting;
+mod plain;
 mod progress;
 mod statements;
 mod text;

@@ -2,6 +2,7 @@
 //! all views and determine the partition of each fact.
 
 use super::{Direction, Term, XSD, XSD_STRING, inline};
+use crate::set_hash::hash_parts;
 use crate::space::Point;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -231,13 +232,7 @@ fn whole(kind: u8, value: [u8; 16]) -> TermId {
 
 /// Includes the type byte in the hash, so that terms of different kinds have different hashes.
 fn hashed(kind: u8, parts: &[&[u8]]) -> TermId {
-    let mut hasher = blake3::Hasher::new();
-    hasher.update(&[kind]);
-    for part in parts {
-        hasher.update(part);
-    }
-    let (first, _) = hasher.finalize().as_bytes().split_first_chunk().map(|(a, b)| (*a, b.len())).expect("32 bytes");
-    whole(kind, first)
+    whole(kind, *hash_parts(kind, parts).as_bytes().first_chunk().expect("a hash has 32 bytes"))
 }
 
 /// The length prefix of a string that another one follows.

@@ -162,22 +162,24 @@ impl Term {
 /// Requires a scheme, a colon, and no character that `IRIREF` of N-Triples excludes. RFC 3987 is stricter; this is enough to
 /// write the IRI in every RDF syntax.
 fn is_iri(text: &str) -> bool {
-    let Some((scheme, _)) = text.split_once(':') else { return false };
-    let mut letters = scheme.bytes();
-    letters.next().is_some_and(|c| c.is_ascii_alphabetic())
-        && letters.all(|c| c.is_ascii_alphanumeric() || matches!(c, b'+' | b'-' | b'.'))
-        && text.as_bytes().iter().fold(true, |all, c| all & IN_IRI[usize::from(*c)])
+    let bytes = text.as_bytes();
+    let after_scheme = bytes.iter().find(|c| !c.is_ascii_alphanumeric() && !matches!(c, b'+' | b'-' | b'.'));
+    let is_allowed = match bytes.last_chunk::<16>() {
+        Some(last) => bytes.as_chunks::<16>().0.iter().all(|chunk| are_in_iri(chunk)) && are_in_iri(last),
+        None => are_in_iri(bytes),
+    };
+    after_scheme == Some(&b':') && bytes[0].is_ascii_alphabetic() && is_allowed
 }
 
-/// Whether an IRI may have a byte. A table without branches is several times as fast as comparing.
-static IN_IRI: [bool; 256] = {
-    let (mut allowed, mut c) = ([false; 256], b' ' as usize + 1);
-    while c < 256 {
-        allowed[c] = !matches!(c as u8, b'<' | b'>' | b'"' | b'{' | b'}' | b'|' | b'^' | b'`' | b'\\');
-        c += 1;
-    }
-    allowed
-};
+/// Whether an IRI may have these bytes. Without branches, so that 16 are compared at once.
+#[inline(always)]
+fn are_in_iri(bytes: &[u8]) -> bool {
+    // `<` and `>` differ in one bit, and so do `\` and `^`. `{`, `|` and `}` follow one another.
+    let is_excluded = |c: u8| {
+        (c <= b' ') | (c == b'"') | (c == b'`') | (c | 2 == b'>') | (c | 2 == b'^') | (c.wrapping_sub(b'{') < 3)
+    };
+    !bytes.iter().fold(false, |any, c| any | is_excluded(*c))
+}
 
 /// Whether the text is a valid label of a blank node: the ASCII part of `BLANK_NODE_LABEL` of N-Triples.
 pub fn is_label(text: &str) -> bool {
@@ -199,6 +201,14 @@ mod tests {
 
     fn lang(language: &str) -> Term {
         Term::LangLiteral { lexical: "x".into(), language: language.into(), direction: None }
+    }
+
+    #[test]
+    fn each_excluded_character_is_found_anywhere_in_an_iri() {
+        for (c, before) in ('\0'..'\u{100}').flat_map(|c| (0..40).map(move |before| (c, before))) {
+            let iri = format!("x:{}{c}{}", "a".repeat(before), "b".repeat(before % 19));
+            assert_eq!(is_iri(&iri), c > ' ' && !"<>\"{}|^`\\".contains(c), "{iri:?}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! N-Triples and N-Quads: one fact per line, so an invalid line never affects others.
 
 use super::text::{Place, Text};
-use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, check, nesting, too_large};
+use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, check, nesting, plain, too_large};
 use oxrdfio::{RdfFormat, RdfParser};
 use std::io::Read;
 
@@ -15,13 +15,15 @@ impl Lines {
         Lines { text: Text::new(text), parser: RdfParser::from_format(format) }
     }
 
-    /// Parses complete lines together, because that is faster; if one is invalid, each on its own.
+    /// Parses complete lines.
     fn parse(&self, lines: &[u8], first: Place) -> Vec<Found> {
-        if let Ok(quads) = self.parse_whole(lines) {
-            return quads;
-        }
-        let mut found = Vec::new();
+        let (mut found, has_graphs) = (Vec::with_capacity(PART_BYTES / 128), self.parser.format().supports_datasets());
         for (line, number) in split(lines).zip(first.line..) {
+            let short = str::from_utf8(line).ok().filter(|line| line.len() < PART_BYTES);
+            if let Some(quad) = short.and_then(|line| plain::parse(line, has_graphs)) {
+                found.push(Ok(quad));
+                continue;
+            }
             // Joined files have byte-order marks within.
             let line = line.strip_prefix(b"\xef\xbb\xbf").unwrap_or(line);
             match self.parse_whole(line) {
@@ -34,7 +36,7 @@ impl Lines {
         found
     }
 
-    /// The facts if all are valid, or the column of the first error and its message.
+    /// The fact of a line, if it has one; or the column of the first error and its message.
     fn parse_whole(&self, lines: &[u8]) -> Result<Vec<Found>, (u64, String)> {
         if nesting::is_deep(lines) {
             return Err((1, nesting::message()));
@@ -64,7 +66,7 @@ fn message(error: &str) -> String {
 /// The lines, each with its end: `\n`, `\r\n` or `\r`.
 fn split(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
-        let end = match text.iter().position(|c| matches!(c, b'\r' | b'\n')) {
+        let end = match memchr::memchr2(b'\r', b'\n', text) {
             Some(at) if text[at..].starts_with(b"\r\n") => at + 2,
             Some(at) => at + 1,
             None => text.len(),

@@ -17,8 +17,8 @@ impl Place {
 
     /// The place after this text. As for the parsers, `\n`, `\r\n` and `\r` end a line. After a `\r` at the end, `\n` is expected.
     pub(super) fn after(self, text: &[u8]) -> Place {
-        let feeds = text.iter().filter(|c| **c == b'\n').count();
-        let returns = match text.contains(&b'\r') {
+        let feeds = memchr::memchr_iter(b'\n', text).count();
+        let returns = match memchr::memchr(b'\r', text).is_some() {
             true => text.windows(2).filter(|two| two[0] == b'\r' && two[1] != b'\n').count(),
             false => 0,
         };
