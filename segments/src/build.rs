@@ -23,6 +23,12 @@ pub struct Builder {
 }
 
 impl Builder {
+    /// With room for so many facts in all orders.
+    pub fn with_capacity(facts: usize) -> Builder {
+        let numbers = HashMap::with_capacity_and_hasher(facts / 2, Default::default());
+        Builder { numbers, rows: [facts; 3].map(Vec::with_capacity), ..Builder::default() }
+    }
+
     /// Adds a row for a fact to some orders. The value is at most [`VALUE_MAX`](crate::VALUE_MAX).
     pub fn add_fact(&mut self, fact: &Fact, orders: &[Order], value: u64) {
         let terms = Order::Spog.arrange(fact);
@@ -77,12 +83,34 @@ impl Builder {
         index.texts = texts::write(&mut pages, (0..).zip(stored).filter_map(|(local, term)| Some(Ok((local, term?)))))?;
         for (rows, index) in self.rows.iter_mut().zip(&mut index.tables) {
             rows.iter_mut().for_each(|(ids, _)| *ids = ids.map(|number| locals[number as usize]));
-            rows.sort_unstable_by_key(|(ids, _)| join(*ids));
+            sort(rows, ids.len());
             rows.dedup_by_key(|(ids, _)| *ids);
             let mut table = TableWriter::default();
             rows.iter().try_for_each(|(ids, value)| table.add(&mut pages, *ids, *value))?;
             *index = table.finish(&mut pages)?;
         }
         pages.finish(&index, MAGIC)
+    }
+}
+
+/// A radix sort whose digits are local ids. Facts mostly come by subject and in one graph, so two passes are left, or none.
+fn sort(rows: &mut Vec<([u32; 4], u64)>, ids: usize) {
+    if rows.is_sorted_by_key(|(ids, _)| join(*ids)) {
+        return;
+    }
+    let mut sorted = rows.clone();
+    for column in (0..4).rev() {
+        if rows.is_sorted_by_key(|(ids, _)| ids[column]) {
+            continue;
+        }
+        let mut starts = vec![0u32; ids + 1];
+        rows.iter().for_each(|(ids, _)| starts[ids[column] as usize + 1] += 1);
+        (1..ids).for_each(|id| starts[id] += starts[id - 1]);
+        for row in rows.iter() {
+            let start = &mut starts[row.0[column] as usize];
+            sorted[*start as usize] = *row;
+            *start += 1;
+        }
+        std::mem::swap(rows, &mut sorted);
     }
 }

@@ -7,6 +7,7 @@ use crate::memory::Share;
 use crate::page::{PageReader, PageWriter, Section};
 use crate::segment::Segment;
 use beam_wire::TermId;
+use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 const IDS_PER_WORD: u32 = 5;
@@ -22,8 +23,8 @@ impl FilterWriter {
     }
 
     pub fn add(&mut self, id: &TermId) {
-        let (word, bits) = place(id, self.0.len());
-        self.0[word] |= bits;
+        let (hash, words) = (xxh3_64(&id.0), self.0.len());
+        self.0[position(hash, words)] |= bits(hash);
     }
 
     pub fn write(self, pages: &mut PageWriter<'_>) -> Result<Section> {
@@ -36,11 +37,46 @@ impl FilterWriter {
     }
 }
 
+/// Which segments of a list may have an id: a bit for each position, modulo 64.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Holders(u64);
+
+impl Holders {
+    /// Nothing is known.
+    pub const ALL: Holders = Holders(u64::MAX);
+    /// No segment has the id.
+    pub const NONE: Holders = Holders(0);
+
+    /// For each id. Testing many ids in one filter is faster than one id in many.
+    pub fn of<'a>(
+        ids: impl Iterator<Item = TermId>,
+        segments: impl Iterator<Item = &'a Arc<Segment>>,
+    ) -> Result<Vec<Holders>> {
+        let hashes: Vec<u64> = ids.map(|id| xxh3_64(&id.0)).collect();
+        let mut marks = vec![Holders::NONE; hashes.len()];
+        segments.enumerate().try_for_each(|(i, segment)| segment.mark(&hashes, &mut marks, 1 << (i % 64)))?;
+        Ok(marks)
+    }
+
+    /// These segments of the same list.
+    pub fn among<T>(self, segments: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
+        let positions = (0..).take_while(move |_| self != Holders::NONE);
+        positions.zip(segments).filter(move |(i, _)| self.0 >> (i % 64) & 1 == 1).map(|(_, segment)| segment)
+    }
+}
+
 impl Segment {
-    /// Sets the marks of the ids that the dictionary may have. Testing many ids in one filter is faster than one id in many.
-    pub fn mark(&self, ids: &[TermId], marks: &mut [bool]) -> Result<()> {
-        for (id, mark) in ids.iter().zip(marks) {
-            *mark |= self.may_have(id)?;
+    /// Sets `bit` in the marks of the ids that the dictionary may have.
+    fn mark(&self, hashes: &[u64], marks: &mut [Holders], bit: u64) -> Result<()> {
+        let (count, mut found) = (words(self.ids()), [0; 64]);
+        for (hashes, marks) in hashes.chunks(found.len()).zip(marks.chunks_mut(found.len())) {
+            // In a loop of their own, the processor waits for many words at once.
+            for (word, hash) in found.iter_mut().zip(hashes) {
+                *word = self.word(position(*hash, count))?;
+            }
+            for ((word, hash), mark) in found.iter().zip(hashes).zip(marks) {
+                mark.0 |= bit * u64::from(!word & bits(*hash) == 0);
+            }
         }
         Ok(())
     }
@@ -48,10 +84,14 @@ impl Segment {
     /// False if the dictionary does not have the id.
     #[inline]
     pub(crate) fn may_have(&self, id: &TermId) -> Result<bool> {
-        let (word, bits) = place(id, words(self.ids()));
-        let (number, word) = (word / PAGE_WORDS, word % PAGE_WORDS);
-        let word = self.filter[number].get().map_or_else(|| self.read_word(number, word), |page| Ok(page[word]))?;
-        Ok(word & bits == bits)
+        let hash = xxh3_64(&id.0);
+        Ok(!self.word(position(hash, words(self.ids())))? & bits(hash) == 0)
+    }
+
+    #[inline(always)]
+    fn word(&self, position: usize) -> Result<u64> {
+        let (number, word) = (position / PAGE_WORDS, position % PAGE_WORDS);
+        self.filter[number].get().map_or_else(|| self.read_word(number, word), |page| Ok(page[word]))
     }
 
     #[cold]
@@ -74,10 +114,14 @@ fn words(ids: u32) -> usize {
     (ids / IDS_PER_WORD + 1) as usize
 }
 
-/// The word of an id, and its bits there.
+/// The word of an id.
 #[inline]
-fn place(id: &TermId, words: usize) -> (usize, u64) {
-    let hash = xxh3_64(&id.0);
-    let bits = (0..5).fold(0, |bits, i| bits | 1 << (hash >> (6 * i) & 63));
-    ((((hash >> 32) * words as u64) >> 32) as usize, bits)
+fn position(hash: u64, words: usize) -> usize {
+    (((hash >> 32) * words as u64) >> 32) as usize
+}
+
+/// Its bits there.
+#[inline]
+fn bits(hash: u64) -> u64 {
+    (0..5).fold(0, |bits, i| bits | 1 << (hash >> (6 * i) & 63))
 }

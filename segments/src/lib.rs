@@ -49,6 +49,7 @@ pub use adjacency::{Adjacency, Edges};
 pub use arrays::Arrays;
 pub use build::Builder;
 pub use error::SegmentError;
+pub use filter::Holders;
 pub use lists::{Lists, Ranks};
 pub use memory::Memory;
 pub use merge::merge;

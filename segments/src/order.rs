@@ -1,6 +1,7 @@
 //! The orders in which facts are sorted.
 
-use beam_wire::{Fact, TermId};
+use beam_wire::fact::Pattern;
+use beam_wire::{Fact, Space, TermId};
 
 /// An order of a fact's terms. The graph is always last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,6 +16,15 @@ pub enum Order {
 }
 
 impl Order {
+    /// The order in which the facts of a pattern are read in a space.
+    pub fn of(pattern: &Pattern, space: Space) -> Order {
+        match (space, pattern.subject, pattern.predicate) {
+            (Space::Object, ..) => Order::Opsg,
+            (_, None, Some(_)) => Order::Posg,
+            _ => Order::Spog,
+        }
+    }
+
     /// All orders, by their numbers.
     pub const ALL: [Order; 3] = [Order::Spog, Order::Posg, Order::Opsg];
 

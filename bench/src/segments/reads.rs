@@ -6,9 +6,10 @@ use crate::figures::Figures;
 use crate::usage::now;
 use anyhow::{Result, ensure};
 use beam_node::view::storage::keys::{Key, Order};
-use beam_node::view::storage::{Heat, Store};
+use beam_node::view::storage::{Heat, Job, StorageError, Store};
 use beam_wire::{LogIndex, TermId};
 use hdrhistogram::Histogram;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
@@ -73,40 +74,61 @@ impl View {
         Ok(())
     }
 
-    /// Writes and looks up in turns. The store is taken to be resting, so that it folds and merges as often as it ever does.
+    /// Writes and looks up: in turns without any background work, and while the store folds what is due and merges without a pause.
     fn beside_merges(&self, figures: &mut Figures) -> Result<()> {
-        let (Stopped { store, env, .. }, busy, done) = (&self.stopped, AtomicBool::new(false), AtomicBool::new(false));
-        // Of look-ups and of writes: without a job, and beside one.
+        let (store, runtime) = (&self.stopped.store, &tokio::runtime::Handle::current());
+        // Of look-ups and of writes: without jobs, and beside them.
         let mut latencies = vec![vec![Histogram::<u64>::new(3)?; 2]; 2];
-        let merging = async {
-            while !done.load(Relaxed) {
-                env.sleep(Duration::from_millis(300)).await;
-                busy.store(true, Relaxed);
-                while let Some(job) = store.next_job(true)? {
-                    env.blocking_aside(move || job.write(&|| false)).await?.switch()?;
-                    store.remove_retired()?;
-                }
-                busy.store(false, Relaxed);
-            }
-            anyhow::Ok(())
-        };
-        let runtime = tokio::runtime::Handle::current();
-        std::thread::scope(|threads| {
-            let merging = threads.spawn(|| runtime.block_on(merging));
-            let measured = (0..ROUNDS).try_for_each(|round| {
-                timed(&mut latencies[0][usize::from(busy.load(Relaxed))], || self.look_up(round))?;
-                timed(&mut latencies[1][usize::from(busy.load(Relaxed))], || write(store, round))
-            });
-            done.store(true, Relaxed);
-            merging.join().expect("it does not panic").and(measured)
-        })?;
+        for turn in 0..4 {
+            let (is_busy, done) = (turn % 2 == 1, &Arc::new(AtomicBool::new(turn % 2 == 0)));
+            std::thread::scope(|threads| {
+                let jobs: [NextJob; 2] = [|store| store.next_job(false), Store::rewrite_job];
+                let working = jobs.map(|next| threads.spawn(move || runtime.block_on(self.work(next, done))));
+                let measured = (turn * ROUNDS / 2..(turn + 1) * ROUNDS / 2).try_for_each(|round| {
+                    // As a view does about once a second.
+                    if round % 400 == 0 {
+                        store.persist()?;
+                    }
+                    timed(&mut latencies[0][usize::from(is_busy)], || self.look_up(round))?;
+                    timed(&mut latencies[1][usize::from(is_busy)], || write(store, round))
+                });
+                done.store(true, Relaxed);
+                working.into_iter().try_for_each(|thread| thread.join().expect("it does not panic")).and(measured)
+            })?;
+        }
         for (what, latencies) in [format!("{KEYS} keys"), format!("writing {FACTS} facts")].iter().zip(latencies) {
-            let [alone, beside] = [0, 1].map(|i| latencies[i].value_at_quantile(0.99) as f64 / 1e3);
-            figures.add_beside(format!("{}: {what} beside merges, p99", self.size), beside, "ms", ("without", alone));
+            for (name, quantile) in [("p99", 0.99), ("longest", 1.0)] {
+                let [alone, beside] = [0, 1].map(|i| latencies[i].value_at_quantile(quantile) as f64 / 1e3);
+                figures.add_beside(
+                    format!("{}: {what} beside merges, {name}", self.size),
+                    beside,
+                    "ms",
+                    ("without", alone),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Does one job after the other, until it is `done`.
+    async fn work(&self, next: NextJob, done: &Arc<AtomicBool>) -> Result<()> {
+        let Stopped { store, env, .. } = &self.stopped;
+        while !done.load(Relaxed) {
+            store.remove_retired()?;
+            let (Some(job), cancelled) = (next(store)?, done.clone()) else {
+                env.sleep(Duration::from_millis(500)).await;
+                continue;
+            };
+            match env.blocking_aside(move || job.write(&|| cancelled.load(Relaxed))).await {
+                Err(_) if done.load(Relaxed) => {}
+                written => written?.switch()?,
+            }
         }
         Ok(())
     }
 }
+
+type NextJob = fn(&Store) -> Result<Option<Job>, StorageError>;
 
 fn write(store: &Store, round: u64) -> Result<()> {
     let (snapshot, mut batch) = (store.snapshot(), store.batch());

@@ -54,6 +54,12 @@ const COPIED_HISTORIES: u64 = 32;
 /// seconds.
 pub const CHECKPOINT_INDEXES: u64 = 65_536;
 
+/// Checksums are written in one row if more than this fraction of them has changed.
+const TOGETHER_ONE_IN: usize = if cfg!(test) { 64 } else { 2 };
+
+/// While no entries arrive, a verdict checkpoint is written after this many bytes of them.
+const RESTING_CHECKPOINT_BYTES: u64 = if cfg!(test) { 64 << 10 } else { 2 << 20 };
+
 /// Why a view cannot continue.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
@@ -130,6 +136,8 @@ pub struct Applier {
     pub(super) changes: ChecksumChanges,
     /// Positions of checksums that have changed since they were written to disk.
     unsaved_checksums: BTreeSet<usize>,
+    /// Positions of checksums that may have rows of their own.
+    single_checksums: BTreeSet<usize>,
 }
 
 impl Applier {
@@ -157,6 +165,7 @@ impl Applier {
             sweep: None,
             checkpoint: judged,
             unsaved_bytes: 0,
+            single_checksums: (0..ranges.served().len()).collect(),
             terms: TermWriter::new(store.clone(), ranges.clone()),
             facts: FactWriter::new(store.clone(), ranges.clone()),
             store,
@@ -272,6 +281,19 @@ impl Applier {
         Ok(())
     }
 
+    /// Whether a checkpoint would save a restart, or a replica that copies this view, much judging.
+    pub fn wants_checkpoint(&self) -> bool {
+        self.bulk.is_none() && self.unsaved_bytes >= RESTING_CHECKPOINT_BYTES
+    }
+
+    /// Writes a verdict checkpoint, durably.
+    pub fn write_checkpoint(&mut self) -> Result<Applied, ApplyError> {
+        let store = self.store.clone();
+        self.commit(store.batch(), self.progress.applied, true)?;
+        store.persist()?;
+        Ok(self.applied())
+    }
+
     /// The first checkpoint is due as soon as the genesis is judged: without one, the view cannot be copied or backed
     /// up.
     fn is_checkpoint_due(&self) -> bool {
@@ -371,8 +393,14 @@ impl Applier {
     fn write_checksums(&mut self, batch: &mut Batch<'_>) {
         self.update_checksums();
         let checksums = self.shared.checksums();
-        for range in std::mem::take(&mut self.unsaved_checksums) {
-            batch.put_checksum(&self.ranges.served()[range], &checksums.newest()[range]);
+        let (changed, served) = (std::mem::take(&mut self.unsaved_checksums), self.ranges.served());
+        // Each batch of a load changes all of them, and a restart replays each row of the engine's journal.
+        if changed.len() > served.len() / TOGETHER_ONE_IN {
+            let single = std::mem::take(&mut self.single_checksums);
+            batch.put_checksums(checksums.newest(), single.into_iter().map(|range| &served[range]));
+        } else {
+            changed.iter().for_each(|range| batch.put_checksum(&served[*range], &checksums.newest()[*range]));
+            self.single_checksums.extend(changed);
         }
         batch.put_checksums_index(self.progress.applied);
     }

@@ -1,5 +1,6 @@
 //! Writes the facts of committed transactions.
 
+use crate::query::engine::share_of;
 use crate::view::lookup::Deletion;
 use crate::view::storage::checksums::{ChecksumChanges, ChecksumRanges, hash_fact};
 use crate::view::storage::keys::Order;
@@ -145,6 +146,7 @@ impl FactWriter {
         by_object.clear();
         (self.by_subject, self.by_object) = (by_subject, by_object);
 
+        batch.reserve(of_subjects.live.len() + of_objects.live.len());
         self.write_counts(batch, &of_subjects, progress)?;
         for row in of_subjects.live.iter().chain(&of_objects.live).filter(|row| row.heat != Heat::Cold) {
             batch.put_hot(&row.fact, row.inserted.is_some(), row.since);
@@ -174,14 +176,20 @@ impl FactWriter {
         unsettled: &Unsettled,
         checksums: &mut ChecksumChanges,
     ) -> Result<Changes, StorageError> {
-        writes.sort_unstable_by(|a, b| {
-            compare(order, &a.fact, &b.fact).then(a.index.cmp(&b.index)).then(a.insert.cmp(&b.insert))
-        });
+        // Writes are large, so they are first sorted by small keys.
+        let start = |write: &Write| share_of(&order.arrange(&write.fact)[0]);
+        writes.sort_by_cached_key(start);
+        for writes in writes.chunk_by_mut(|a, b| start(a) == start(b)) {
+            writes.sort_unstable_by(|a, b| {
+                compare(order, &a.fact, &b.fact).then(a.index.cmp(&b.index)).then(a.insert.cmp(&b.insert))
+            });
+        }
         let (mut changes, snapshot) = (Changes::default(), self.store.snapshot());
+        changes.live.reserve(writes.len());
         // In a load, most facts begin with a term that no segment has.
         let mut firsts: Vec<TermId> = writes.iter().map(|write| order.arrange(&write.fact)[0]).collect();
         firsts.dedup();
-        let (folded, mut first) = (snapshot.may_be_folded(&firsts)?, 0);
+        let (folded, mut first) = (snapshot.holders(firsts.iter().copied())?, 0);
         for writes in writes.chunk_by(|a, b| a.fact == b.fact) {
             let Write { fact, ranges, .. } = writes[0];
             let (ranges, by_object) = (ranges.into_iter().flatten().map(|range| range as usize), ranges[1].is_some());

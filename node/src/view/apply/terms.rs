@@ -4,9 +4,7 @@ use crate::view::storage::checksums::{ChecksumChanges, ChecksumRanges, hash_term
 use crate::view::storage::{Batch, StorageError, Store};
 use crate::view::verdicts::WrittenFacts;
 use beam_wire::{LogIndex, Space, TermId, codec};
-use foldhash::fast::FixedState;
-use quick_cache::UnitWeighter;
-use quick_cache::unsync::{Cache, DefaultLifecycle};
+use bytes::BytesMut;
 
 /// Ids in the cache of stored terms.
 const KNOWN_MAX: usize = 65_536;
@@ -15,16 +13,14 @@ const KNOWN_MAX: usize = 65_536;
 pub(super) struct TermWriter {
     store: Store,
     ranges: ChecksumRanges,
-    /// Terms that are known to be stored: most entries use the same predicates and classes as the previous ones. The
-    /// hasher has no random state, so that a simulation repeats itself.
-    known: Cache<TermId, (), UnitWeighter, FixedState>,
+    /// Terms that are known to be stored: most entries use the same predicates and classes as the previous ones. Each has
+    /// one place, by its point.
+    known: Vec<TermId>,
 }
 
 impl TermWriter {
     pub fn new(store: Store, ranges: ChecksumRanges) -> TermWriter {
-        let known =
-            Cache::with(KNOWN_MAX, KNOWN_MAX as u64, UnitWeighter, FixedState::default(), DefaultLifecycle::default());
-        TermWriter { store, ranges, known }
+        TermWriter { store, ranges, known: vec![TermId::DEFAULT_GRAPH; KNOWN_MAX] }
     }
 
     /// Adds the terms that the view holds and that are not stored yet.
@@ -39,10 +35,9 @@ impl TermWriter {
             for ((id, point), term) in transaction.ids.iter().zip(&transaction.points).zip(&transaction.terms) {
                 if let Some(range) = self.ranges.find(Space::Term, *point)
                     && !id.is_inline()
-                    && self.known.get(id).is_none()
+                    && std::mem::replace(&mut self.known[point.0 as usize % KNOWN_MAX], *id) != *id
                 {
-                    self.known.insert(*id, ());
-                    unknown.push((id, *index, range, term));
+                    unknown.push((*id, *index, range, term));
                 }
             }
         }
@@ -51,12 +46,13 @@ impl TermWriter {
         unknown.sort_unstable_by_key(|(id, index, ..)| (*id, *index));
         unknown.dedup_by_key(|(id, ..)| *id);
         let snapshot = self.store.snapshot();
-        let folded = snapshot.may_be_folded(&unknown.iter().map(|(id, ..)| **id).collect::<Vec<_>>())?;
+        let (folded, mut encoded) = (snapshot.holders(unknown.iter().map(|(id, ..)| *id))?, BytesMut::new());
         for ((id, index, range, term), folded) in unknown.into_iter().zip(folded) {
-            if !snapshot.has_term(id, folded)? {
-                let term = codec::encode(term);
-                batch.put_term(id, &term);
-                checksums.add(index, range, hash_term(id, &term));
+            if !snapshot.has_term(&id, folded)? {
+                encoded.clear();
+                codec::append(term, &mut encoded);
+                batch.put_term(&id, &encoded);
+                checksums.add(index, range, hash_term(&id, &encoded));
             }
         }
         Ok(())

@@ -37,6 +37,9 @@ const LOAD_WAIT_MAX: Duration = Duration::from_millis(300);
 /// How often what was applied is synced to disk.
 const PERSIST_EVERY: Duration = Duration::from_secs(1);
 
+/// A view rests when no entry has arrived for this long.
+const RESTING_AFTER: Duration = Duration::from_secs(2);
+
 /// Entries that wait to be applied.
 struct Queue {
     next: LogIndex,
@@ -51,6 +54,7 @@ enum Work {
     Advance,
     /// Settle some rows of cleared graphs.
     Settle,
+    Checkpoint,
     Persist,
 }
 
@@ -96,6 +100,12 @@ pub async fn follow(
                     () if is_full => None,
                     () if applier.is_applying() => Some(Work::Advance),
                     () if waits => None,
+                    () if queue.entries.is_empty()
+                        && env.now() >= arrived + RESTING_AFTER
+                        && applier.wants_checkpoint() =>
+                    {
+                        Some(Work::Checkpoint)
+                    }
                     () if settled => queue.take_run().map(Work::Apply).or(settle),
                     () => settle.or_else(|| queue.take_run().map(Work::Apply)),
                 };
@@ -150,8 +160,10 @@ pub async fn follow(
                 status.set_committed(entries.committed);
                 let target = *target.get_or_insert(entries.committed);
                 serve_when(&status, idle.as_ref().is_some_and(|applier| applier.next() > target));
+                if !entries.entries.is_empty() {
+                    arrived = env.now();
+                }
                 queue.add(entries);
-                arrived = env.now();
             }
             () = env.sleep_until(run_at), if waits => {}
             () = env.sleep_until(tick_at) => {
@@ -194,6 +206,7 @@ async fn perform(
             Work::Apply(run) => applier.begin(&run).map(Some).map_err(ViewError::from),
             Work::Advance => applier.advanced().map(Some).map_err(ViewError::from),
             Work::Settle => applier.settle().map(Some).map_err(ViewError::from),
+            Work::Checkpoint => applier.write_checkpoint().map(Some).map_err(ViewError::from),
             Work::Persist => {
                 let persisted = store.persist();
                 // Versions are dropped only after it is durable that they can't be read any more.

@@ -10,7 +10,9 @@ use super::keys::{Key, Order};
 use super::progress::{Progress, count_key, write_progress};
 use super::row::Row;
 use super::snapshot::{Snapshot, StoredBytes};
-use super::store::{CHECKSUM_FORMAT, META_PROGRESS, META_SUMMED, META_UNFINISHED, Store, checksum_key};
+use super::store::{
+    CHECKSUM_FORMAT, META_PROGRESS, META_SUMMED, META_SUMS, META_UNFINISHED, Store, checksum_key, write_checksum,
+};
 use beam_segments::Builder;
 use beam_wire::message::view::Served;
 use beam_wire::{Fact, LogIndex, TermId, codec};
@@ -33,6 +35,11 @@ impl Store {
 }
 
 impl Batch<'_> {
+    /// Makes room for more facts.
+    pub fn reserve(&mut self, facts: usize) {
+        self.facts.reserve(facts);
+    }
+
     /// Writes a fact's rows in some orders, once a batch: `live` is the index of its insertion, none if it is deleted. If the
     /// fact is hot or becomes so, [`Batch::put_hot`] must follow.
     pub fn put_fact(&mut self, orders: &'static [Order], fact: &Fact, live: Option<LogIndex>, heat: Heat) {
@@ -85,10 +92,19 @@ impl Batch<'_> {
         self.inner.insert(&self.store.meta, META_PROGRESS, write_progress(progress));
     }
 
-    /// Sets the checksum of a range.
-    pub fn put_checksum(&mut self, range: &Served, Checksum { count, hash }: &Checksum) {
-        let hash: [u8; 32] = (*hash).into();
-        self.inner.insert(&self.store.meta, checksum_key(range), [&hash[..], &count.to_le_bytes()].concat());
+    /// Sets the checksum of a range, as a row of its own. It hides the one of [`Batch::put_checksums`].
+    pub fn put_checksum(&mut self, range: &Served, checksum: &Checksum) {
+        self.inner.insert(&self.store.meta, checksum_key(range), write_checksum(checksum));
+    }
+
+    /// Sets the checksums of all ranges in one row, and removes the rows of single ranges: `single` must name all that have one.
+    pub fn put_checksums<'r>(&mut self, all: &[Checksum], single: impl Iterator<Item = &'r Served>) {
+        single.for_each(|range| self.inner.remove(&self.store.meta, checksum_key(range)));
+        self.inner.insert(
+            &self.store.meta,
+            META_SUMS,
+            all.iter().map(write_checksum).collect::<Vec<_>>().into_flattened(),
+        );
     }
 
     /// Sets the index that all checksums are of.
@@ -145,7 +161,7 @@ impl Batch<'_> {
 
     /// Takes all terms and facts, except for facts that have a row in a generation: it would hide the segment's.
     fn take_segment(&mut self, snapshot: &Snapshot) -> Result<Builder, StorageError> {
-        let mut builder = Builder::default();
+        let mut builder = Builder::with_capacity(self.facts.len());
         for (fact, orders, row) in std::mem::take(&mut self.facts) {
             match snapshot.fresh(Table::Facts(orders[0]), &Key::live(orders[0], &fact))? {
                 Some(_) => self.facts.push((fact, orders, row)),

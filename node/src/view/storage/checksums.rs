@@ -31,7 +31,7 @@ pub fn hash_past_version(fact: &Fact, inserted: LogIndex, deleted: LogIndex) -> 
 
 /// The hash of an encoded term.
 pub fn hash_term(id: &TermId, term: &[u8]) -> SetHash {
-    SetHash::of(&[&[3], &id.0[..], term].concat())
+    SetHash::of_parts(3, &[&id.0, term])
 }
 
 /// The bytes of a fact that are hashed, on the stack. Those of a live fact in the default graph fit one block of the
@@ -179,7 +179,7 @@ impl ChecksumChanges {
     /// Ordered by index, with one change for each index and range.
     fn merged(self) -> Vec<Change> {
         let mut changes = self.0;
-        changes.sort_unstable_by_key(|change| (change.index, change.range));
+        changes.sort_unstable_by_key(|change| u128::from(change.index.0) << 32 | u128::from(change.range));
         changes.dedup_by(|later, kept| {
             let same = (later.index, later.range) == (kept.index, kept.range);
             if same {

@@ -4,7 +4,7 @@
 //! and no syncs: after any crash, and for any later image with the same file, the intact blocks are kept.
 
 use super::error::StorageError;
-use super::files::{FileRecord, StoredFile, is_block, read_block};
+use super::files::{FileRecord, StoredFile, UNSYNCED_BLOCKS_MAX, is_block, read_block};
 use super::store::Store;
 use crate::disk::DiskFile;
 use beam_wire::message::view::FileHashes;
@@ -63,6 +63,10 @@ impl Download {
             return Ok(false);
         }
         self.file.write(self.hashes().block(number).start, bytes)?;
+        // The disk then writes while further blocks arrive.
+        if (number + 1).is_multiple_of(UNSYNCED_BLOCKS_MAX) {
+            self.file.sync_data()?;
+        }
         Ok(true)
     }
 

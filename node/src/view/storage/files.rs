@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A long file is synced after this many blocks, so that other syncs on the disk never wait for all of it.
-const UNSYNCED_BLOCKS_MAX: usize = 32;
+pub(super) const UNSYNCED_BLOCKS_MAX: usize = 32;
 
 pub(super) const SEGMENT: &str = "segment";
 pub(super) const HISTORY: &str = "history";

@@ -16,12 +16,12 @@ use super::row::Row;
 use super::snapshot::Snapshot;
 use super::store::Store;
 use crate::view::disk_space::Reserve;
-use beam_segments::{Builder, Segment};
+use beam_segments::{Builder, Holders, Segment};
 use std::ops::Range;
 use std::sync::{Arc, MutexGuard};
 
 /// With more segments, the thread that adds one also merges: the background has not kept up.
-const SEGMENTS_MAX: usize = 20;
+const SEGMENTS_MAX: usize = 32;
 
 /// The most memory that folding one piece takes.
 const PIECE_BYTES_MAX: usize = 64 << 20;
@@ -79,6 +79,11 @@ impl Store {
         }
         let from = self.writer().state.fold_from.unwrap_or((Table::ALL[0], Key::prefix(&[])));
         Ok(Some(Job { work: Work::Fold(self.snapshot(), from), store: self.clone() }))
+    }
+
+    /// A merge that only writes the oldest segment again, to measure what merging costs others.
+    pub fn rewrite_job(&self) -> Result<Option<Job>, StorageError> {
+        self.merge_job(|candidates| candidates.segments.first().filter(|oldest| !oldest.busy).map(|_| 0..1))
     }
 
     /// Does all jobs that are due, on this thread.
@@ -224,7 +229,7 @@ fn read_piece(
             };
             let (fact, row) = (keys::read_live(order, key.as_ref())?, Row::from_bytes(&value)?);
             // A fact that was inserted and deleted since the last fold leaves nothing.
-            if row != Row::Deleted || layers.folded_row(order, &fact)? != Row::Deleted {
+            if row != Row::Deleted || layers.folded_row(order, &fact, Holders::ALL)? != Row::Deleted {
                 builder.add_fact(&fact, &[order], row.value());
             }
         }

@@ -83,7 +83,7 @@ impl Key {
     }
 
     /// Sorts after all keys with this prefix: it is longer than any, and of the highest bytes.
-    pub(super) fn end_of_prefix(&self) -> [u8; PAST_BYTES_MAX + 1] {
+    pub fn end_of_prefix(&self) -> [u8; PAST_BYTES_MAX + 1] {
         let mut end = [0xff; PAST_BYTES_MAX + 1];
         end[..self.length].copy_from_slice(self.as_ref());
         end

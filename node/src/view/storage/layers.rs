@@ -9,7 +9,7 @@ use super::generation::{Generation, LAYOUT_1};
 use super::keys::Order;
 use super::row::Row;
 use super::store::{META_MANIFEST, META_PROGRESS};
-use beam_segments::{Arrays, Memory, Segment};
+use beam_segments::{Arrays, Holders, Memory, Segment};
 use beam_wire::{Fact, codec};
 use fjall::{Database, Keyspace, KeyspaceCreateOptions};
 use serde::{Deserialize, Serialize};
@@ -130,9 +130,10 @@ impl Layers {
     }
 
     /// What the segments say about a fact.
-    pub fn folded_row(&self, order: Order, fact: &Fact) -> Result<Row, StorageError> {
+    pub fn folded_row(&self, order: Order, fact: &Fact, holders: Holders) -> Result<Row, StorageError> {
         let terms = order.arrange(fact);
-        let newest = self.folded().find_map(|segment| segment.get(order, &terms).transpose()).transpose()?;
+        let newest =
+            holders.among(self.folded()).find_map(|segment| segment.get(order, &terms).transpose()).transpose()?;
         Ok(newest.map_or(Row::Deleted, Row::from_value))
     }
 }

@@ -76,6 +76,7 @@ pub use batch::Batch;
 pub use download::Download;
 pub use error::{OpenError, StorageError};
 pub use files::StoredFile;
+pub use fold::Job;
 pub use held::HeldRanges;
 pub use history_file::{SLOTS, slots_key};
 pub use hot::{DeletionCounter, Found, Heat};

@@ -9,10 +9,12 @@ use super::layers::Layers;
 use super::progress::{Progress, count_key, read_count, read_progress};
 use super::row::Row;
 use super::store::{META_PROGRESS, Store};
+use beam_segments::Holders;
 use beam_wire::message::view::KeyInterval;
 use beam_wire::{Fact, LogIndex, TermId};
 use bytes::Bytes;
 use fjall::{Database, Keyspace, Readable};
+use smallvec::SmallVec;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -52,22 +54,19 @@ impl Snapshot {
 
     /// Looks up a fact by its row in one order.
     pub fn find(&self, order: Order, fact: &Fact) -> Result<Found, StorageError> {
-        self.find_in(order, fact, true)
+        self.find_in(order, fact, Holders::ALL)
     }
 
-    /// For each id, false if no segment has it.
-    pub fn may_be_folded(&self, ids: &[TermId]) -> Result<Vec<bool>, StorageError> {
-        let mut marks = vec![false; ids.len()];
-        self.segments().try_for_each(|segment| segment.mark(ids, &mut marks))?;
-        Ok(marks)
+    /// For each id, the segments that may have it.
+    pub fn holders(&self, ids: impl Iterator<Item = TermId>) -> Result<Vec<Holders>, StorageError> {
+        Ok(Holders::of(ids, self.segments())?)
     }
 
-    /// As [`Snapshot::find`]. `segments` is false if they are known to lack one of its terms.
-    pub fn find_in(&self, order: Order, fact: &Fact, segments: bool) -> Result<Found, StorageError> {
+    /// As [`Snapshot::find`], given the holders of one of its terms.
+    pub fn find_in(&self, order: Order, fact: &Fact, holders: Holders) -> Result<Found, StorageError> {
         let row = match self.fresh(Table::Facts(order), &Key::live(order, fact))? {
             Some(value) => Row::from_bytes(&value)?,
-            None if segments => self.layers().folded_row(order, fact)?,
-            None => Row::Deleted,
+            None => self.layers().folded_row(order, fact, holders)?,
         };
         Ok(Found { live: self.inserted(fact, row)?, hot: row == Row::Hot })
     }
@@ -91,11 +90,11 @@ impl Snapshot {
         Ok(folded.map(|term| term[..].into()))
     }
 
-    /// Whether a term is stored. `segments` is false if they are known to lack it.
-    pub fn has_term(&self, id: &TermId, segments: bool) -> Result<bool, StorageError> {
+    /// Whether a term is stored.
+    pub fn has_term(&self, id: &TermId, holders: Holders) -> Result<bool, StorageError> {
         // A term is stored in the oldest segment that has its id.
-        for segment in self.layers().segments.iter().take_while(|_| segments) {
-            if segment.content.has_term(id)? {
+        for segment in holders.among(self.segments()).collect::<SmallVec<[_; 8]>>().into_iter().rev() {
+            if segment.has_term(id)? {
                 return Ok(true);
             }
         }

@@ -74,6 +74,8 @@ pub(super) const META_UNCOMPARED: &[u8] = b"uncompared";
 /// The format of the checksums, and the index that they are of.
 pub(super) const META_SUMMED: &[u8] = b"summed";
 const META_SUM: &[u8] = b"sum/";
+/// The checksums of all ranges.
+pub(super) const META_SUMS: &[u8] = b"sums";
 /// Written with every batch. Its value is empty.
 pub(super) const META_BATCH: &[u8] = b"batch";
 
@@ -134,15 +136,16 @@ impl Store {
         if summed != (CHECKSUM_FORMAT, applied) {
             return Ok(None);
         }
-        let read = |served| match self.meta.get(checksum_key(served))? {
-            None => Ok(Checksum::default()),
-            Some(value) => {
-                let (hash, count) = value.split_last_chunk().ok_or_else(|| damaged("a range checksum"))?;
-                let hash: [u8; 32] = hash.try_into().map_err(|_| damaged("a range checksum"))?;
-                Ok(Checksum { count: u64::from_le_bytes(*count), hash: hash.into() })
-            }
+        let together = self.meta.get(META_SUMS)?;
+        let read = |(position, served)| {
+            let checksum = match (self.meta.get(checksum_key(served))?, &together) {
+                (Some(row), _) => read_checksum(&row),
+                (None, Some(all)) => all.chunks(CHECKSUM_BYTES).nth(position).and_then(read_checksum),
+                (None, None) => Some(Checksum::default()),
+            };
+            checksum.ok_or_else(|| damaged("a range checksum"))
         };
-        ranges.served().iter().map(read).collect::<Result<_, StorageError>>().map(Some)
+        ranges.served().iter().enumerate().map(read).collect::<Result<_, StorageError>>().map(Some)
     }
 
     /// Syncs all committed batches to the disk.
@@ -232,4 +235,19 @@ pub type Cooled = (Vec<(Fact, Option<LogIndex>)>, Option<Slice>);
 /// The key of the checksum of a range.
 pub(super) fn checksum_key(Served { space, range }: &Served) -> Vec<u8> {
     [META_SUM, &[*space as u8], &range.first.0.to_be_bytes(), &range.last.0.to_be_bytes()].concat()
+}
+
+/// The hash, then the count.
+const CHECKSUM_BYTES: usize = 40;
+
+pub(super) fn write_checksum(Checksum { count, hash }: &Checksum) -> [u8; CHECKSUM_BYTES] {
+    let mut bytes = [0; CHECKSUM_BYTES];
+    bytes[..32].copy_from_slice(&<[u8; 32]>::from(*hash));
+    bytes[32..].copy_from_slice(&count.to_le_bytes());
+    bytes
+}
+
+fn read_checksum(bytes: &[u8]) -> Option<Checksum> {
+    let (hash, count) = bytes.split_first_chunk::<32>()?;
+    Some(Checksum { count: u64::from_le_bytes(count.try_into().ok()?), hash: (*hash).into() })
 }

@@ -207,3 +207,23 @@ async fn a_view_that_cannot_continue_stops_with_a_reason() {
         assert!(ended.why.contains(reason), "{} does not contain {reason}", ended.why);
     }
 }
+
+#[tokio::test]
+async fn a_resting_view_writes_a_checkpoint() {
+    let (env, directory, model) = (env(), tempfile::tempdir().unwrap(), Model::random(7, 1000));
+    let (send, frames) = log();
+    let mut frames = Some(frames);
+    let view = Instance::start_with(&env, options(directory.path()), None, move |_, _, _| frames.take().unwrap());
+    let view = view.await.unwrap();
+    for (first, last) in [(1, 50), (51, 1000)] {
+        send.send(frame(&model, first, last)).unwrap();
+        view.shared_status().applied(&env, LogIndex(last), None).await.unwrap();
+    }
+    let give_up = env.now() + std::time::Duration::from_secs(60);
+    while view.status().checkpoint < LogIndex(1000) {
+        assert!(env.now() < give_up, "{:?}", view.status());
+        env.sleep(std::time::Duration::from_millis(50)).await;
+    }
+    let (verdicts, _) = crate::view::verdicts::checkpoint::load(&view.service().unwrap().store.snapshot()).unwrap();
+    assert_eq!(verdicts.judged(), LogIndex(1000));
+}

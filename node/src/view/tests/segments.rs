@@ -30,7 +30,7 @@ fn a_load_bypasses_the_engine_and_ends_as_the_same_file_on_all_replicas() {
         let (_directory, store) = empty();
         for first in (0..500).step_by(batch) {
             write(&store, first..first + batch as u64, true);
-            assert!(store.fresh_rows() == 0 && store.snapshot().segments().count() <= 20);
+            assert!(store.fresh_rows() == 0 && store.snapshot().segments().count() <= 32);
         }
         write(&store, 500..501, true);
         store.fold_and_merge(true).unwrap();
