@@ -11,6 +11,9 @@ use hyper::header::{AsHeaderName, CONTENT_TYPE, HeaderValue};
 use hyper::{HeaderMap, StatusCode};
 use mime::Mime;
 
+/// Room for the headers of a result.
+const HEADERS: usize = 12;
+
 pub type Incoming = BoxBody<Bytes, hyper::Error>;
 pub type Request = hyper::Request<Incoming>;
 
@@ -42,6 +45,7 @@ pub fn json(document: &serde_json::Value) -> Response {
 }
 
 fn typed(media_type: &'static str, mut response: Response) -> Response {
+    response.headers_mut().reserve(HEADERS);
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
     response
 }

@@ -161,7 +161,7 @@ impl Gateway {
 
     async fn route(&self, route: Route, request: Request, connection: &Connection) -> Result<Response, Problem> {
         let (head, body) = request.into_parts();
-        let own = self.site.check_host(&head)?;
+        let own = self.site.check_host(&head, &connection.host)?;
         // Other sites may link to the page, which has no data.
         if route == Route::Page {
             return page::asset(&head);

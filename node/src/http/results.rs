@@ -19,7 +19,7 @@ const CHUNK_BYTES: usize = 128 << 10;
 /// Responds in the format that the headers prefer. `slot` is held until the end.
 pub async fn respond(headers: &HeaderMap, answer: Answer, slot: Slot) -> Result<Response, Problem> {
     let (coding, text) = (Coding::accepted(headers), Text::default());
-    let output = BufWriter::new(text.clone());
+    let output = BufWriter::with_capacity(1024, text.clone());
     let (media_type, serializer) = match answer.shape() {
         Shape::Boolean(value) => {
             let (media_type, format) = choose(headers, ROWS)?;

@@ -14,7 +14,7 @@ use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -45,6 +45,8 @@ pub(super) type Handler = dyn Fn(Request, Arc<Connection>) -> BoxFuture<'static,
 pub(super) struct Connection {
     /// The verified certificate of the client.
     pub certificate: Option<Credential>,
+    /// The host that its first request has named.
+    pub host: OnceLock<url::Url>,
     /// When it is closed, also if its client neither sends nor reads.
     expires: Mutex<Instant>,
 }
@@ -143,7 +145,7 @@ impl Serving {
         let socket = socket.into_std()?;
         let (twin, socket) = (socket.try_clone()?, TcpStream::from_std(socket)?);
         let expires = self.env.now() + FIRST_REQUEST_WITHIN;
-        let mut connection = Connection { certificate: None, expires: Mutex::new(expires) };
+        let mut connection = Connection { certificate: None, host: OnceLock::new(), expires: Mutex::new(expires) };
         match &self.tls {
             None => self.speak(socket, connection).await?,
             Some(tls) => {

@@ -9,7 +9,8 @@ use super::tls::Tls;
 use hyper::header::{self, HeaderValue};
 use hyper::http::request::Parts;
 use hyper::{HeaderMap, StatusCode};
-use std::sync::Arc;
+use std::borrow::Cow;
+use std::sync::{Arc, OnceLock};
 use url::{Host, Url};
 
 /// Under which names a gateway is reached, and by which pages.
@@ -24,13 +25,15 @@ pub struct Site {
 }
 
 impl Site {
-    /// Checks the host that a request names, and returns the URL of that host.
-    pub(super) fn check_host(&self, head: &Parts) -> Result<Url, Problem> {
+    /// Checks the host that a request names, and returns the URL of that host. `first` keeps that of a connection's first request.
+    pub(super) fn check_host<'c>(&self, head: &Parts, first: &'c OnceLock<Url>) -> Result<Cow<'c, Url>, Problem> {
         let host = head.uri.authority().map(|authority| authority.as_str()).or(header(&head.headers, header::HOST));
         let is_plain = |host: &&str| host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-_:[]".contains(&byte));
         let scheme = if self.tls.is_some() { "https" } else { "http" };
-        let url = host.filter(is_plain).and_then(|host| Url::parse(&format!("{scheme}://{host}")).ok());
+        let parse = || Url::parse(&format!("{scheme}://{}", host.filter(is_plain)?)).ok().map(Cow::Owned);
+        let url = first.get().filter(|url| Some(url.authority()) == host).map(Cow::Borrowed).or_else(parse);
         let url = url.ok_or_else(|| Problem::invalid("the Host header is missing or invalid"))?;
+        first.get_or_init(|| Url::clone(&url));
         match url.host() {
             Some(Host::Domain(name)) if !self.has_name(name) => Err(Problem::denied(format!(
                 "{name} is not a name of this server. Use its IP address, or give `beam http` the name with --url"

@@ -5,12 +5,12 @@ use super::exchange::Exchange;
 use super::problem::Problem;
 use beam_wire::{Epoch, LogIndex, Position, Version};
 use hyper::StatusCode;
-use hyper::header::{ACCEPT, CACHE_CONTROL, ETAG, HeaderValue, IF_NONE_MATCH, VARY};
+use hyper::header::{ACCEPT, CACHE_CONTROL, ETAG, HeaderName, HeaderValue, IF_NONE_MATCH, VARY};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-const AT: &str = "beam-at";
-const SESSION: &str = "beam-session";
-const VERSION: &str = "beam-version";
+const AT: HeaderName = HeaderName::from_static("beam-at");
+const SESSION: HeaderName = HeaderName::from_static("beam-session");
+const VERSION: HeaderName = HeaderName::from_static("beam-version");
 
 /// The newest version that the client has read or written, if it says so.
 #[derive(Clone, Copy)]
