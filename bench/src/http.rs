@@ -46,6 +46,7 @@ pub fn run(args: Args) -> Result<Figures> {
         let gateway = beam.start_gateway()?;
         let mut ways = vec![Way::Http(gateway.address, "/sparql?at=recent"), Way::Sdk(beam.client.clone())];
         ways.extend(oxigraph.iter().map(Peer::way));
+        try_join_all(ways.iter().map(|way| way.warm_up(&queries))).await?;
         compare(&ways, &queries).await?;
         measure(beam.client.env(), &args, &ways, &queries).await
     })

@@ -35,6 +35,18 @@ pub enum Connection {
 }
 
 impl Way {
+    /// Asks each query once, so that the caches of the server are warm.
+    pub async fn warm_up(&self, queries: &[String]) -> Result<()> {
+        let asking = queries.chunks(queries.len().div_ceil(32)).map(async |queries| {
+            let mut connection = self.connect().await?;
+            for query in queries {
+                connection.ask(query).await?;
+            }
+            Ok(())
+        });
+        try_join_all(asking).await.map(drop)
+    }
+
     /// Queries a second, and their p99 in microseconds.
     pub async fn rate(&self, env: &Env, queries: &[String], in_flight: u16, time: Duration) -> Result<[f64; 2]> {
         let connections = try_join_all((0..in_flight).map(|_| self.connect())).await?;

@@ -278,6 +278,8 @@ fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf, 
     let mut options = ViewOptions::new(topology.cluster.clone(), node.serves.clone(), directory);
     let topology::View { history, checkpoint, copy_mib_per_second, scan_hours, calls, cache_mib } = topology.view;
     let cache_bytes = cache_mib.map_or(store.cache_bytes, |mib| u64::from(mib) << 20);
+    // Heartbeats of the log must not wait for a view.
+    options.reads_inline = !node.has_role(Role::Log);
     options.store = StoreOptions { cache_bytes, ..store };
     options.history = history.unwrap_or(options.history);
     options.checkpoint_indexes = checkpoint.unwrap_or(options.checkpoint_indexes);

@@ -40,6 +40,9 @@ pub struct Args {
     /// The cache of all views together. The default is what Virtuoso gets
     #[arg(long, default_value_t = 2656)]
     cache_mib: usize,
+    /// The memory of one query
+    #[arg(long, default_value_t = 2048)]
+    memory_mib: usize,
     #[command(flatten)]
     programs: Programs,
 }
@@ -68,14 +71,20 @@ pub fn run(args: Args) -> Result<Figures> {
         let (dataset, mut baselines) = (Dataset::write(&args.file, *copies)?, Vec::new());
         for peer in args.programs.start(&dataset) {
             let peer = peer?;
+            eprintln!("{}: loaded in {:.1} s", peer.name, peer.load_seconds);
             let timed = runtime.block_on(time_all(&peer.way(), &queries)).context(peer.name)?;
             baselines.push(Baseline { name: peer.name, load_seconds: peer.load_seconds, timed });
         }
         for partitions in args.partitions.iter().copied() {
             let (first, facts) = (figures.figures.len(), dataset.facts as f64);
             runtime.block_on(async {
-                let settings = format!("[view]\ncache_mib = {}\n", args.cache_mib / partitions.max(1));
+                let settings = format!(
+                    "[query]\nmemory_mib = {}\n[view]\ncache_mib = {}\n",
+                    args.memory_mib,
+                    args.cache_mib / partitions.max(1)
+                );
                 let beam = Beam::start(&dataset.file(), partitions, settings).await?;
+                eprintln!("Beam in {partitions}: loaded in {:.1} s", beam.load_seconds);
                 let [a, b] = of_each(&baselines, |peer| facts / peer.load_seconds);
                 figures.add_compared("loaded and applied", facts / beam.load_seconds, "facts/s", a, b);
                 let way = Way::Sdk(beam.client.clone());
@@ -158,6 +167,7 @@ fn compare(queries: &[Query], timed: &[Timed], baselines: &[Baseline], figures: 
 
 /// Look-ups, and the first row of all facts.
 async fn small(beam: &Beam, way: &Way, lookups: &[String], figures: &mut Figures) -> Result<()> {
+    way.warm_up(lookups).await?;
     for in_flight in [1, 64] {
         let [rate, _] = way.rate(beam.client.env(), lookups, in_flight, Duration::from_secs(3)).await?;
         figures.add(format!("look-ups, {in_flight} in flight"), rate, "queries/s");

@@ -45,11 +45,11 @@ impl ApiRole {
                 }
                 Kind::ApiQueries => Box::pin(api.list_queries(call.open()?)).await,
                 Kind::ApiGraph => Box::pin(api.graph(call.open()?, deadline)).await,
-                Kind::ApiWatch => api.watch(call.open::<ApiWatch>()?).await,
+                Kind::ApiWatch => Box::pin(api.watch(call.open::<ApiWatch>()?)).await,
                 Kind::ApiCommitted => {
                     let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiCommitted>()?;
-                    let reply = api.committed(call.request.id, deadline).await?;
+                    let reply = Box::pin(api.committed(call.request.id, deadline)).await?;
                     call.reply(&reply).await
                 }
                 Kind::ApiUpdate => {
@@ -84,17 +84,17 @@ impl ApiRole {
                 Kind::ApiLoad => {
                     let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiLoad>()?;
-                    call.reply(&api.load().await).await
+                    call.reply(&Box::pin(api.load()).await).await
                 }
                 Kind::ApiStatus => {
                     let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiStatus>()?;
-                    call.reply(&api.status().await).await
+                    call.reply(&Box::pin(api.status()).await).await
                 }
                 Kind::ApiMetrics => {
                     let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiMetrics>()?;
-                    call.reply(&api.metrics.collect(&api.env, &api.peers, &api.directory).await).await
+                    call.reply(&Box::pin(api.metrics.collect(&api.env, &api.peers, &api.directory)).await).await
                 }
                 other => Err(CallError::never(Code::UnknownKind, format!("api nodes do not serve {other:?}"))),
             }

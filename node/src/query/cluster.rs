@@ -21,13 +21,15 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Each partition has a view in two of the datacenters.
+    /// Each partition has a view in two of the datacenters. The first view is also an api node.
     pub fn start(partitions: usize) -> Cluster {
         let mut text = "cluster = 'test'\nzone = 'beam.test'\n[verdicts]\nslots_log2 = 12\n".to_owned();
         let mut nodes: Vec<_> = (0..3).map(|datacenter| (datacenter, "roles = ['log', 'api']".to_owned())).collect();
         text.extend((0..3).map(|datacenter| format!("[[datacenter]]\nname = 'd{datacenter}'\n")));
+        let roles = |i| if i == 0 { "['view', 'api']" } else { "['view']" };
         nodes.extend(
-            (0..2 * partitions).map(|i| (i % 3, format!("roles = ['view']\npartition = '{}/{partitions}'", i / 2 + 1))),
+            (0..2 * partitions)
+                .map(|i| (i % 3, format!("roles = {}\npartition = '{}/{partitions}'", roles(i), i / 2 + 1))),
         );
         let sockets: Vec<_> = nodes.iter().map(|_| UdpSocket::bind("127.0.0.1:0").unwrap()).collect();
         for (i, ((datacenter, roles), socket)) in nodes.iter().zip(sockets).enumerate() {

@@ -483,6 +483,32 @@ fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
 }
 
 #[test]
+fn keys_with_many_facts_are_read_in_pages_also_at_old_versions_and_under_changes() {
+    let spokes = |i: usize| {
+        let (node, graph) =
+            (iri(&format!("n{i}")), if i.is_multiple_of(4) { iri("g").into() } else { GraphName::DefaultGraph });
+        [Quad::new(node.clone(), iri("p"), iri("hub"), graph.clone()), Quad::new(iri("hub"), iri("q"), node, graph)]
+    };
+    let [old, new]: [Dataset; 2] = [0..60, 30..80].map(|nodes| nodes.flat_map(spokes).collect());
+    let (mut cluster, mut memory, hub) = (Cluster::start(2), Memory::default(), iri("hub"));
+    cluster.replace(&old);
+    let before = cluster.version();
+    cluster.replace(&new);
+    for (position, dataset) in [(before, &old), (cluster.position, &new)] {
+        cluster.position = position;
+        for pattern in [format!("?s ?p {hub}"), format!("{hub} ?p ?o"), format!("GRAPH ?g {{ ?s ?p {hub} }}")] {
+            assert_eq!(difference(&format!("SELECT * {{ {pattern} }}"), dataset, &cluster), None);
+        }
+    }
+    let (p, n) = (iri("p"), iri("n31"));
+    let update = format!(
+        "DELETE DATA {{ {n} {p} {hub} }}; INSERT DATA {{ {hub} {p} {n} }}; INSERT {{ ?o ?s ?s }} WHERE {{ ?s {p} ?o }}"
+    );
+    memory.replace(&new);
+    assert_eq!(cluster.update(&update, None).unwrap(), memory.update(&update, None).unwrap());
+}
+
+#[test]
 fn functions_give_the_results_of_the_oracle() {
     let terms = "UNDEF :a 0 1 01 -2 9223372036854775807 1.0 1e0 true '' 'a' 'A' 'ßä' '*' 'en' 'en-GB' 'i' '(' '$0' 'a'@en 'A'@en-gb \
         'a'@ar--rtl 'x'^^xsd:integer '+1'^^xsd:int 'a'^^:t '2020-01-01T00:00:00Z'^^xsd:dateTime <<( :a :b 01 )>> <<( :a :b 1 )>>";

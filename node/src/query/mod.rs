@@ -29,6 +29,7 @@ mod guard;
 mod oracle;
 mod overlay;
 mod parse;
+mod parsed;
 #[cfg(test)]
 mod paths;
 mod prologue;
@@ -51,9 +52,10 @@ pub use effect::effect_of;
 pub use engine::CHUNK_BYTES;
 pub use error::QueryError;
 pub use parse::{Query, Update};
+pub use parsed::parse_cached;
 pub use reads::Reads;
 pub use rights::{Rights, graph_name};
-pub use source::{BATCH_MAX, Found, Pieces, Source, Subjects, add_traffic};
+pub use source::{BATCH_MAX, FactPages, Found, Pieces, Source, Subjects, add_traffic};
 pub use update::{Changes, FactMap, Large, plan_update};
 pub use written::{Written, decode, parse_query, parse_update};
 

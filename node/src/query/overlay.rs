@@ -1,11 +1,12 @@
 //! A version of the database with unwritten changes on top, as later operations of one update see it.
 
 use super::error::QueryError;
-use super::source::{Found, Pieces, Source};
+use super::source::{FactPages, Found, Pieces, Source};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
+use futures::stream::{self, StreamExt, TryStreamExt};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// The changes of an update so far.
@@ -44,6 +45,10 @@ impl Changes {
     /// Whether a fact of the source is deleted.
     pub fn has_deleted(&self, fact: &Fact) -> bool {
         self.deletes.contains(fact) || self.clears.iter().any(|graphs| graphs.matches(&fact.graph))
+    }
+
+    fn hides(&self, fact: &Fact) -> bool {
+        self.has_deleted(fact) || self.inserts.contains(fact)
     }
 
     /// Stores a term, and returns its id.
@@ -86,7 +91,7 @@ impl Source for Overlay<'_> {
             let mut enough = limit.saturating_add(self.changes.deletes.len());
             let mut found = loop {
                 let mut found = self.source.lookup(patterns.clone(), enough).await?;
-                found.facts.retain(|f| !self.changes.has_deleted(f) && !self.changes.inserts.contains(f));
+                found.facts.retain(|f| !self.changes.hides(f));
                 // Cleared graphs may have any number of facts.
                 if found.complete || found.facts.len() >= limit {
                     break found;
@@ -96,6 +101,13 @@ impl Source for Overlay<'_> {
             found.facts.extend(self.changes.inserts.iter().filter(|f| matches_any(&asked, f)));
             Ok(found)
         })
+    }
+
+    fn scan(&self, pattern: Pattern) -> Option<FactPages<'_>> {
+        let kept =
+            self.source.scan(pattern)?.map_ok(|facts| facts.into_iter().filter(|f| !self.changes.hides(f)).collect());
+        let inserted = self.changes.inserts.iter().copied().filter(|fact| pattern.matches(fact)).collect();
+        Some(kept.chain(stream::iter([Ok(inserted)])).boxed())
     }
 
     fn pieces(&self) -> Option<&dyn Pieces> {

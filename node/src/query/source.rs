@@ -6,9 +6,14 @@ use beam_wire::message::query::{Estimate, Piece, PieceRows, Traffic};
 use beam_wire::message::view::KEYS_MAX;
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use std::sync::Arc;
 
 /// Patterns in one look-up of facts, and ids in one look-up of terms: what a view accepts in one call.
 pub const BATCH_MAX: usize = KEYS_MAX;
+
+/// Facts, a bounded number at a time.
+pub type FactPages<'a> = BoxStream<'a, Result<Vec<Fact>, CallError>>;
 
 /// Facts and terms of one version of the database.
 ///
@@ -21,6 +26,16 @@ pub trait Source: Send + Sync {
     /// Resolves term ids, in any order. Unknown ids are omitted.
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>>;
 
+    /// Each fact of one pattern once, however many they are. None if it can only look them up.
+    fn scan(&self, _pattern: Pattern) -> Option<FactPages<'_>> {
+        None
+    }
+
+    /// An encoded term, if it is at hand without a call.
+    fn cached_term(&self, _id: &TermId) -> Option<Arc<[u8]>> {
+        None
+    }
+
     /// The views behind it, if they run pieces and have exactly its facts.
     fn pieces(&self) -> Option<&dyn Pieces> {
         None
@@ -29,11 +44,12 @@ pub trait Source: Send + Sync {
 
 /// Views that run pieces of a query.
 pub trait Pieces: Send + Sync {
-    /// The rows from all partitions of its subjects; none if they are too many for one share.
+    /// The rows from all partitions of its subjects; none if they fill more than `chunks_max` replies. Its keys are numbered from 0.
     fn run<'a>(
         &'a self,
         piece: &'a Piece,
         subjects: Subjects,
+        chunks_max: usize,
     ) -> BoxFuture<'a, Result<Option<Vec<PieceRows>>, CallError>>;
 
     /// The statistics of each pattern.

@@ -120,10 +120,10 @@ fn a_limit_without_an_order_fetches_only_the_first_facts() {
     assert_eq!(ask(&source, "SELECT ?s { ?s :p ?o } OFFSET 3 LIMIT 2").len(), 2);
     let query = parse_query("ASK { ?s ?p ?o }", None).unwrap();
     answer(&query, &source).unwrap();
-    assert_eq!(source.facts.load(Ordering::Relaxed), 3 * 4096);
+    assert_eq!(source.facts.load(Ordering::Relaxed), 3 * 8);
     // A large delete can be split into several with LIMIT.
     let part = plan(&source, "DELETE { ?s ?p ?o } WHERE { SELECT * { ?s ?p ?o } LIMIT 7 }").unwrap();
-    assert_eq!((part.deletes.len(), source.facts.load(Ordering::Relaxed)), (7, 4 * 4096));
+    assert_eq!((part.deletes.len(), source.facts.load(Ordering::Relaxed)), (7, 4 * 8));
     // The sub-select may return a row whose facts were fetched for another part of the query. Then the other facts of that row are
     // needed, too.
     let two = memory(":a a :X ; :name 'A' . :b a :X ; :name 'B' .");

@@ -29,7 +29,7 @@ fn name(kind: Kind) -> Option<&'static str> {
         Kind::ApiUpdate | Kind::ApiUpdateCounted | Kind::ApiUpdateScoped => "update",
         Kind::ApiTransact => "transact",
         Kind::ApiGraph => "graph",
-        Kind::ViewLookup | Kind::ViewQuery | Kind::ViewNext | Kind::ViewPiece => "lookup",
+        Kind::ViewLookup | Kind::ViewQuery | Kind::ViewNext | Kind::ViewPiece | Kind::ViewScan => "lookup",
         Kind::ViewTerms => "terms",
         Kind::ViewCount | Kind::ViewEstimate => "count",
         Kind::ViewVerdict => "verdict",

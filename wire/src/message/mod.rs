@@ -73,11 +73,12 @@ pub enum Kind {
     ViewNext = 113,
     ViewPiece = 114,
     ViewEstimate = 115,
+    ViewScan = 116,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 51] = [
+    pub const ALL: [Kind; 52] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -129,6 +130,7 @@ impl Kind {
         Kind::ViewNext,
         Kind::ViewPiece,
         Kind::ViewEstimate,
+        Kind::ViewScan,
     ];
 
     /// The kind with this number, if it exists.

@@ -2,9 +2,10 @@
 
 use super::api::{ApiQuery, Shape};
 use super::scope::Scope;
+use super::view::LookupChunk;
 use super::{Call, Kind};
 use crate::fact::Pattern;
-use crate::{Name, Range, TermId, Version};
+use crate::{Fact, Name, Range, Space, TermId, Version};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -105,8 +106,10 @@ pub struct Piece {
     pub share: [u64; 2],
     /// The variables that `keys` bind.
     pub given: Vec<String>,
-    /// The rows that it is joined with, each with a number.
-    pub keys: Vec<(u32, Vec<TermId>)>,
+    /// A number for each row that it is joined with.
+    pub numbers: Vec<u32>,
+    /// These rows: for each, a term id of 17 bytes for each given variable.
+    pub keys: Bytes,
     /// The variables that are returned.
     pub returned: Vec<String>,
     /// Equal rows are returned once, with their count.
@@ -132,6 +135,32 @@ impl Call for ViewPiece {
     type Reply = PieceRows;
 }
 
+/// Asks for a page of the facts of one pattern. The replies have at least its first `limit` facts, and at most twice as many.
+///
+/// Facts count as sorted by object, predicate, subject and graph in the object space. In the subject space, they do by predicate,
+/// object, subject and graph if the pattern has a predicate and no subject, or else by subject, predicate, object and graph.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewScan {
+    /// The version to read.
+    pub at: Version,
+    /// `Subject` or `Object`.
+    pub space: Space,
+    /// Only facts at these points.
+    pub range: Range,
+    /// What they match.
+    pub pattern: Pattern,
+    /// The first fact of the page; none for the first page.
+    pub from: Option<Fact>,
+    /// The size of the page.
+    pub limit: u32,
+}
+
+impl Call for ViewScan {
+    const KIND: Kind = Kind::ViewScan;
+    type Item = ();
+    type Reply = LookupChunk;
+}
+
 /// Asks for the statistics of patterns. There is one reply for each, in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewEstimate {
@@ -139,7 +168,7 @@ pub struct ViewEstimate {
     pub at: Version,
     /// Of the subject space.
     pub range: Range,
-    /// Their graphs are ignored.
+    /// Their graphs are ignored. A subject is a predicate here, and stands for all subjects that have it.
     pub patterns: Vec<Pattern>,
 }
 

@@ -277,7 +277,8 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
                 named_graphs: None,
                 share: [1, 300],
                 given: vec!["s".into()],
-                keys: vec![(7, vec![TermId([1; 17])])],
+                numbers: vec![7],
+                keys: vec![1; 17].into(),
                 returned: vec!["o".into()],
                 counted: true,
             };
@@ -292,6 +293,17 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", ViewEstimate { at: version(), range: Range::ALL, patterns });
             samples.add("one", Estimate { facts: 300, subjects: 20, objects: 1 });
             names::<ViewEstimate>(kind)
+        }
+        Kind::ViewScan => {
+            let [subject, predicate, object, graph] = [1, 2, 3, 0].map(|byte| TermId([byte; 17]));
+            let pattern =
+                fact::Pattern { subject: None, predicate: None, object: Some(object), graph: fact::GraphPattern::Any };
+            let from = Some(fact::Fact { subject, predicate, object, graph });
+            samples.add(
+                "one",
+                ViewScan { at: version(), space: Space::Object, range: Range::ALL, pattern, from, limit: 300 },
+            );
+            names::<ViewScan>(kind)
         }
         Kind::ApiExplain => {
             let query = ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };

@@ -32,7 +32,7 @@ use tokio::time::Instant;
 /// What is asked of views.
 pub trait Question: Send + Sync {
     /// The call that asks it.
-    type Call: Call;
+    type Call: Call + Clone;
     /// What an answer consists of.
     type Found: Send + 'static;
 

@@ -81,6 +81,7 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
         // The views for all parts are chosen together. A view that fails later is replaced for its part alone.
         let assigned = self.assign(wanted, &none, &self.fanout.health().ejector);
         let parts = match assigned {
+            Ok(mut parts) if parts.len() == 1 => return self.part(wanted, parts.pop(), &none, true).await,
             Ok(parts) => parts,
             // No view serves some of the points now: the whole is one part, until one does.
             Err(_) => return self.part(wanted, None, &none, true).await,

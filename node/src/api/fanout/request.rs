@@ -61,8 +61,8 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
         let request = self.q.request(part.range);
         let deadline = self.fanout.started + self.deadline;
         let asking = if part.behind > 0 { Asking::Behind } else { self.q.asking() };
-        // The request is made twice: sending consumes one, and replies refer to the other by number.
-        let replies = self.fanout.views.call(&view, asking, self.q.request(part.range), deadline);
+        // Replies refer to the request by numbers.
+        let replies = self.fanout.views.call(&view, asking, request.clone(), deadline);
         let mut found = 0;
         self.tally.add_traffic(&view, || (1, is_hedge.into(), 0));
         replies

@@ -2,6 +2,7 @@
 
 mod facts;
 mod pieces;
+mod scan;
 mod term_cache;
 mod terms;
 
@@ -9,12 +10,13 @@ pub use pieces::Estimates;
 pub use term_cache::{TermCache, text_bytes};
 
 use crate::api::fanout::{Fanout, Tally};
-use crate::query::{Found, Pieces, Source};
+use crate::query::{FactPages, Found, Pieces, Source};
 use crate::remote::view::Views;
 use beam_wire::fact::Pattern;
 use beam_wire::{CallError, Fact, Point, Range, Term, TermId, Version};
 use facts::Keys;
 use futures::future::{BoxFuture, try_join_all};
+use std::sync::Arc;
 use terms::TermsById;
 use tokio::time::Instant;
 
@@ -49,6 +51,14 @@ impl<V: Views> Source for Lookups<'_, V> {
             facts.sort_unstable();
             Ok(Found { facts, complete })
         })
+    }
+
+    fn scan(&self, pattern: Pattern) -> Option<FactPages<'_>> {
+        self.runs_pieces.then(|| scan::scan(self, pattern))
+    }
+
+    fn cached_term(&self, id: &TermId) -> Option<Arc<[u8]>> {
+        self.terms.encoded(id)
     }
 
     fn pieces(&self) -> Option<&dyn Pieces> {

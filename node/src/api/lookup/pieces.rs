@@ -1,6 +1,6 @@
 //! Asks views for the pieces of a query, and for statistics.
 
-use super::{Lookups, in_range};
+use super::Lookups;
 use crate::api::fanout::{Question, ranges_of};
 use crate::query::{BATCH_MAX, Pieces, Subjects};
 use crate::remote::view::{Asking, Views};
@@ -11,8 +11,9 @@ use foldhash::HashMap;
 use futures::future::BoxFuture;
 use std::sync::{Mutex, MutexGuard};
 
-/// The most full replies for one share: about a million rows.
-const CHUNKS_MAX: usize = 96;
+/// With so many keys for each view, all partitions are asked, and the keys are not sorted.
+const KEYS_EVERYWHERE: usize = 32;
+
 const PATTERNS_MAX: usize = 16_384;
 
 /// The statistics that views have sent.
@@ -33,29 +34,28 @@ impl<V: Views> Pieces for Lookups<'_, V> {
         &'a self,
         piece: &'a Piece,
         subjects: Subjects,
+        chunks_max: usize,
     ) -> BoxFuture<'a, Result<Option<Vec<PieceRows>>, CallError>> {
         Box::pin(async move {
-            let point = |key: &[TermId]| match subjects {
-                Subjects::All => None,
-                Subjects::One(subject) => Some(subject.point()),
-                Subjects::Given(column) => Some(key[column].point()),
+            let ids = piece.keys.as_chunks().0.iter();
+            let points: Vec<Point> = match subjects {
+                Subjects::All => Vec::new(),
+                Subjects::One(subject) => vec![subject.point(); piece.numbers.len()],
+                Subjects::Given(column) => {
+                    ids.skip(column).step_by(piece.given.len()).map(|id| TermId(*id).point()).collect()
+                }
             };
-            let mut points: Vec<_> = piece.keys.iter().filter_map(|(_, key)| point(key)).zip(0..).collect();
-            points.sort_unstable();
-            let wanted = if points.is_empty() { vec![Range::ALL] } else { ranges_of(points.iter().map(|p| p.0)) };
-            let served = self
-                .fanout
-                .views()
-                .table()
-                .iter()
-                .flat_map(|view| &view.status.serves)
-                .filter(|served| served.space == Space::Subject)
-                .map(|served| served.range)
-                .collect();
-            let answer = self
-                .fanout
-                .ask(&Rows { at: self.at, piece, points, wanted, served }, self.deadline, &self.tally)
-                .await?;
+            let table = self.fanout.views().table();
+            let served =
+                table.iter().flat_map(|view| &view.status.serves).filter(|served| served.space == Space::Subject);
+            let served: Vec<Range> = served.map(|served| served.range).collect();
+            let is_spread = piece.given.len() == 1
+                && matches!(subjects, Subjects::Given(_))
+                && points.len() > KEYS_EVERYWHERE * served.len();
+            let wanted =
+                if points.is_empty() || is_spread { vec![Range::ALL] } else { ranges_of(points.iter().copied()) };
+            let rows = Rows { at: self.at, piece, points, wanted, served, chunks_max };
+            let answer = self.fanout.ask(&rows, self.deadline, &self.tally).await?;
             Ok(answer.complete.then_some(answer.found))
         })
     }
@@ -104,8 +104,9 @@ fn unite(a: Estimate, b: &Estimate) -> Estimate {
 struct Rows<'a> {
     at: Version,
     piece: &'a Piece,
-    /// The position of each key by the point of its subject; empty if that is not given.
-    points: Vec<(Point, usize)>,
+    /// The point of each key's subject; empty if that is not given.
+    points: Vec<Point>,
+    chunks_max: usize,
     wanted: Vec<Range>,
     /// The ranges of all views.
     served: Vec<Range>,
@@ -133,18 +134,17 @@ impl Question for Rows<'_> {
 
     fn limit(&self) -> usize {
         // Each view may send one reply that is not full.
-        CHUNKS_MAX + self.served.len()
+        self.chunks_max + self.served.len()
     }
 
     fn request(&self, range: Range) -> ViewPiece {
-        let Piece { sparql, default_graphs, named_graphs, given, keys, returned, .. } = self.piece;
-        let keys = match self.points.is_empty() {
-            true => keys.clone(),
-            false => in_range(&self.points, range, |(point, _)| *point).iter().map(|(_, i)| keys[*i].clone()).collect(),
-        };
-        let (sparql, given, returned) = (sparql.clone(), given.clone(), returned.clone());
-        let (default_graphs, named_graphs) = (default_graphs.clone(), named_graphs.clone());
-        let piece = Piece { sparql, default_graphs, named_graphs, given, keys, returned, ..*self.piece };
+        let mut piece = self.piece.clone();
+        if !self.points.is_empty() {
+            let (width, mut keys) = (size_of::<TermId>() * piece.given.len(), Vec::with_capacity(piece.keys.len()));
+            piece.numbers.retain(|row| range.contains(self.points[*row as usize]));
+            piece.numbers.iter().for_each(|row| keys.extend_from_slice(&piece.keys[*row as usize * width..][..width]));
+            piece.keys = keys.into();
+        }
         // Keys select their subjects by themselves, and a view that is asked for all that it holds need not test any point.
         let around =
             self.served.iter().copied().filter(|served| served.first <= range.first && range.last <= served.last);
@@ -157,7 +157,7 @@ impl Question for Rows<'_> {
         let fits = |column: &[u32], end: usize| column.len() == count && column.iter().all(|i| (*i as usize) < end);
         let is_valid = rows.columns.len() == self.piece.returned.len()
             && rows.columns.iter().all(|column| fits(column, ids))
-            && fits(&rows.keys, self.piece.keys.len())
+            && fits(&rows.keys, self.piece.numbers.len())
             && rows.counts.len() == if self.piece.counted { count } else { 0 };
         match count {
             0 => Ok(Vec::new()),

@@ -1,12 +1,14 @@
 //! Terms that were looked up recently. The term of an id never changes, so nothing is ever invalidated.
 
-use beam_wire::{Term, TermId};
+use beam_wire::{Term, TermId, codec};
+use bytes::BytesMut;
 use foldhash::fast::FixedState;
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
+use std::sync::Arc;
 
 /// The size of an entry without the text of its term: the id, the slot in the cache, and the overhead of the allocation.
-const ENTRY_BYTES: usize = size_of::<(TermId, Term)>() + 64;
+const ENTRY_BYTES: usize = size_of::<(TermId, Arc<[u8]>)>() + 64;
 
 /// What a term takes on average, to size the table.
 const TERM_BYTES: usize = 256;
@@ -17,7 +19,7 @@ const SHARDS: usize = 16;
 /// Terms by their ids.
 ///
 /// The hasher has no random seed: the same ids get the same slots in every run, so that simulations are reproducible.
-pub struct TermCache(Cache<TermId, Term, Bytes, FixedState>);
+pub struct TermCache(Cache<TermId, Arc<[u8]>, Bytes, FixedState>);
 
 impl TermCache {
     /// A cache for about this many bytes of terms.
@@ -35,7 +37,10 @@ impl TermCache {
     pub fn find(&self, ids: Vec<TermId>) -> (Vec<(TermId, Term)>, Vec<TermId>) {
         let (mut known, mut unknown) = (Vec::new(), Vec::new());
         for id in ids {
-            match id.inline().or_else(|| self.0.get(&id)) {
+            match id
+                .inline()
+                .or_else(|| self.encoded(&id).map(|term| codec::decode(&term).expect("it was encoded here")))
+            {
                 Some(term) => known.push((id, term)),
                 None => unknown.push(id),
             }
@@ -43,18 +48,28 @@ impl TermCache {
         (known, unknown)
     }
 
+    /// A term as it is in results.
+    pub fn encoded(&self, id: &TermId) -> Option<Arc<[u8]>> {
+        self.0.get(id)
+    }
+
     /// Adds terms that were looked up.
     pub fn keep(&self, terms: &[(TermId, Term)]) {
-        terms.iter().for_each(|(id, term)| self.0.insert(*id, term.clone()));
+        let mut encoded = BytesMut::new();
+        for (id, term) in terms {
+            encoded.clear();
+            codec::append(term, &mut encoded);
+            self.0.insert(*id, encoded[..].into());
+        }
     }
 }
 
 #[derive(Clone)]
 struct Bytes;
 
-impl Weighter<TermId, Term> for Bytes {
-    fn weight(&self, _: &TermId, term: &Term) -> u64 {
-        (ENTRY_BYTES + text_bytes(term)) as u64
+impl Weighter<TermId, Arc<[u8]>> for Bytes {
+    fn weight(&self, _: &TermId, term: &Arc<[u8]>) -> u64 {
+        (ENTRY_BYTES + term.len()) as u64
     }
 }
 

@@ -10,7 +10,7 @@ use crate::api::ApiRole;
 use crate::api::fanout::Tally;
 use crate::api::lookup::Lookups;
 use crate::query::engine::{Event, Options, Remote, execute};
-use crate::query::{Limits, Query, QueryError, Reads, Rights, parse_query};
+use crate::query::{Limits, Query, QueryError, Reads, Rights, parse_cached};
 use crate::remote::view::{RemoteViews, Views};
 use async_fn_stream::try_fn_stream;
 use beam_wire::message::Call;
@@ -20,6 +20,8 @@ use beam_wire::message::scope::{ApiQueryScoped, Scope};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Position, Version};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+use std::pin::pin;
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The calls with which a query is made.
@@ -88,10 +90,8 @@ impl Asked {
         Asked { sparql: sparql.into(), base_iri: base_iri.map(Into::into), position, scope, wanted, reads: C::READS }
     }
 
-    fn parse(&self) -> Result<Query, QueryError> {
-        let mut query = parse_query(&self.sparql, self.base_iri.as_deref())?;
-        self.scope.dataset.iter().try_for_each(|dataset| query.set_dataset(dataset))?;
-        Ok(query)
+    fn parse(&self) -> Result<Arc<Query>, QueryError> {
+        parse_cached(&self.sparql, self.base_iri.as_deref(), self.scope.dataset.as_ref())
     }
 }
 
@@ -107,20 +107,20 @@ impl ApiRole {
         let answering = async {
             while let Some((event, version, [requests, hedges])) = events.try_next().await? {
                 match event {
-                    Event::Head(shape) => call.reply(&QueryReply::Head { version, shape }).await?,
+                    Event::Head(shape) => call.queue(&QueryReply::Head { version, shape })?,
                     Event::Rows(rows) => call.reply_encoded(&rows).await?,
                     Event::End(summary) => {
                         if C::READS {
                             let (fine, coarse) = (summary.reads.hashes(), summary.reads.coarsened().hashes());
                             call.reply(&QueryReply::Reads { fine, coarse }).await?;
                         }
-                        call.reply(&QueryReply::Summary { facts_fetched: summary.facts, requests, hedges }).await?;
+                        call.queue(&QueryReply::Summary { facts_fetched: summary.facts, requests, hedges })?;
                     }
                 }
             }
             Ok(())
         };
-        entry.run(answering).await
+        entry.run(pin!(answering)).await
     }
 
     pub(super) async fn explain(&self, mut call: Handle<ApiExplain>, deadline: Instant) -> Result<(), CallError> {
@@ -133,7 +133,7 @@ impl ApiRole {
             }
             Ok(())
         };
-        entry.run(answering).await
+        entry.run(pin!(answering)).await
     }
 
     pub(super) async fn list_queries(&self, mut call: Handle<ApiQueries>) -> Result<(), CallError> {

@@ -102,6 +102,9 @@ impl Drop for Entry<'_> {
         let (State { running, ended }, now) = (&mut *self.registry.state(), self.registry.env.now());
         let Some(Running { record, since, .. }) = running.remove(&self.id) else { return };
         ended.retain(|(end, _)| now - *end < RECENT);
+        if ended.get(SLOWEST - 1).is_some_and(|(_, fastest)| fastest.time >= now - since) {
+            return;
+        }
         ended.push((now, QueryRecord { time: now - since, outcome: Some(self.outcome.into()), ..record }));
         ended.sort_by_key(|(_, record)| Reverse(record.time));
         ended.truncate(SLOWEST);

@@ -48,6 +48,10 @@ impl ApiRole {
         if let Some(version) = self.resolve_now(position) {
             return Ok(version);
         }
+        Box::pin(self.resolve_later(position, deadline)).await
+    }
+
+    async fn resolve_later(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
         let _waiting = self.admission.version()?;
         match position {
             Position::Latest => self.tail(deadline).await,

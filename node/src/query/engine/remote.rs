@@ -14,10 +14,10 @@ use beam_wire::{TermId, codec};
 use bytes::BytesMut;
 use foldhash::{HashMap, HashSet};
 use futures::future::BoxFuture;
-use futures::stream::BoxStream;
+use futures::stream::{BoxStream, TryStreamExt};
 
 /// A single pattern is first asked for this many facts, in case that the query wants only a few.
-const FIRST_FACTS: usize = 4096;
+const FIRST_FACTS: usize = if cfg!(test) { 8 } else { 4096 };
 
 /// The data of a source.
 pub struct Remote<'a> {
@@ -31,7 +31,7 @@ impl Remote<'_> {
     fn too_many(&self) -> QueryError {
         QueryError::TooLarge {
             what: format!("one look-up has more than {} facts", self.facts_max),
-            advice: "name the predicate, send the operations of an update separately, or upgrade all views",
+            advice: "upgrade all views",
         }
     }
 }
@@ -55,6 +55,19 @@ impl Data for Remote<'_> {
                 found.facts.retain(|fact| !returned.contains(fact));
                 if found.complete {
                     rest.start += together;
+                } else if together == 1
+                    && let Some(mut pages) = self.source.scan(pattern(rest.start)?)
+                {
+                    found.facts.truncate(FIRST_FACTS);
+                    let first: HashSet<_> = found.facts.iter().copied().collect();
+                    out.emit(ids.facts(&std::mem::take(&mut found.facts))?).await;
+                    while let Some(mut page) = pages.try_next().await? {
+                        page.retain(|fact| !first.contains(fact));
+                        for facts in page.chunks(BATCH_ROWS) {
+                            out.emit(ids.facts(facts)?).await;
+                        }
+                    }
+                    rest.start += 1;
                 } else if limit < self.facts_max {
                     (limit, returned) = (self.facts_max, found.facts.iter().copied().collect());
                 } else if together > 1 {
@@ -71,8 +84,14 @@ impl Data for Remote<'_> {
         }))
     }
 
-    fn texts<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut Texts) -> BoxFuture<'a, Result<()>> {
+    fn texts<'a>(&'a self, mut wanted: Vec<(Id, TermId)>, found: &'a mut Texts) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
+            wanted.retain(|(id, term)| {
+                !found.is_full() && self.source.cached_term(term).map(|text| found.add(*id, &text)).is_none()
+            });
+            if found.is_full() {
+                return Ok(());
+            }
             let mut encoded = BytesMut::new();
             for wanted in wanted.chunks(BATCH_MAX) {
                 let ids: HashMap<TermId, Id> = wanted.iter().map(|(id, term)| (*term, *id)).collect();

@@ -61,7 +61,7 @@ impl CopyCheck {
 /// wrong, the view fails, so that it copies again. That happens only once: if the second copy is wrong, too, a third
 /// would be no better, and an operator must look.
 pub async fn compare(service: ViewService, cluster: ClusterContext, check: Arc<Mutex<CopyCheck>>) {
-    let ViewService { env, status, store, .. } = service.clone();
+    let (env, status, store) = (service.env.clone(), service.status.clone(), service.store.clone());
     match store.awaits_comparison() {
         Ok(true) => {}
         Ok(false) => return,

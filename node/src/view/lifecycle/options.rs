@@ -37,6 +37,8 @@ pub struct ViewOptions {
     /// The maximum number of concurrent calls, including those that wait for entries to be applied. More are refused:
     /// clients have other replicas.
     pub calls_max: u32,
+    /// Small requests may be read without a thread of their own. A slow disk then delays other tasks of the node.
+    pub reads_inline: bool,
     /// How often it reads all of its data and compares it with what it has applied.
     pub scan_every: Option<Duration>,
 }
@@ -67,6 +69,7 @@ impl ViewOptions {
             copy_entries: COPY_ENTRIES,
             copy_bytes_per_second: Some(COPY_BYTES_PER_SECOND),
             calls_max: CALLS_MAX,
+            reads_inline: false,
             scan_every: Some(SCAN_EVERY),
         }
     }

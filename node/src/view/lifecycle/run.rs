@@ -189,9 +189,7 @@ impl Lifecycle {
 
     /// Opens the data of the store, and answers calls from it.
     async fn serve_from(&self, store: Store) -> Result<Data, StorageError> {
-        let ViewOptions {
-            cluster, serves, format, history, checkpoint_indexes, calls_max, copy_bytes_per_second, ..
-        } = self.options.clone();
+        let ViewOptions { cluster, serves, format, history, checkpoint_indexes, .. } = self.options.clone();
         let held = Arc::new(HeldRanges::new(&serves));
         let apply = ApplyOptions { cluster, serves, format, history, checkpoint_indexes };
         let (opened, ranges, status) = (store.clone(), ChecksumRanges::of(&held), self.status.clone());
@@ -209,7 +207,7 @@ impl Lifecycle {
         self.status.set_durable(applier.applied().progress.applied);
         let shared = applier.shared().clone();
         let (env, status) = (self.env.clone(), self.status.clone());
-        let service = ViewService::new(env, store.clone(), shared, status, held, calls_max, copy_bytes_per_second);
+        let service = ViewService::new(env, store.clone(), shared, status, held, &self.options);
         self.service.replace(Some(service));
         tracing::info!(
             "the view in {} is open, and needs entry {} next",

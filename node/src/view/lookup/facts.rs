@@ -9,6 +9,7 @@ use crate::view::storage::keys::{self, Key, Order};
 use crate::view::storage::{HeldRanges, LiveScan, Scan, Snapshot, StorageError, Store, Unsettled};
 use crate::view::verdicts::WriteHistory;
 use beam_wire::fact::Pattern;
+use beam_wire::message::view::KeyInterval;
 use beam_wire::{CallError, Code, Fact, LogIndex, Point, Range, Space, TermId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -65,6 +66,8 @@ pub struct Lookup {
     last_point: Option<(TermId, Point)>,
     past: Past,
     only_deleted: bool,
+    /// The first key of a page.
+    page: Option<Key>,
     limit: u64,
     plans: Vec<Plan>,
     /// The position of the current pattern in `plans`.
@@ -131,6 +134,13 @@ impl Lookup {
         Ok(Some(lookup).filter(|lookup| !matches!(lookup.past, Past::None)))
     }
 
+    /// Finds a page of its one pattern: the first live facts from one on, and the first deleted ones, each up to the limit.
+    pub fn page_from(self, first: Option<Fact>) -> Lookup {
+        let Plan { order, prefix, .. } = self.plans[0];
+        let from = first.map(|fact| Key::live(order, &fact)).filter(|key| key.as_ref().starts_with(prefix.as_ref()));
+        Lookup { page: Some(from.unwrap_or(prefix)), ..self }
+    }
+
     /// Sets the patterns, before the first slice.
     pub fn plan(&mut self, patterns: &[Pattern]) {
         self.plans = (0..).zip(patterns).map(|(number, pattern)| Plan::new(number, pattern, self.space)).collect();
@@ -184,6 +194,7 @@ impl Lookup {
             limit: request.limit,
             plans: Vec::new(),
             only_deleted: false,
+            page: None,
             current: 0,
             stage: Stage::Start,
             found: 0,
@@ -235,7 +246,11 @@ impl Lookup {
             keys -= 1;
             self.visited += 1;
             if self.found >= self.limit {
-                self.next_pattern();
+                match self.stage {
+                    Stage::Live(_) if self.page.is_some() => self.stage = Stage::LiveDone,
+                    _ => self.next_pattern(),
+                }
+                self.found = 0;
                 continue;
             }
             if let Some(fact) = self.step()? {
@@ -262,6 +277,14 @@ impl Lookup {
                     let inserted = self.snapshot.find(plan.order, &fact)?.live;
                     let live = inserted.is_some_and(|inserted| self.unsettled.is_live(&fact, inserted, self.index));
                     return Ok((live && self.in_range(&fact)).then_some(fact));
+                }
+                if let Some(from) = &self.page {
+                    let keys = KeyInterval {
+                        from: from.as_ref().to_vec().into(),
+                        to: Some(plan.prefix.end_of_prefix().to_vec().into()),
+                    };
+                    self.stage = Stage::Live(self.snapshot.live_range(plan.order, &keys)?);
+                    return Ok(None);
                 }
                 if let Some(cached) = self.cached() {
                     self.stage = Stage::Cached(cached, 0);
@@ -324,6 +347,10 @@ impl Lookup {
         if self.history.as_ref().is_some_and(|history| !plan.may_be_written_after(history, self.index)) {
             return self.next_pattern();
         }
+        if self.page.is_some() {
+            self.found = 0;
+        }
+        let from = self.page.unwrap_or(plan.prefix);
         let scan = match &mut self.past {
             Past::Recent { deletions, by_order } => {
                 let (order, index) = (plan.order, self.index);
@@ -334,12 +361,12 @@ impl Lookup {
                     sorted.sort_unstable();
                     sorted
                 });
-                let first = sorted.partition_point(|key| key < &plan.prefix);
+                let first = sorted.partition_point(|key| key < &from);
                 let prefix = plan.prefix.as_ref();
                 let matching = sorted[first..].iter().take_while(|key| key.as_ref().starts_with(prefix));
                 Scan::of_keys(matching.copied().collect())
             }
-            _ => self.snapshot.past_from(plan.order, &plan.prefix, &plan.prefix),
+            _ => self.snapshot.past_from(plan.order, &plan.prefix, &from),
         };
         self.stage = Stage::Past(Box::new(PastScan { scan, fact: None, steps: 0 }));
     }

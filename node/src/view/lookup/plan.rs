@@ -20,13 +20,9 @@ pub(super) struct Plan {
 
 impl Plan {
     pub fn new(number: u32, pattern: &Pattern, space: Space) -> Plan {
-        let Pattern { subject, predicate, object, .. } = pattern;
-        let (order, terms) = match (space, subject, predicate) {
-            (Space::Object, ..) => (Order::Opsg, [object, predicate, subject]),
-            (_, None, Some(_)) => (Order::Posg, [predicate, object, subject]),
-            _ => (Order::Spog, [subject, predicate, object]),
-        };
-        let given: Vec<TermId> = terms.iter().map_while(|term| **term).collect();
+        let order = Order::of(pattern, space);
+        let terms = order.permute([pattern.subject, pattern.predicate, pattern.object, None]);
+        let given: Vec<TermId> = terms.into_iter().map_while(|term| term).collect();
         Plan { number, pattern: *pattern, order, prefix: Key::prefix(&given) }
     }
 

@@ -33,7 +33,7 @@ pub async fn prune_regularly(env: Env, service: CurrentService) {
         if prunable == done {
             continue;
         }
-        match pass(&env, || service.get().map(|service| service.store)).await {
+        match pass(&env, || service.get().map(|service| service.store.clone())).await {
             Ok(removed) => {
                 done = prunable;
                 tracing::debug!("removed {removed} past versions that were deleted up to entry {prunable}");

@@ -84,6 +84,9 @@ impl ViewData {
 
     /// For the facts of the version that have been deleted since; none if there can be none.
     fn deleted(&self, space: Space) -> Result<Option<Lookup>> {
+        if self.is_newest() {
+            return Ok(None);
+        }
         let ViewData { service, snapshot, at, .. } = self;
         let request = Request { at: At::Exact(*at), space, range: Range::ALL, patterns: &[], limit: u64::MAX };
         Ok(Lookup::deleted(snapshot, &service.shared, &service.held, &request)

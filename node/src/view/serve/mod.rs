@@ -5,6 +5,7 @@
 //! checksums.
 
 mod image;
+mod inline;
 mod lookups;
 mod queries;
 mod replication;
@@ -17,7 +18,7 @@ use super::status::{SharedStatus, WATCH_EVERY, WATCH_PAUSE};
 use super::storage::HeldRanges;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
-use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery};
+use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan};
 use beam_wire::message::view::{
     Served, ViewBlock, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewRules, ViewState,
     ViewStatus, ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
@@ -34,7 +35,7 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             let status = instances.first().ok_or(Refusal::NoData)?.shared_status().clone();
             // A watch may last forever, and must not keep the views from being dropped.
             drop(instances);
-            report_status(env, status, call.open()?).await
+            Box::pin(report_status(env, status, call.open()?)).await
         }
         Kind::ViewLoad => {
             let mut call: Handle<ViewLoad> = call.open()?;
@@ -51,54 +52,54 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             let call: Handle<ViewCopy> = call.open()?;
             let ViewCopy { at, space, range, .. } = call.request;
             let service = best(instances, at, |held| held.covers(space, &range))?;
-            service.while_open(service.clone().copy(call)).await
+            service.while_open(Box::pin(service.clone().copy(call))).await
         }
         Kind::ViewCheckpoint => {
             let newest = services(instances).into_iter().max_by_key(|service| service.status.reply().checkpoint);
             let service = newest.ok_or(Refusal::NoData)?;
-            service.while_open(service.clone().checkpoint(call.open()?)).await
+            service.while_open(Box::pin(service.clone().checkpoint(call.open()?))).await
         }
         Kind::ViewImage => {
             let call: Handle<ViewImage> = call.open()?;
             let service = exactly(instances, &call.request.serves)?;
-            service.while_open(service.clone().image(call)).await
+            service.while_open(Box::pin(service.clone().image(call))).await
         }
         Kind::ViewBlock => {
             let call: Handle<ViewBlock> = call.open()?;
             let service = exactly(instances, &call.request.serves)?;
-            service.while_open(service.clone().block(call)).await
+            service.while_open(Box::pin(service.clone().block(call))).await
         }
         Kind::ViewVerify => {
             let call: Handle<ViewVerify> = call.open()?;
             let service = exactly(instances, &call.request.serves)?;
-            service.while_open(service.clone().verify(call)).await
+            service.while_open(Box::pin(service.clone().verify(call))).await
         }
         Kind::ViewLookup => {
             let call: Handle<ViewLookup> = call.open()?;
             let ViewLookup { at, space, range, .. } = call.request;
             let service = best(instances, at, |held| held.covers(space, &range))?;
-            service.counted(service.clone().lookup(call)).await
+            service.counted(Box::pin(service.clone().lookup(call))).await
         }
         Kind::ViewTerms => {
             let call: Handle<ViewTerms> = call.open()?;
             let service = best(instances, call.request.at, |held| not_held(held, &call.request.ids).is_none())?;
-            service.counted(service.clone().terms(call)).await
+            service.counted(Box::pin(service.clone().terms(call))).await
         }
         Kind::ViewVerdict => {
             let call: Handle<ViewVerdict> = call.open()?;
             let service = best(instances, call.request.at, |_| true)?;
-            service.counted(service.clone().verdict(call)).await
+            service.counted(Box::pin(service.clone().verdict(call))).await
         }
         Kind::ViewVerdicts => {
             let call: Handle<ViewVerdicts> = call.open()?;
             let service = best(instances, call.request.at, |_| true)?;
-            service.counted(service.clone().verdicts(call)).await
+            service.counted(Box::pin(service.clone().verdicts(call))).await
         }
         Kind::ViewCount => {
             let call: Handle<ViewCount> = call.open()?;
             let ViewCount { at, space, range, .. } = call.request;
             let service = best(instances, at, |held| held.covers(space, &range))?;
-            service.counted(service.clone().count(call)).await
+            service.counted(Box::pin(service.clone().count(call))).await
         }
         _ => serve_query(instances, call).await,
     }
@@ -122,12 +123,18 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
                 return Ok(());
             }
             let (work, service) = parked.ok_or(Refusal::NoCursor)?;
-            service.counted(Box::pin(service.clone().page(call, work, false))).await
+            service.counted(Box::pin(service.clone().page(call, queries::Slices::new(work, false), false))).await
         }
         Kind::ViewPiece => {
             let call: Handle<ViewPiece> = call.open()?;
             let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
             service.counted(Box::pin(service.clone().piece(call))).await
+        }
+        Kind::ViewScan => {
+            let call: Handle<ViewScan> = call.open()?;
+            let service =
+                best(instances, call.request.at, |held| held.covers(call.request.space, &call.request.range))?;
+            service.counted(Box::pin(service.clone().scan_page(call))).await
         }
         Kind::ViewEstimate => {
             let call: Handle<ViewEstimate> = call.open()?;
@@ -150,6 +157,9 @@ fn best(
     at: Version,
     holds: impl Fn(&HeldRanges) -> bool,
 ) -> Result<ViewService, Refusal> {
+    if let [only] = &instances[..] {
+        return only.service().ok_or(Refusal::NoData);
+    }
     let rank = |service: &ViewService| rank(holds(&service.held), &service.status.reply(), at.index);
     services(instances).into_iter().min_by_key(rank).ok_or(Refusal::NoData)
 }

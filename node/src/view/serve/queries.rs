@@ -3,9 +3,10 @@
 //! Between two pages of its result a query is parked under a *cursor*. So a slow reader holds no thread, no call, and no room in the
 //! connection that all calls of its api node share.
 
+use super::inline;
 use super::service::ViewService;
 use crate::query::engine::{ALL_SHARES, Event, Options, execute, execute_piece};
-use crate::query::{Limits, MEMORY_BYTES, QueryError, Rights, parse_query};
+use crate::query::{Limits, MEMORY_BYTES, QueryError, Rights, parse_cached};
 use crate::view::query::ViewData;
 use crate::view::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
@@ -20,9 +21,12 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Pauses of the engine and items in the first slice, by which the view's latency is judged, and in later ones.
-const FIRST_STEPS: usize = 4;
+/// Pauses of the engine and items in a slice.
 const STEPS: usize = 12;
+
+/// The first slice, by which the view's latency is judged, ends at the first pause, or with an item of this size.
+const FIRST_BYTES: usize = 16 << 10;
+
 /// How often a view shows that it is computing, and how long rows wait for more.
 const HEARTBEAT: Duration = Duration::from_millis(50);
 /// A page ends with the slice in which it reaches this size. The first one ends with its first rows.
@@ -83,9 +87,12 @@ impl ViewService {
         let limits = Limits { memory_bytes_max, rights: Rights::of(&scope)?, ..Limits::default() };
         let (service, options) =
             (self.detached(), Options { wanted, repeatable, version: Some(at), ..self.options(limits) });
+        let is_small = sparql.len() <= inline::TEXT_BYTES_MAX;
+        let parse = move || parse_cached(&sparql, base_iri.as_deref(), scope.dataset.as_ref());
+        next_stage().await;
+        let query = if is_small { parse()? } else { Box::pin(self.read(parse)).await? };
+        next_stage().await;
         let work = try_fn_stream(move |out| async move {
-            let mut query = parse_query(&sparql, base_iri.as_deref())?;
-            scope.dataset.iter().try_for_each(|dataset| query.set_dataset(dataset))?;
             let data = ViewData::open(service, at, Range::ALL, [ALL_SHARES.start, ALL_SHARES.end])?;
             let mut events = execute(&query, &data, options);
             while let Some(event) = events.try_next().await? {
@@ -98,20 +105,23 @@ impl ViewService {
             }
             Ok(())
         });
-        self.page(call, work.boxed(), true).await
+        self.page(call, Slices::new(work.boxed(), is_small), true).await
     }
 
     /// Replies with the next page of a result.
     pub(super) async fn page<C: Call<Reply = ResultChunk>>(
         self,
         mut call: Handle<C>,
-        work: Work<ResultChunk>,
+        mut slices: Slices<ResultChunk>,
         is_first: bool,
     ) -> Result<(), CallError> {
-        let (mut slices, mut bytes, began) = (Slices::new(work), 0, self.env.now());
-        while let Some(chunks) = slices.next(&self, || ResultChunk::Working).await? {
+        let (mut bytes, began) = (0, self.env.now());
+        while let Some(chunks) = slices.next(&self).await? {
+            if is_first {
+                next_stage().await;
+            }
             for chunk in chunks {
-                call.reply(&chunk).await?;
+                call.queue(&chunk)?;
                 match chunk {
                     ResultChunk::Rows(rows) => bytes += rows.len(),
                     ResultChunk::End { .. } => return Ok(()),
@@ -122,30 +132,32 @@ impl ViewService {
             if let Some(work) = slices.work.take_if(|_| is_due) {
                 let cursor = self.env.random_u64();
                 self.cursors.park(cursor, self.env.now(), work);
-                call.reply(&ResultChunk::More { cursor }).await?;
+                return call.queue(&ResultChunk::More { cursor });
             }
+            call.flush().await?;
         }
         Ok(())
     }
 
     pub(super) async fn piece(self, mut call: Handle<ViewPiece>) -> Result<(), CallError> {
-        let keys = std::mem::take(&mut call.request.piece.keys);
-        let ViewPiece { at, range, mut piece } = call.request.clone();
-        piece.keys = keys;
+        let ViewPiece { at, range, piece } = call.request.clone();
+        let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
         self.check_held(Space::Subject, &range)?;
         self.wait_for(at, call.deadline).await?;
         let (service, options) = (self.clone(), self.options(Limits::default()));
-        let mut slices = Slices::new(Box::pin(try_fn_stream(move |out| async move {
+        let work = Box::pin(try_fn_stream(move |out| async move {
             let data = ViewData::open(service, at, range, piece.share)?;
             let mut chunks = execute_piece(&piece, &data, options);
             while let Some(rows) = chunks.try_next().await? {
                 out.emit(rows).await;
             }
             Ok(())
-        })));
-        while let Some(chunks) = slices.next(&self, PieceRows::default).await? {
-            for chunk in chunks {
-                call.reply(&chunk).await?;
+        }));
+        let mut slices = Slices::new(work, is_small);
+        while let Some(chunks) = slices.next(&self).await? {
+            chunks.iter().try_for_each(|chunk| call.queue(chunk))?;
+            if slices.work.is_some() {
+                call.flush().await?;
             }
         }
         Ok(())
@@ -169,7 +181,7 @@ impl ViewService {
         Ok(())
     }
 
-    async fn wait_for(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
+    pub(super) async fn wait_for(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
         self.check_epoch(at)?;
         self.status.applied(&self.env, at.index, deadline).await
     }
@@ -187,36 +199,75 @@ impl ViewService {
     }
 }
 
-/// Polls work on threads that may block. It never waits for anything: it is pending only when it pauses.
-struct Slices<T> {
+/// Lets concurrent queries catch up, so that they pass each stage together. The code of a whole query does not fit into the processor's
+/// caches, and a small one would spend most of its time fetching it.
+async fn next_stage() {
+    tokio::task::yield_now().await
+}
+
+/// What work returns.
+pub(super) trait Item: Send + 'static {
+    /// Shows that the view is computing.
+    fn heartbeat() -> Self;
+
+    fn bytes(&self) -> usize;
+}
+
+impl Item for ResultChunk {
+    fn heartbeat() -> Self {
+        ResultChunk::Working
+    }
+
+    fn bytes(&self) -> usize {
+        if let ResultChunk::Rows(rows) = self { rows.len() } else { 0 }
+    }
+}
+
+impl Item for PieceRows {
+    fn heartbeat() -> Self {
+        PieceRows::default()
+    }
+
+    fn bytes(&self) -> usize {
+        self.ids.len()
+    }
+}
+
+/// Polls work where it may block. It never waits for anything: it is pending only when it pauses.
+pub(super) struct Slices<T> {
+    is_small: bool,
     work: Option<Work<T>>,
     returned_at: Option<Instant>,
 }
 
-impl<T: Send + 'static> Slices<T> {
-    fn new(work: Work<T>) -> Slices<T> {
-        Slices { work: Some(work), returned_at: None }
+impl<T: Item> Slices<T> {
+    pub(super) fn new(work: Work<T>, is_small: bool) -> Slices<T> {
+        Slices { is_small, work: Some(work), returned_at: None }
     }
 
     /// The items of one slice, or a heartbeat if one is due. None after the end.
-    async fn next(&mut self, service: &ViewService, heartbeat: fn() -> T) -> Result<Option<Vec<T>>, QueryError> {
+    async fn next(&mut self, service: &ViewService) -> Result<Option<Vec<T>>, QueryError> {
         let Some(mut work) = self.work.take() else { return Ok(None) };
-        let steps = if self.returned_at.is_none() { FIRST_STEPS } else { STEPS };
+        let is_first = self.returned_at.is_none();
         let slice = move || {
             let mut items = Vec::new();
-            for _ in 0..steps {
+            for _ in 0..STEPS {
                 match work.poll_next_unpin(&mut Context::from_waker(Waker::noop())) {
                     Poll::Ready(Some(item)) => items.push(item?),
                     Poll::Ready(None) => return Ok((None, items)),
+                    Poll::Pending if is_first => break,
                     Poll::Pending => {}
+                }
+                if is_first && items.last().is_some_and(|item| item.bytes() >= FIRST_BYTES) {
+                    break;
                 }
             }
             Ok::<_, QueryError>((Some(work), items))
         };
-        let ((work, mut items), now) = (service.read(slice).await?, service.env.now());
+        let ((work, mut items), now) = (service.read_slice(is_first && self.is_small, slice).await?, service.env.now());
         if work.is_some() && self.returned_at.is_none_or(|at| now - at >= HEARTBEAT) {
             self.returned_at = Some(now);
-            items.extend(items.is_empty().then(heartbeat));
+            items.extend(items.is_empty().then(T::heartbeat));
         }
         self.work = work;
         Ok(Some(items))

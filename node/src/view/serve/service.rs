@@ -1,8 +1,10 @@
 //! The service that answers the calls of a view, from when the view has data until that is closed.
 
 use super::image::Leases;
+use super::inline::Inline;
 use super::queries::Cursors;
 use crate::query::engine::Pool;
+use crate::view::ViewOptions;
 use crate::view::bootstrap::shared_scan::SharedScan;
 use crate::view::error::ViewError;
 use crate::view::lookup::{LookupError, SharedState};
@@ -23,6 +25,21 @@ const SLICES_MAX: usize = 16;
 /// Answers the calls of a view. Cheap to clone.
 #[derive(Clone)]
 pub struct ViewService {
+    parts: Arc<Parts>,
+    /// The queries that wait for their readers.
+    pub cursors: Cursors,
+}
+
+impl std::ops::Deref for ViewService {
+    type Target = Parts;
+
+    fn deref(&self) -> &Parts {
+        &self.parts
+    }
+}
+
+/// What the clones of a service share.
+pub struct Parts {
     /// The node's clock and threads.
     pub env: Env,
     /// The view's disk.
@@ -37,33 +54,30 @@ pub struct ViewService {
     pub scan: SharedScan,
     /// The files that other views copy.
     pub leases: Leases,
-    /// The queries that wait for their readers.
-    pub cursors: Cursors,
     /// The memory of all queries.
     pub pool: Pool,
     /// What queries are planned by.
     pub statistics: Statistics,
     /// Allows one scan of all data at a time.
     pub scanning: Arc<Semaphore>,
-    slices: Arc<Semaphore>,
+    slices: Semaphore,
+    inline: Inline,
     calls_max: u32,
-    closed: Arc<Watched<bool>>,
+    closed: Watched<bool>,
 }
 
 impl ViewService {
-    /// The service of an open store. It answers up to `calls_max` calls at the same time, and sends at most
-    /// `copy_bytes_per_second` to views that copy.
+    /// The service of an open store.
     pub fn new(
         env: Env,
         store: Store,
         shared: Arc<SharedState>,
         status: Arc<SharedStatus>,
         held: Arc<HeldRanges>,
-        calls_max: u32,
-        copy_bytes_per_second: Option<u64>,
+        options: &ViewOptions,
     ) -> ViewService {
-        let scan = SharedScan::new(env.clone(), store.clone(), status.clone(), copy_bytes_per_second);
-        ViewService {
+        let scan = SharedScan::new(env.clone(), store.clone(), status.clone(), options.copy_bytes_per_second);
+        let parts = Parts {
             env,
             store,
             shared,
@@ -71,14 +85,15 @@ impl ViewService {
             held,
             scan,
             leases: Leases::default(),
-            cursors: Cursors::default(),
             pool: Pool::default(),
             statistics: Statistics::default(),
             scanning: Arc::new(Semaphore::new(1)),
-            slices: Arc::new(Semaphore::new(SLICES_MAX)),
-            calls_max,
-            closed: Arc::default(),
-        }
+            slices: Semaphore::new(SLICES_MAX),
+            inline: Inline::new(options.reads_inline),
+            calls_max: options.calls_max,
+            closed: Watched::default(),
+        };
+        ViewService { parts: Arc::new(parts), cursors: Cursors::default() }
     }
 
     /// Ends all calls, so that the store can be closed soon.
@@ -111,6 +126,20 @@ impl ViewService {
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce() -> T + Send + 'static) -> T {
         let _permit = self.slices.acquire().await.expect("it is never closed");
         self.env.blocking(read).await
+    }
+
+    /// As [`ViewService::read`]. The first slice of a small request is [expected to be brief](super::inline).
+    pub async fn read_slice<T: Send + 'static>(&self, is_brief: bool, read: impl FnOnce() -> T + Send + 'static) -> T {
+        let env = self.env.clone();
+        let timed = move || {
+            let began = env.now();
+            (read(), env.now() - began)
+        };
+        let (slice, took) = if is_brief && self.inline.is_on() { timed() } else { Box::pin(self.read(timed)).await };
+        if is_brief {
+            self.inline.record(took);
+        }
+        slice
     }
 
     /// Refused unless the view holds all of a range.

@@ -26,10 +26,12 @@ pub struct Key {
     pub vars: Bits,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Of {
     Triple(usize),
     Subquery(usize),
+    /// By its text.
+    Star(String),
 }
 
 enum Entry {

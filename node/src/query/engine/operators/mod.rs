@@ -10,7 +10,7 @@ mod sort;
 mod triple;
 mod triples;
 
-pub use cache::Caches;
+pub use cache::{Caches, Key, Of};
 pub use group::weights;
 pub use indexed::Indexes;
 pub use nested::join_with;

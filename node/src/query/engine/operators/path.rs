@@ -27,15 +27,14 @@ impl Path {
                 (KeySet::new(&self.carried()), cx.memory.hold("the nodes at which a path begins"));
             let (mut candidates, mut together) = (self.origins(cx, keys, given[from].then_some(from)), 16);
             while let Some(candidates) = candidates.try_next().await? {
-                let mut origins = seen.unseen(&candidates);
+                let origins = seen.unseen(&candidates);
                 held.resize(seen.bytes())?;
-                if is_checked {
-                    origins = self.nodes_among(cx, origins).await?;
-                }
                 let mut next = 0;
                 while next < origins.len {
                     let some = origins.slice(next..origins.len.min(next + together));
-                    let (walks, mut found, mut pairs) = (some.len, 1, self.walk(cx, some, from));
+                    let (walks, mut found) = (some.len, 1);
+                    let mut pairs =
+                        if is_checked { self.walk_from_nodes(cx, some, from) } else { self.walk(cx, some, from) };
                     while let Some(batch) = pairs.try_next().await? {
                         found += batch.len;
                         let ends = [(from, self.origin), (1 - from, self.node)];
@@ -96,6 +95,29 @@ impl Path {
             }
         }
         Ok(origins.filter(|row| is_node[row]))
+    }
+
+    /// As [`Path::walk`] for a path that may be empty, but only a node of the graph is connected with itself. An origin from which the
+    /// path leads elsewhere is one, so only the others are looked up.
+    fn walk_from_nodes<'a>(&'a self, cx: Cx<'a>, origins: Batch, from: usize) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let (mut nodes, mut pairs) = (KeySet::new(&self.carried()), self.walk(cx, origins.clone(), from));
+            let with_themselves = |nodes: Batch| {
+                let same = nodes.column(self.origin).into_owned();
+                nodes.keep(&self.carried()).with(self.node, same)
+            };
+            while let Some(batch) = pairs.try_next().await? {
+                let [origin, node] = [self.origin, self.node].map(|var| batch.column(var).into_owned());
+                let others = batch.filter(|row| origin[row] != node[row]);
+                out.emit(with_themselves(nodes.unseen(&others))).await;
+                out.emit(others).await;
+            }
+            let rest = nodes.unseen(&origins);
+            if rest.len > 0 {
+                out.emit(with_themselves(self.nodes_among(cx, rest).await?)).await;
+            }
+            Ok(())
+        }))
     }
 
     /// The nodes at the other end, for origins at the end `from`.

@@ -1,5 +1,6 @@
 //! Runs a piece on the data of a view.
 
+use crate::query::QueryError;
 use crate::query::engine::Result;
 use crate::query::engine::batch::{BATCH_ROWS, Batch, KEY, Rows, Var, WEIGHT, coalesce};
 use crate::query::engine::bits::Bits;
@@ -9,10 +10,10 @@ use crate::query::engine::data::{Data, Graphs};
 use crate::query::engine::ids::UNBOUND;
 use crate::query::engine::operators::weights;
 use crate::query::engine::table::KeySet;
-use crate::query::{QueryError, parse};
+use crate::query::parsed::parse_piece;
 use async_fn_stream::try_fn_stream;
 use beam_wire::message::query::{Piece, PieceRows};
-use beam_wire::{CallError, Code};
+use beam_wire::{CallError, Code, TermId};
 use futures::stream::{BoxStream, TryStreamExt};
 
 /// Rows are counted until there are this many distinct ones. The api node adds up the counts.
@@ -24,16 +25,19 @@ pub fn execute_piece<'a>(piece: &'a Piece, data: &'a dyn Data, options: Options)
         let named = piece.named_graphs.clone().map_or(Graphs::Named, Graphs::Only);
         let mut cx = Context::new(data, options, [Graphs::Only(piece.default_graphs.clone()), named]);
         cx.is_piece = true;
-        let compiled = compile(&mut cx, &parse::parse_query(&piece.sparql, None)?.0).await?;
+        let compiled = compile(&mut cx, &parse_piece(&piece.sparql)?.0).await?;
         let var = |name: &String| compiled.names.iter().position(|own| own == name).ok_or_else(invalid);
         let returned: Vec<Var> = piece.returned.iter().map(var).collect::<Result<_>>()?;
-        let mut seed = Batch::of(piece.keys.len());
-        for (i, name) in piece.given.iter().enumerate() {
-            let terms: Option<Vec<_>> = piece.keys.iter().map(|(_, key)| key.get(i).copied()).collect();
-            seed.columns.push((var(name)?, cx.ids.number(terms.ok_or_else(invalid)?)?));
+        let (mut seed, width) = (Batch::of(piece.numbers.len()), piece.given.len());
+        if piece.keys.len() != seed.len * width * size_of::<TermId>() {
+            return Err(invalid());
         }
-        if !piece.given.is_empty() {
-            seed = seed.with(KEY, piece.keys.iter().map(|(number, _)| *number).collect());
+        for (i, name) in piece.given.iter().enumerate() {
+            let terms = piece.keys.as_chunks().0.iter().skip(i).step_by(width).copied().map(TermId);
+            seed.columns.push((var(name)?, cx.ids.number(terms)?));
+        }
+        if width > 0 {
+            seed = seed.with(KEY, piece.numbers.clone());
         }
         let vars: Bits = returned.iter().copied().chain([KEY]).collect();
         let mut rows = match piece.counted {

@@ -3,15 +3,16 @@
 use super::ALL_SHARES;
 use crate::query::algebra::rename_expression;
 use crate::query::engine::Result;
-use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, Var, WEIGHT};
+use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, Var, WEIGHT, later};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::Cx;
+use crate::query::engine::cost::key_work;
 use crate::query::engine::expression::Expression;
-use crate::query::engine::operators::join_with;
+use crate::query::engine::operators::{Key, Of, join_with};
 use crate::query::engine::plan::{Action, Join, Mode, Slot, Step, Triple};
 use crate::query::engine::table::Table;
+use crate::query::parse;
 use crate::query::source::Subjects;
-use crate::query::{QueryError, parse};
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use beam_wire::message::query::{Piece, PieceRows};
@@ -22,6 +23,12 @@ use std::sync::atomic::Ordering::Relaxed;
 /// The rows that the first share should have, and later ones at most.
 const FIRST_ROWS: f64 = BATCH_ROWS as f64 / 8.0;
 const SHARE_ROWS: f64 = BATCH_ROWS as f64 * 16.0;
+/// The most full replies for one share: about a million rows.
+const CHUNKS_MAX: usize = 96;
+
+/// A share of this width is unlikely to have two subjects.
+const ONE_SUBJECT: f64 = 1e10;
+
 /// Keys for which a look-up is faster than a piece, which must be parsed.
 const LOOKUP_KEYS: usize = BATCH_ROWS.div_ceil(128);
 /// The ids of keys and the text of a request, which has 1 MiB at most, and the steps of a star.
@@ -30,16 +37,21 @@ const TEXT_BYTES_MAX: usize = 64 << 10;
 const STEPS_MAX: usize = 16;
 
 /// Patterns with the same subject.
+#[derive(Clone)]
 pub struct Star {
     /// The steps of its join that it replaces.
     pub steps: Bits,
     subject: Slot,
+    /// Without a constant one, it may need its keys to stay in the subject space.
+    has_predicate: bool,
     text: String,
     /// ORDER BY and LIMIT, if the piece is a whole join of which only the first rows are needed.
     top: String,
     vars: Bits,
     /// The rows that are expected for a key.
     fanout: f64,
+    /// The facts that are read without keys.
+    facts: f64,
 }
 
 impl Star {
@@ -61,10 +73,12 @@ impl Star {
         let star = Star {
             steps: Bits::default(),
             subject: triple.slots[0],
+            has_predicate: triple.slots[1].var().is_none(),
             text,
             top: String::new(),
             vars: triple.vars(),
             fanout,
+            facts: triple.facts(cx),
         };
         Ok(Some(star).filter(|star| star.text.len() <= TEXT_BYTES_MAX))
     }
@@ -83,6 +97,7 @@ impl Star {
                 && star.add(&cx.pattern_text(other, &name)?)
             {
                 star.fanout *= other.fanout(cx, &(bound | &star.vars)).max(0.5);
+                star.facts *= other.fanout(cx, &star.vars).max(1.0);
                 star.vars |= &other.vars();
                 star.steps.insert(i);
             }
@@ -134,10 +149,26 @@ impl Star {
     }
 
     pub fn join(self, cx: Cx<'_>, batch: Batch, needed: Bits) -> Rows<'_> {
-        let on = &batch.vars() & &self.vars;
-        let vars = &(&needed - &batch.vars()) | &on;
-        let table = Table::new(batch, &on);
-        join_with(self.matches(cx, table.keys(), vars), table, needed)
+        later(async move {
+            let on = &batch.vars() & &self.vars;
+            let vars = &(&needed - &batch.vars()) | &on;
+            if batch.len > LOOKUP_KEYS && !on.is_empty() && self.top.is_empty() && self.has_predicate {
+                let key = Key { of: Of::Star(self.text.clone()), on: on.clone(), vars: &vars & &self.vars };
+                // Keys without the subject go to all partitions.
+                let by_keys = batch.len as f64 * key_work(cx) * if self.subject.is_given(&on) { 1.5 } else { 4.0 };
+                let all = || self.whole(cx, &vars & &self.vars);
+                if let Some(cached) = cx.caches.get(cx, key, Some([by_keys, self.facts]), all).await? {
+                    return Ok(cached.join(batch, needed));
+                }
+            }
+            let table = Table::new(batch, &on);
+            Ok(join_with(self.matches(cx, table.keys(), vars), table, needed))
+        })
+    }
+
+    /// Its rows without any keys.
+    fn whole<'a>(&self, cx: Cx<'a>, vars: Bits) -> Rows<'a> {
+        Star { fanout: self.facts, ..self.clone() }.matches(cx, Batch::of(1), vars)
     }
 
     /// Distinct keys, each with the values of `vars` in its matches.
@@ -160,13 +191,20 @@ impl Star {
                 while from < ALL_SHARES.end {
                     piece.share = [from, from.saturating_add((width as u64).max(1)).min(ALL_SHARES.end)];
                     width = (piece.share[1] - from) as f64;
-                    let Some(chunks) = views.run(&piece, subjects).await? else {
-                        width = Some(width / 8.0).filter(|width| *width > 1e9).ok_or_else(too_many)?;
+                    // The rows of one subject cannot be split.
+                    let (is_one, row_bytes) =
+                        (width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_)), 4 + 21 * returned.len());
+                    let chunks_max = CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / BATCH_ROWS } else { 0 });
+                    let Some(chunks) = views.run(&piece, subjects, chunks_max).await? else {
+                        if is_one {
+                            return Err(cx.memory.exceeded("the rows of a single subject"));
+                        }
+                        width /= 8.0;
                         continue;
                     };
                     let rows: usize = chunks.iter().map(|chunk| chunk.keys.len()).sum();
                     let mut held = cx.memory.hold("the rows of a piece");
-                    held.resize(rows * (4 + 21 * returned.len()))?;
+                    held.resize(rows * row_bytes)?;
                     cx.facts.fetch_add(rows as u64, Relaxed);
                     for chunk in chunks {
                         out.emit(decode(cx, chunk, &keys, &returned)?).await;
@@ -181,13 +219,15 @@ impl Star {
 
     fn piece(&self, cx: Cx<'_>, keys: &Batch, returned: &[Var], counted: bool) -> Result<(Piece, Subjects)> {
         let terms: Vec<_> = keys.columns.iter().map(|(_, ids)| cx.ids.term_ids(ids)).collect::<Result<_>>()?;
+        let ids: Vec<_> = (0..keys.len).flat_map(|row| terms.iter().map(move |terms| terms[row].0)).collect();
         let piece = Piece {
             sparql: format!("SELECT * {{ {} }}{}", self.text, self.top),
             default_graphs: cx.default_graphs.listed().unwrap_or_default().to_vec(),
             named_graphs: cx.named_graphs.listed().map(<[_]>::to_vec),
             share: [ALL_SHARES.start, ALL_SHARES.end],
             given: keys.columns.iter().map(|(var, _)| name(*var)).collect(),
-            keys: (0..keys.len).map(|row| (row as u32, terms.iter().map(|terms| terms[row]).collect())).collect(),
+            numbers: (0..keys.len as u32).collect(),
+            keys: ids.into_flattened().into(),
             returned: returned.iter().copied().map(name).collect(),
             counted,
         };
@@ -198,13 +238,6 @@ impl Star {
             }
         };
         Ok((piece, subjects))
-    }
-}
-
-fn too_many() -> QueryError {
-    QueryError::TooLarge {
-        what: "the patterns of a single subject have millions of rows".into(),
-        advice: "match its predicates with many values in branches of a UNION",
     }
 }
 
