@@ -199,8 +199,8 @@ impl ViewService {
     }
 }
 
-/// Lets concurrent queries catch up, so that they pass each stage together. The code of a whole query does not fit into the processor's
-/// caches, and a small one would spend most of its time fetching it.
+/// Lets concurrent queries catch up, so that they pass each stage together. The code of one stage is then still in the processor's
+/// caches, which that of a whole query is not.
 async fn next_stage() {
     tokio::task::yield_now().await
 }
