@@ -5,11 +5,11 @@ use beam_wire::message::scope::Dataset;
 use quick_cache::sync::Cache;
 use std::sync::{Arc, LazyLock};
 
-/// With prefixes, the algebra can grow with the square of its text: up to about 1 MiB for this one.
+/// With prefixes, the algebra can grow with the square of its text.
 const TEXT_BYTES_MAX: usize = 2048;
 const TEXTS_MAX: usize = 128;
 
-/// Shorter queries are mostly look-ups of ever other resources.
+/// Shorter queries are mostly look-ups that differ each time.
 const QUERY_BYTES_MIN: usize = 256;
 
 /// By text and base IRI.

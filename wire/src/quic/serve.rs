@@ -107,7 +107,8 @@ impl<C: Call> Handle<C> {
         self.replies.reply(reply)
     }
 
-    /// As [`Handle::reply`], but it is sent with the next reply, or at the end of the call.
+    /// As [`Handle::reply`], but it is sent with the next reply or [`Handle::flush`]. One of these should follow: once the
+    /// handler has returned, a slow reader gets only seconds.
     ///
     /// # Errors
     /// If it does not fit into a frame.

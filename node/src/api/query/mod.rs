@@ -114,7 +114,7 @@ impl ApiRole {
                             let (fine, coarse) = (summary.reads.hashes(), summary.reads.coarsened().hashes());
                             call.reply(&QueryReply::Reads { fine, coarse }).await?;
                         }
-                        call.queue(&QueryReply::Summary { facts_fetched: summary.facts, requests, hedges })?;
+                        call.reply(&QueryReply::Summary { facts_fetched: summary.facts, requests, hedges }).await?;
                     }
                 }
             }

@@ -26,7 +26,7 @@ impl Lines {
             }
             // Joined files have byte-order marks within.
             let line = line.strip_prefix(b"\xef\xbb\xbf").unwrap_or(line);
-            match self.parse_whole(line) {
+            match self.parse_line(line) {
                 Ok(quads) => found.extend(quads),
                 Err((column, message)) => {
                     found.push(Err(Invalid::part(Place { line: number, column }, message, line)));
@@ -37,12 +37,12 @@ impl Lines {
     }
 
     /// The fact of a line, if it has one; or the column of the first error and its message.
-    fn parse_whole(&self, lines: &[u8]) -> Result<Vec<Found>, (u64, String)> {
-        if nesting::is_deep(lines) {
+    fn parse_line(&self, line: &[u8]) -> Result<Vec<Found>, (u64, String)> {
+        if nesting::is_deep(line) {
             return Err((1, nesting::message()));
         }
         let mut quads = Vec::new();
-        for quad in self.parser.clone().for_slice(lines) {
+        for quad in self.parser.clone().for_slice(line) {
             match quad {
                 Ok(quad) => quads.push(Ok(check(quad).map_err(|message| (1, message))?)),
                 Err(error) => {

@@ -39,12 +39,11 @@ impl ViewService {
         loop {
             let slice = slices.next(self).await?;
             if !slice.facts.is_empty() {
-                call.queue(&LookupChunk { facts: slice.facts })?;
+                call.reply(&LookupChunk { facts: slice.facts }).await?;
             }
             if slice.done {
                 return Ok(());
             }
-            call.flush().await?;
         }
     }
 
@@ -122,7 +121,7 @@ pub(super) fn check_keys(count: usize) -> Result<(), Refusal> {
     }
 }
 
-/// A look-up that reads each slice on a thread that may block. It is also opened there, together with the first slice:
+/// A look-up that reads each slice where it may block. It is also opened there, together with the first slice:
 /// switching threads takes most of the time of a small look-up.
 struct Slices<S> {
     read: Option<Read<S>>,

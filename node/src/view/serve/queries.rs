@@ -124,7 +124,7 @@ impl ViewService {
                 call.queue(&chunk)?;
                 match chunk {
                     ResultChunk::Rows(rows) => bytes += rows.len(),
-                    ResultChunk::End { .. } => return Ok(()),
+                    ResultChunk::End { .. } => return call.flush().await,
                     _ => {}
                 }
             }
@@ -132,7 +132,7 @@ impl ViewService {
             if let Some(work) = slices.work.take_if(|_| is_due) {
                 let cursor = self.env.random_u64();
                 self.cursors.park(cursor, self.env.now(), work);
-                return call.queue(&ResultChunk::More { cursor });
+                call.queue(&ResultChunk::More { cursor })?;
             }
             call.flush().await?;
         }
@@ -156,9 +156,7 @@ impl ViewService {
         let mut slices = Slices::new(work, is_small);
         while let Some(chunks) = slices.next(&self).await? {
             chunks.iter().try_for_each(|chunk| call.queue(chunk))?;
-            if slices.work.is_some() {
-                call.flush().await?;
-            }
+            call.flush().await?;
         }
         Ok(())
     }

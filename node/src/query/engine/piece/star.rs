@@ -23,7 +23,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// The rows that the first share should have, and later ones at most.
 const FIRST_ROWS: f64 = BATCH_ROWS as f64 / 8.0;
 const SHARE_ROWS: f64 = BATCH_ROWS as f64 * 16.0;
-/// The most full replies for one share: about a million rows.
+/// The most full replies for one share.
 const CHUNKS_MAX: usize = 96;
 
 /// A share of this width is unlikely to have two subjects.
@@ -42,7 +42,7 @@ pub struct Star {
     /// The steps of its join that it replaces.
     pub steps: Bits,
     subject: Slot,
-    /// Without a constant one, it may need its keys to stay in the subject space.
+    /// Its predicates are constants. Otherwise it must not run without keys: `?s ?p <o>` would read the object space.
     has_predicate: bool,
     text: String,
     /// ORDER BY and LIMIT, if the piece is a whole join of which only the first rows are needed.
