@@ -1,10 +1,12 @@
 //! The tasks and timers of quinn, in an environment.
 
 use super::Env;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::task::Poll;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 #[derive(Debug)]
 struct Runtime(Env);
@@ -23,7 +25,7 @@ impl quinn::Runtime for Runtime {
 
     fn spawn(&self, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
         // quinn supervises its tasks itself.
-        drop(self.0.tasks().spawn_raw(task));
+        drop(self.0.tasks().spawn_raw(if has_one_worker() { Box::pin(after_others(task)) } else { task }));
     }
 
     fn wrap_udp_socket(&self, _: std::net::UdpSocket) -> io::Result<Arc<dyn quinn::AsyncUdpSocket>> {
@@ -32,5 +34,53 @@ impl quinn::Runtime for Runtime {
 
     fn now(&self) -> std::time::Instant {
         self.0.now().into_std()
+    }
+}
+
+fn has_one_worker() -> bool {
+    let runtime = Handle::current();
+    runtime.runtime_flavor() == RuntimeFlavor::MultiThread && runtime.metrics().num_workers() == 1
+}
+
+/// Lets the tasks that are ready run first, whenever `task` is woken.
+///
+/// A worker of tokio runs the task that was woken last next. So a connection would send a packet for each call that writes to it,
+/// instead of one for all that are ready. With several workers, stepping back would wake another one, which costs more than a packet.
+fn after_others(mut task: impl Future<Output = ()> + Unpin) -> impl Future<Output = ()> {
+    let mut is_due = true;
+    poll_fn(move |cx| {
+        is_due = !is_due;
+        if is_due {
+            return Pin::new(&mut task).poll(cx);
+        }
+        cx.waker().wake_by_ref();
+        Poll::Pending
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::env::dns::Resolver;
+    use tokio::sync::{mpsc, oneshot};
+
+    #[test]
+    fn a_connection_finds_what_all_ready_calls_have_written() {
+        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let _entered = runtime.enter();
+        let env = Env::real(Arc::new(Resolver::new(&[]).unwrap()));
+        let ((writer, mut written), (started, has_started)) = (mpsc::unbounded_channel(), oneshot::channel());
+        let (report, first_packet) = oneshot::channel();
+        env.quinn_runtime().spawn(Box::pin(async move {
+            started.send(()).unwrap();
+            report.send(written.recv_many(&mut Vec::new(), 100).await).unwrap();
+        }));
+        drop(env.tasks().spawn_raw(async move {
+            has_started.await.unwrap();
+            for writer in vec![writer; 8] {
+                Env::current().tasks().serve("call", async move { writer.send(()).unwrap() }).detach();
+            }
+        }));
+        assert_eq!(runtime.block_on(first_packet), Ok(8));
     }
 }
