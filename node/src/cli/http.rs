@@ -3,7 +3,8 @@
 use super::connect::{Connection, topology_at};
 use super::logging::note;
 use super::signals::StopSignals;
-use super::{runtime, service, with_port_hint};
+use super::threads::Process;
+use super::{service, with_port_hint};
 use crate::http::access::Limits;
 use crate::http::gateway::{self, GatewayOptions, Upstream};
 use crate::http::site::Site;
@@ -66,7 +67,7 @@ pub struct LimitArgs {
     /// Requests at once, on each gateway
     #[arg(long, value_name = "COUNT")]
     pub queries: Option<NonZero<u32>>,
-    /// Memory of a query; the limit of the api nodes holds, too
+    /// Memory of a query or an upload; the limit of the api nodes holds, too
     #[arg(long = "memory-mib", value_name = "MIB", value_parser = mebibytes)]
     pub memory_bytes: Option<NonZero<u64>>,
     /// Size of a request's body, also after decompression
@@ -76,7 +77,7 @@ pub struct LimitArgs {
 
 pub fn run(args: Args) -> Result<()> {
     service::allow_many_files();
-    runtime()?.block_on(async {
+    Process::Gateway.runtime()?.block_on(async {
         let mut signals = StopSignals::listen()?;
         let connection = &args.connection;
         let open = async || {

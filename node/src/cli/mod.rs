@@ -31,6 +31,7 @@ mod signals;
 mod sparql;
 mod status;
 mod table;
+mod threads;
 mod token;
 mod topology;
 mod update;
@@ -231,15 +232,9 @@ fn exit_code(error: &anyhow::Error) -> ExitCode {
     1.into()
 }
 
-/// The runtime of commands and nodes.
+/// The runtime of a command.
 fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
-    Ok(runtime_builder().build()?)
-}
-
-fn runtime_builder() -> tokio::runtime::Builder {
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    builder.enable_all().thread_stack_size(crate::query::STACK_BYTES);
-    builder
+    threads::Process::Command.runtime()
 }
 
 /// The format of a command's result.

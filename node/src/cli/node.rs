@@ -3,23 +3,22 @@
 use super::connect::{resolver, topology_at};
 use super::logging::note;
 use super::signals::StopSignals;
-use super::{runtime_builder, service, with_port_hint};
+use super::threads::Process;
+use super::{service, with_port_hint};
 use crate::http::scrape;
 use crate::http::server::Server;
 use crate::node::{Ending, Node, NodeOptions};
 use crate::telemetry::metrics;
 use crate::telemetry::prometheus::Exposition;
 use anyhow::{Context, Result, bail};
+use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::message::api::NodeStatus;
 use beam_wire::topology::Node as TopologyNode;
-use beam_wire::{Name, Role};
 use futures::FutureExt;
 use std::net::SocketAddr;
-use std::num::NonZero;
 use std::path::PathBuf;
 use std::sync::Arc;
-use tokio::runtime::Runtime;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -49,7 +48,7 @@ pub fn run(args: Args) -> Result<()> {
     if let Some(warning) = topology.unreachable_from(node) {
         note(format_args!("beam: warning: {warning}"));
     }
-    runtime_for(node)?.block_on(async {
+    Process::Node(&node.roles).runtime()?.block_on(async {
         let resolver = resolver(&topology)?;
         let mut signals = StopSignals::listen()?;
         let process = Env::real(resolver.clone());
@@ -119,14 +118,4 @@ async fn serve_metrics(
     let server = server.map_err(|error| with_port_hint(error, "Choose another port with --metrics"))?;
     note(format_args!("beam: metrics are at {}/metrics", server.url()));
     Ok(server)
-}
-
-/// The steps of an append follow one another, so a log node is faster if few threads pass them on. Half of the cores are left for its disk.
-fn runtime_for(node: &TopologyNode) -> Result<Runtime> {
-    let mut builder = runtime_builder();
-    if node.roles == [Role::Log] && std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
-        let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        builder.worker_threads(cores.div_ceil(2));
-    }
-    Ok(builder.build()?)
 }

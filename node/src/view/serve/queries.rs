@@ -89,9 +89,10 @@ impl ViewService {
             (self.detached(), Options { wanted, repeatable, version: Some(at), ..self.options(limits) });
         let is_small = sparql.len() <= inline::TEXT_BYTES_MAX;
         let parse = move || parse_cached(&sparql, base_iri.as_deref(), scope.dataset.as_ref());
-        next_stage().await;
+        // Calls that have arrived with this one are counted only once they have begun.
+        tokio::task::yield_now().await;
         let query = if is_small { parse()? } else { Box::pin(self.read(parse)).await? };
-        next_stage().await;
+        self.next_stage().await;
         let work = try_fn_stream(move |out| async move {
             let data = ViewData::open(service, at, Range::ALL, [ALL_SHARES.start, ALL_SHARES.end])?;
             let mut events = execute(&query, &data, options);
@@ -118,7 +119,7 @@ impl ViewService {
         let (mut bytes, began) = (0, self.env.now());
         while let Some(chunks) = slices.next(&self).await? {
             if is_first {
-                next_stage().await;
+                self.next_stage().await;
             }
             for chunk in chunks {
                 call.queue(&chunk)?;
@@ -184,6 +185,14 @@ impl ViewService {
         self.status.applied(&self.env, at.index, deadline).await
     }
 
+    /// Lets concurrent queries catch up, so that they pass each stage together. The code of one stage is then still in the processor's
+    /// caches, which that of a whole query is not.
+    async fn next_stage(&self) {
+        if self.status.calls() > 1 {
+            tokio::task::yield_now().await
+        }
+    }
+
     fn options(&self, limits: Limits) -> Options {
         let limits = Limits { pool: self.pool.clone(), ..limits };
         Options { spill: Some(self.store.directory().into()), ..Options::new(&self.env, limits) }
@@ -195,12 +204,6 @@ impl ViewService {
         service.cursors = Cursors::default();
         service
     }
-}
-
-/// Lets concurrent queries catch up, so that they pass each stage together. The code of one stage is then still in the processor's
-/// caches, which that of a whole query is not.
-async fn next_stage() {
-    tokio::task::yield_now().await
 }
 
 /// What work returns.
