@@ -7,7 +7,7 @@ use super::negotiate::{GRAPHS, essence, list};
 use super::problem::Problem;
 use crate::rdf::read::{Allowance, Encoding, Format, Options, Quad};
 use beam_client::{Builder, BulkTransaction};
-use beam_wire::Term;
+use beam_wire::{Code, Term};
 use bytes::{Buf, Bytes};
 use futures::stream::{BoxStream, Stream, StreamExt, TryStreamExt};
 use mime::Mime;
@@ -20,6 +20,11 @@ use tokio::sync::mpsc;
 const WAITING_MAX: usize = 4;
 /// The size of a batch of facts.
 const BATCH_BYTES: usize = 256 << 10;
+
+/// The text that the parser may hold is this fraction of a token's memory, since its facts take several times as much. Parsers read
+/// ahead, so it is never less than the minimum.
+const HELD_ONE_IN: u64 = 8;
+const HELD_BYTES_MIN: u64 = 1 << 20;
 
 /// Where facts go.
 pub enum Destination {
@@ -60,7 +65,8 @@ impl<'e> Upload<'e> {
             None => Content::Document(Syntax::of(media_type.as_ref(), None)?),
         };
         let limit = SizeLimit { bytes: exchange.caller.limits.body_bytes, advice: "split it, or use `beam load`" };
-        let reader = Reader { exchange, limit, allowance: Allowance::new(limit.bytes) };
+        let reader =
+            Reader { exchange, limit, allowance: Allowance::new(limit.bytes).holding(held_bytes_max(exchange)) };
         Ok(Upload { reader, content, chunks: body::chunks(body, limit)?.boxed() })
     }
 
@@ -89,6 +95,10 @@ impl<'e> Upload<'e> {
         };
         exchange.receive(exchange.caller.limits.transfer_timeout, reading).await
     }
+}
+
+fn held_bytes_max(exchange: &Exchange<'_>) -> u64 {
+    exchange.caller.limits.memory_bytes.map_or(u64::MAX, |bytes| (bytes / HELD_ONE_IN).max(HELD_BYTES_MIN))
 }
 
 /// The parser of forms buffers all chunks that are at hand, and may overlook a first boundary that arrives together with the end.
@@ -183,7 +193,7 @@ impl Reader<'_> {
         let options = Options { format: None, encoding: syntax.encoding, base: Some(base), graph };
         let (load, allowance) = (self.exchange.env().random_u64(), self.allowance.clone());
         let parse = move || {
-            let mut quads = options.read_body(input, &name, syntax.format, load, allowance)?;
+            let mut quads = options.read_body(input, &name, syntax.format, load, allowance.clone())?;
             loop {
                 let (mut batch, mut bytes) = (Vec::new(), 0);
                 while bytes < BATCH_BYTES
@@ -191,6 +201,7 @@ impl Reader<'_> {
                 {
                     bytes += size_of::<Quad>() + Builder::bytes_of(&quad.fact, quad.graph.as_ref());
                     batch.push(quad);
+                    allowance.release();
                 }
                 // Without a receiver, the request has ended.
                 if batch.is_empty() || output.blocking_send(batch).is_err() {
@@ -199,7 +210,15 @@ impl Reader<'_> {
             }
         };
         let parsed = self.exchange.env().blocking(parse).await;
-        self.limit.check(self.allowance.used()).and(parsed)
+        self.limit.check(self.allowance.used())?;
+        if self.allowance.holds_too_much() {
+            let detail = format!(
+                "a statement or a JSON-LD document exceeds the {} bytes that the memory limit allows: split it, or send N-Quads",
+                held_bytes_max(self.exchange)
+            );
+            return Err(Problem::of_code(Code::TooLarge, detail));
+        }
+        parsed
     }
 }
 

@@ -99,6 +99,39 @@ fn tokens_have_roles_and_limits_until_they_are_revoked() {
 }
 
 #[test]
+fn the_memory_of_a_token_bounds_what_an_upload_holds_and_not_its_size() {
+    let home = Home::small();
+    let (small, other) = (home.token("small --role writer --memory-mib 1"), home.token("other --role writer"));
+    let (_cluster, beam) = (home.dev(), home.gateway("--tokens tokens.json"));
+    let documents = |count: usize, bytes: usize| {
+        let texts: Vec<String> = (0..count).map(|n| format!("{n}{}", "x".repeat(bytes))).collect();
+        let each = |fact: fn(&String) -> String| texts.iter().map(fact).collect::<String>();
+        let properties =
+            each(|text| format!("<r:Description r:about='urn:s'><r:value>{text}</r:value></r:Description>"));
+        [
+            ("application/n-triples", each(|text| format!("<urn:s> <urn:p> \"{text}\" .\n"))),
+            ("text/turtle", each(|text| format!("<urn:s> <urn:p> '{text}' .\n"))),
+            (
+                "application/rdf+xml",
+                format!("<r:RDF xmlns:r='http://www.w3.org/1999/02/22-rdf-syntax-ns#'>{properties}</r:RDF>"),
+            ),
+            ("application/ld+json", serde_json::json!({ "@id": "urn:s", "urn:p": texts }).to_string()),
+        ]
+    };
+    let post =
+        |(media_type, text): &(&str, String), token| beam.post("/store?default", media_type, text).bearer_auth(token);
+    let [streamed @ .., whole] = documents(30, 100_000);
+    for document in documents(1, 3_000_000).iter().chain([&whole]) {
+        post(document, &small).refused(413, "1048576 bytes that the memory limit allows");
+    }
+    assert_eq!(beam.query(EVERYTHING).bearer_auth(&other).rows(), "");
+    for document in &streamed {
+        post(document, &small).expect(204);
+    }
+    post(&whole, &other).expect(204);
+}
+
+#[test]
 fn rights_on_graphs_hold_whatever_the_text_says() {
     let home = Home::small();
     let token = home.token("shop --role writer --read urn:shared --write urn:own");
