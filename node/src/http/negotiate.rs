@@ -35,6 +35,13 @@ pub const GRAPHS: &Offers<Format> = &[
 
 /// The offer that the Accept header prefers.
 pub fn choose<F: Copy>(headers: &HeaderMap, offers: &Offers<F>) -> Result<(&'static str, F), Problem> {
+    // Programs mostly name one type.
+    let mut values = headers.get_all(ACCEPT).into_iter();
+    if let (Some(only), None) = (values.next(), values.next())
+        && let Some(offer) = offers.iter().find(|(media_type, _)| only == media_type)
+    {
+        return Ok(*offer);
+    }
     let mut ranges = qualities(headers, ACCEPT);
     if ranges.is_empty() {
         ranges.push(("*/*", 1000));

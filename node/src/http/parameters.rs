@@ -10,16 +10,15 @@ pub struct Parameters(Vec<(String, String)>);
 impl Parameters {
     /// Adds those of a query string or a form. What is not UTF-8 is refused, since replacing it would change the data.
     pub fn add(&mut self, encoded: &[u8]) -> Result<(), Problem> {
-        let encoded: Vec<u8> = encoded.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
         for pair in encoded.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             let mut parts = pair.splitn(2, |byte| *byte == b'=');
-            let name = percent_decode(parts.next().unwrap_or_default()).decode_utf8_lossy().into_owned();
-            let value = percent_decode(parts.next().unwrap_or_default()).decode_utf8().map_err(|_| {
+            let name = String::from_utf8_lossy(&decode(parts.next().unwrap_or_default())).into_owned();
+            let value = String::from_utf8(decode(parts.next().unwrap_or_default())).map_err(|_| {
                 Problem::invalid(format!(
                     "the parameter {name:?} is not UTF-8: encode it as UTF-8, then with percent signs"
                 ))
             })?;
-            self.0.push((name, value.into_owned()));
+            self.0.push((name, value));
         }
         Ok(())
     }
@@ -39,5 +38,30 @@ impl Parameters {
             (value, None) => Ok(value),
             _ => Err(Problem::invalid(format!("the request has more than one `{name}`: send only one"))),
         }
+    }
+}
+
+/// A plus sign is a space, unless it is percent-encoded.
+fn decode(encoded: &[u8]) -> Vec<u8> {
+    let mut decoded = Vec::with_capacity(encoded.len() + 1);
+    for word in encoded.split(|byte| *byte == b'+') {
+        percent_decode(word).for_each(|byte| decoded.push(byte));
+        decoded.push(b' ');
+    }
+    decoded.pop();
+    decoded
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn forms_are_decoded_as_browsers_encode_them() {
+        let form = b"a+b=+1%2B1++%C3%A9+&&empty=&bare&odd=%+4%zz%4=%";
+        let mut parameters = Parameters::default();
+        assert!(parameters.add(form).is_ok());
+        assert_eq!(parameters.0, url::form_urlencoded::parse(form).into_owned().collect::<Vec<_>>());
+        assert!(parameters.add(b"a=%E9").is_err());
     }
 }

@@ -27,8 +27,9 @@ impl Session {
 
     /// Names the version that was read or written.
     pub fn label(self, mut response: Response, version: Version) -> Response {
-        response.headers_mut().insert(VERSION, value(version.to_string()));
-        response.headers_mut().insert(SESSION, value(self.0.unwrap_or(version).max(version).to_string()));
+        let (own, newer) = (value(version.to_string()), self.0.filter(|seen| *seen > version));
+        response.headers_mut().insert(VERSION, own.clone());
+        response.headers_mut().insert(SESSION, newer.map_or(own, |seen| value(seen.to_string())));
         response
     }
 }
