@@ -29,6 +29,11 @@ impl Builder {
         Builder { numbers, rows: [facts; 3].map(Vec::with_capacity), ..Builder::default() }
     }
 
+    /// With room for so many distinct terms.
+    pub fn with_room_for_ids(ids: usize) -> Builder {
+        Builder { numbers: HashMap::with_capacity_and_hasher(ids, Default::default()), ..Builder::default() }
+    }
+
     /// Adds a row for a fact to some orders. The value is at most [`VALUE_MAX`](crate::VALUE_MAX).
     pub fn add_fact(&mut self, fact: &Fact, orders: &[Order], value: u64) {
         let terms = Order::Spog.arrange(fact);

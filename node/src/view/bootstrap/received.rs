@@ -1,7 +1,7 @@
 //! Data that a copy has received and not written yet. All of it is checked first, because the source may be faulty.
 
 use super::target::FactVersion;
-use crate::view::storage::keys::{Order, read_live};
+use crate::view::storage::keys::{ID_BYTES, Order, read_live};
 use beam_wire::message::view::{CopyChunk, KeyInterval, Served};
 use beam_wire::{CallError, Code, LogIndex, Space, Term, TermId, codec};
 use bytes::Bytes;
@@ -69,6 +69,7 @@ impl Received {
     /// Adds a chunk, if it is what was requested.
     pub fn add(&mut self, chunk: CopyChunk, at: LogIndex, served: Served) -> Result<(), InvalidChunk> {
         let mut key: Vec<u8> = Vec::new();
+        self.facts.reserve(chunk.facts.len());
         for copied in chunk.facts {
             let shared = usize::from(copied.shared);
             if shared > key.len() {
@@ -82,7 +83,8 @@ impl Received {
                 Space::Term => return Err(InvalidChunk::FactsForTerms),
             };
             let fact = read_live(order, &key).map_err(|_| InvalidChunk::InvalidKey)?;
-            if !served.range.contains(fact.point(served.space)) {
+            // A key that shares its first term with the one before has the same point.
+            if shared < ID_BYTES && !served.range.contains(fact.point(served.space)) {
                 return Err(InvalidChunk::OutOfRange);
             }
             if copied.inserted > at || copied.deleted.is_some_and(|deleted| deleted > at) {

@@ -64,12 +64,16 @@ pub fn parts(served: Served, usable: &[View]) -> Option<Vec<Served>> {
 /// The views whose image a node can copy, best first: they hold exactly its ranges. Those of other datacenters count only if
 /// the own one does not have the data in any partitioning.
 pub fn with_image(table: &[View], node: &Name, serves: &[Served], first: LogIndex) -> Vec<View> {
-    let usable = usable(table, first);
-    let at_home = hold_all(&usable.iter().filter(|view| view.home).cloned().collect::<Vec<_>>(), serves);
+    let (usable, at_home) = (usable(table, first), are_at_home(table, serves, first));
     let same = with_checkpoint(&usable, first).filter(|view| view.status.serves == serves && view.home == at_home);
     let mut sources: Vec<View> = same.filter(|view| view.node != *node).cloned().collect();
     sources.sort_by_cached_key(|view| tie_break(node, &view.node));
     sources
+}
+
+/// Whether the views of the own datacenter have these ranges, in any partitioning.
+pub fn are_at_home(table: &[View], serves: &[Served], first: LogIndex) -> bool {
+    hold_all(&usable(table, first).into_iter().filter(|view| view.home).collect::<Vec<_>>(), serves)
 }
 
 /// Orders views differently for each copying node, but always in the same way for one node.

@@ -21,6 +21,9 @@ use std::time::Duration;
 /// How long a view without data looks for replicas before it reads the log from its beginning.
 const DISCOVERY_MAX: Duration = Duration::from_secs(2);
 
+/// How long a view that could copy rows in its datacenter waits for a replica there that has its ranges as files.
+const NEIGHBOURS_WITHIN: Duration = Duration::from_millis(250);
+
 /// A log of this size is applied in about the time that finding replicas may take.
 const SHORT_LOG_BYTES: u64 = 32 << 20;
 
@@ -139,7 +142,10 @@ impl Lifecycle {
             let first = RetainedLog::ask(&self.env, &cluster.log, None).await.first.unwrap_or_default();
             let sources = |table: &[View]| replicas::with_image(table, &cluster.node, serves, first);
             // The views of the own datacenter are the first to report their state, in any order.
-            self.discover(views, |table| !sources(table).is_empty() || table.iter().any(|view| !view.home)).await;
+            let are_known = |table: &[View]| !sources(table).is_empty() || table.iter().any(|view| !view.home);
+            let is_near = |table: &[View]| are_known(table) || replicas::are_at_home(table, serves, first);
+            self.discover(views, DISCOVERY_MAX, is_near).await;
+            self.discover(views, NEIGHBOURS_WITHIN, are_known).await;
             let sources = sources(&views.table());
             let Some(source) = sources.iter().find(|source| !failed.contains(&source.node)) else {
                 return self.without_copy(store).await;
@@ -193,12 +199,13 @@ impl Lifecycle {
 
     /// Whether replicas are so far ahead of the log's beginning that copying is faster than reading it.
     async fn are_replicas_ahead(&self, views: &RemoteViews) -> bool {
-        self.discover(views, |table| replicas::are_ahead(table, &self.options.serves, self.options.copy_entries)).await
+        let are_ahead = |table: &[View]| replicas::are_ahead(table, &self.options.serves, self.options.copy_entries);
+        self.discover(views, DISCOVERY_MAX, are_ahead).await
     }
 
     /// Waits a moment for the views to report a state that is `enough`. Returns whether they did.
-    async fn discover(&self, views: &RemoteViews, enough: impl Fn(&[View]) -> bool) -> bool {
-        let until = self.env.now() + DISCOVERY_MAX;
+    async fn discover(&self, views: &RemoteViews, within: Duration, enough: impl Fn(&[View]) -> bool) -> bool {
+        let until = self.env.now() + within;
         loop {
             let changed = views.changed();
             if enough(&views.table()) {

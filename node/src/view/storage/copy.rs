@@ -36,7 +36,8 @@ impl Store {
         facts: impl Iterator<Item = (&'a [Order], &'a (Fact, LogIndex, Option<LogIndex>))>,
         terms: &[(TermId, Bytes)],
     ) -> Result<(), StorageError> {
-        let (mut builder, mut past) = (Builder::default(), Vec::new());
+        let records = facts.size_hint().0 + terms.len();
+        let (mut builder, mut past) = (Builder::with_room_for_ids(records), Vec::new());
         for (orders, (fact, inserted, deleted)) in facts.filter(|(orders, _)| !orders.is_empty()) {
             match deleted {
                 None => builder.add_fact(fact, orders, Row::Live(*inserted).value()),
