@@ -7,7 +7,7 @@ mod stored;
 use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
-use stored::{A26F149, FORMAT_2, JOURNAL, SEGMENTS, Sample};
+use stored::{A26F149, CHECKSUMS, FORMAT_2, JOURNAL, SEGMENTS, Sample};
 
 const EXAMPLES: [(&str, &str); 6] = [
     ("read_your_write", env!("CARGO_BIN_EXE_a26f149-read_your_write")),
@@ -95,6 +95,17 @@ fn views_and_backups_with_segments_open_with_the_same_content() {
     assert_eq!(written(), unpacked, "the view was rebuilt");
     cluster.stop();
     assert_restores(SEGMENTS);
+}
+
+#[test]
+fn checksums_in_one_row_are_those_of_the_facts() {
+    let home = Home::new(Nodes::with_logs(&["log-va"]));
+    CHECKSUMS.unpack("beam-data.tar.zst", home.path());
+    let cluster = home.start();
+    CHECKSUMS.assert_complete(&home, "latest");
+    let report = home.succeeds(&["verify", "--scan"]);
+    assert!(report.contains("all replicas are identical: 11,974 facts"), "{report}");
+    cluster.stop();
 }
 
 fn assert_restores(sample: Sample) {

@@ -21,6 +21,9 @@ pub const JOURNAL: Sample = Sample("journal");
 /// Views of layout 2, with segments, tombstones and fresh rows, and a backup with segments.
 pub const SEGMENTS: Sample = Sample("segments");
 
+/// The same views after a load, which has written all their checksums as one row.
+pub const CHECKSUMS: Sample = Sample("checksums");
+
 impl Sample {
     fn file(self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join(self.0).join(name)
