@@ -1,4 +1,4 @@
-//! The facts of a file as N-Triples, which every peer reads, multiplied if the file is too small.
+//! The facts of a file as N-Triples, which every peer reads, multiplied if the file is too small, or sampled.
 
 use anyhow::Result;
 use beam_node::rdf::read::{Format, Quad, open};
@@ -23,12 +23,20 @@ impl Dataset {
     /// The default graph of a file. In each further copy, the resources that are subjects have other names; vocabulary and
     /// literals are shared.
     pub fn write(file: &Path, copies: u32) -> Result<Dataset> {
+        Dataset::write_only(file, copies, |_| true)
+    }
+
+    /// As [`Dataset::write`], with the facts of some subjects.
+    pub fn write_only(file: &Path, copies: u32, is_kept: impl Fn(&Term) -> bool) -> Result<Dataset> {
         let mut dataset = Dataset { facts: 0, samples: Vec::new(), home: tempfile::tempdir()? };
         let mut triples = Triples::start(Format::NTriples, BufWriter::new(std::fs::File::create(dataset.file())?));
         let mut subjects = HashSet::new();
         for copy in 0..copies {
             for quad in open(file, None, 1)? {
                 let Quad { mut fact, graph: None } = quad? else { continue };
+                if !is_kept(&fact[0]) {
+                    continue;
+                }
                 if copy == 0 && copies > 1 {
                     subjects.insert(fact[0].clone());
                 }

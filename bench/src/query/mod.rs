@@ -3,6 +3,7 @@
 //! compared as JSON, which takes Virtuoso up to ten times as long.
 
 mod content;
+mod sample;
 mod variants;
 
 use crate::dataset::Dataset;
@@ -28,9 +29,9 @@ pub struct Args {
     file: PathBuf,
     /// A directory of .rq files
     queries: PathBuf,
-    /// The sizes to measure, in copies of the file
-    #[arg(long, value_delimiter = ',', default_values_t = [1])]
-    copies: Vec<u32>,
+    /// The sizes to measure, in copies of the file. Below 1: a sample around the strings in the queries
+    #[arg(long, value_delimiter = ',', default_values_t = [1.0])]
+    copies: Vec<f64>,
     /// The numbers of partitions to measure
     #[arg(long, value_delimiter = ',', default_values_t = [1, 2])]
     partitions: Vec<usize>,
@@ -68,7 +69,7 @@ pub fn run(args: Args) -> Result<Figures> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (queries, lookups, mut figures) = (read_queries(&args.queries)?, lookups(&args.file)?, Figures::new("query"));
     for copies in &args.copies {
-        let (dataset, mut baselines) = (Dataset::write(&args.file, *copies)?, Vec::new());
+        let (dataset, mut baselines) = (dataset(&args.file, *copies, &queries)?, Vec::new());
         for peer in args.programs.start(&dataset) {
             let peer = peer?;
             eprintln!("{}: loaded in {:.1} s", peer.name, peer.load_seconds);
@@ -102,6 +103,14 @@ pub fn run(args: Args) -> Result<Figures> {
         }
     }
     Ok(figures)
+}
+
+fn dataset(file: &Path, copies: f64, queries: &[Query]) -> Result<Dataset> {
+    ensure!(copies > 0.0 && (copies < 1.0 || copies.fract() == 0.0), "--copies takes whole numbers, or shares below 1");
+    match copies < 1.0 {
+        true => sample::sample(file, copies, &queries.iter().map(|query| &*query.text).collect::<String>()),
+        false => Dataset::write(file, copies as u32),
+    }
 }
 
 fn read_queries(directory: &Path) -> Result<Vec<Query>> {
@@ -165,21 +174,30 @@ fn compare(queries: &[Query], timed: &[Timed], baselines: &[Baseline], figures: 
     }
 }
 
-/// Look-ups, and the first row of all facts.
+/// Look-ups, a query that reads nothing, and the first row of all facts.
 async fn small(beam: &Beam, way: &Way, lookups: &[String], figures: &mut Figures) -> Result<()> {
     way.warm_up(lookups).await?;
     for in_flight in [1, 64] {
         let [rate, _] = way.rate(beam.client.env(), lookups, in_flight, Duration::from_secs(3)).await?;
         figures.add(format!("look-ups, {in_flight} in flight"), rate, "queries/s");
     }
+    let empty = async || Ok(beam.client.query_all("ASK {}", Position::Recent).await.map(drop)?);
+    figures.add("a query without patterns", median_of(1000, empty).await?, "ms");
+    let first =
+        async || Ok(beam.client.query("SELECT * { ?s ?p ?o }", Position::Recent).await?.next().await.map(drop)?);
+    figures.add("first row of all facts", median_of(RUNS, first).await?, "ms");
+    Ok(())
+}
+
+/// In milliseconds.
+async fn median_of(runs: usize, run: impl AsyncFn() -> Result<()>) -> Result<f64> {
     let mut times = Vec::new();
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         let sent = now();
-        beam.client.query("SELECT * { ?s ?p ?o }", Position::Recent).await?.next().await?;
+        run().await?;
         times.push(sent.elapsed());
     }
-    figures.add("first row of all facts", median_ms(times), "ms");
-    Ok(())
+    Ok(median_ms(times))
 }
 
 /// The time of the slowest wording, divided by that of the fastest.

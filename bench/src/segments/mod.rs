@@ -31,7 +31,7 @@ pub fn run(args: Args) -> Result<Figures> {
             let mut nodes = Nodes::start().await?;
             let loaded = nodes.load(&dataset, &mut figures).await?;
             nodes.bootstrap(&dataset, &mut figures).await?;
-            nodes.restart(&mut figures).await?;
+            nodes.restart(&dataset, &mut figures).await?;
             anyhow::Ok((nodes, loaded))
         })?;
         let view = nodes.stop()?;

@@ -22,6 +22,9 @@ const PATIENCE: Duration = Duration::from_secs(3600);
 /// A dial that a starting node misses is repeated after this time.
 const DIAL_WITHIN: Duration = Duration::from_millis(50);
 
+/// How long the second load runs.
+const KILLED_AFTER: Duration = Duration::from_secs(5);
+
 pub struct Nodes {
     processes: Processes,
     view: Name,
@@ -95,13 +98,31 @@ impl Nodes {
         Ok(())
     }
 
-    pub async fn restart(&mut self, figures: &mut Figures) -> Result<()> {
-        self.processes.kill(&self.view)?;
-        let began = now();
-        self.processes.run(&self.view)?;
-        self.until_serving(&self.view).await?;
-        figures.add("serving after kill -9", began.elapsed().as_secs_f64() * 1e3, "ms");
+    /// At rest, and in the middle of a second load. That goes to the replica, so that the first view stays as it was loaded.
+    pub async fn restart(&mut self, dataset: &Dataset, figures: &mut Figures) -> Result<()> {
+        let (view, replica) = (self.view.clone(), Name::new("same")?);
+        figures.add("serving after kill -9", self.restart_ms(&view).await?, "ms");
+        self.processes.kill(&view)?;
+        self.restart_ms(&replica).await?;
+        let (client, more) = (self.processes.client(PATIENCE).await?, batches(open(&dataset.file(), None, 2)?, FACTS));
+        self.processes
+            .env
+            .timeout(KILLED_AFTER, load(&client, more, LOADS_IN_FLIGHT, |_| ()))
+            .await
+            .ok()
+            .transpose()?;
+        figures.add("serving after kill -9 in a load", self.restart_ms(&replica).await?, "ms");
         Ok(())
+    }
+
+    /// Until a view serves all that the log has.
+    async fn restart_ms(&mut self, view: &Name) -> Result<f64> {
+        self.processes.kill(view)?;
+        self.last = self.processes.log(0)?.tail(true, self.processes.env.now() + PATIENCE).await?.index;
+        let began = now();
+        self.processes.run(view)?;
+        self.until_serving(view).await?;
+        Ok(began.elapsed().as_secs_f64() * 1e3)
     }
 
     pub fn stop(mut self) -> Result<Stopped> {
