@@ -118,8 +118,9 @@ fn the_memory_of_a_token_bounds_what_an_upload_holds_and_not_its_size() {
             ("application/ld+json", serde_json::json!({ "@id": "urn:s", "urn:p": texts }).to_string()),
         ]
     };
-    let post =
-        |(media_type, text): &(&str, String), token| beam.post("/store?default", media_type, text).bearer_auth(token);
+    let post = |(media_type, text): &(&str, String), token| {
+        beam.post("/store?default", media_type, &**text).bearer_auth(token)
+    };
     let [streamed @ .., whole] = documents(30, 100_000);
     for document in documents(1, 3_000_000).iter().chain([&whole]) {
         post(document, &small).refused(413, "1048576 bytes that the memory limit allows");

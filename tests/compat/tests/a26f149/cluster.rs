@@ -110,6 +110,11 @@ impl Home {
         assert!((0..1200).any(has_folded), "{node} has no segment");
     }
 
+    /// Waits until every range has replicas that agree.
+    pub fn wait_for_replicas(&self) {
+        wait("the replicas do not agree", || self.beam(&["verify"]).output().unwrap());
+    }
+
     /// Makes /var/lib/beam the data of a node.
     pub fn link_data(&self, node: &str) {
         let link = inside(self.path(), "/var/lib/beam");

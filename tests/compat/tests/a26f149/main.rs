@@ -103,6 +103,7 @@ fn checksums_in_one_row_are_those_of_the_facts() {
     CHECKSUMS.unpack("beam-data.tar.zst", home.path());
     let cluster = home.start();
     CHECKSUMS.assert_complete(&home, "latest");
+    home.wait_for_replicas();
     let report = home.succeeds(&["verify", "--scan"]);
     assert!(report.contains("all replicas are identical: 11,974 facts"), "{report}");
     cluster.stop();
