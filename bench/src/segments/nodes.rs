@@ -98,7 +98,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// At rest, and in the middle of a second load. That goes to the replica, so that the first view stays as it was loaded.
+    /// At rest, and right after some seconds of loading the file again. That goes to the replica, so that the first view stays as it was loaded.
     pub async fn restart(&mut self, dataset: &Dataset, figures: &mut Figures) -> Result<()> {
         let (view, replica) = (self.view.clone(), Name::new("same")?);
         figures.add("serving after kill -9", self.restart_ms(&view).await?, "ms");

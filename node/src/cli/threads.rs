@@ -28,8 +28,8 @@ impl Process<'_> {
             // Joins at an api node must not keep a log node from sending its heartbeats.
             Process::Node(roles) if roles.contains(&Role::Log) => cores,
             Process::Node([Role::Api]) | Process::Command => cores,
-            // Reading, applying and parsing uploads have threads of their own. What is left for workers is brief, and on two cores
-            // waking a second one costs more than it takes over.
+            // Reading, applying and parsing uploads have threads of their own. On two cores, waking a second worker costs more
+            // than a small query gains by it.
             Process::Node(_) | Process::Gateway => (cores - 1).max(1),
         }
     }

@@ -21,7 +21,7 @@ const WAITING_MAX: usize = 4;
 /// The size of a batch of facts.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// The text that the parser may hold is this fraction of a token's memory, since its facts take several times as much. Parsers read
+/// The text that the parser may hold is this fraction of a token's memory, which leaves room for its facts. Parsers read
 /// ahead, so it is never less than the minimum.
 const HELD_ONE_IN: u64 = 8;
 const HELD_BYTES_MIN: u64 = 1 << 20;

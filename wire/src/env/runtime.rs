@@ -45,7 +45,7 @@ fn has_one_worker() -> bool {
 /// Lets the tasks that are ready run first, whenever `task` is woken.
 ///
 /// A worker of tokio runs the task that was woken last next. So a connection would send a packet for each call that writes to it,
-/// instead of one for all that are ready. With several workers, stepping back would wake another one, which costs more than a packet.
+/// instead of one for all that are ready. With several workers, stepping back would wake another one each time.
 fn after_others(mut task: impl Future<Output = ()> + Unpin) -> impl Future<Output = ()> {
     let mut is_due = true;
     poll_fn(move |cx| {

@@ -141,7 +141,8 @@ impl Lifecycle {
             self.status.set_copied(Some(0));
             let first = RetainedLog::ask(&self.env, &cluster.log, None).await.first.unwrap_or_default();
             let sources = |table: &[View]| replicas::with_image(table, &cluster.node, serves, first);
-            // The views of the own datacenter are the first to report their state, in any order.
+            // The views of the own datacenter are the first to report their state, in any order. If they have the ranges in
+            // another partitioning, a source may never appear, so the wait for one is short.
             let are_known = |table: &[View]| !sources(table).is_empty() || table.iter().any(|view| !view.home);
             let is_near = |table: &[View]| are_known(table) || replicas::are_at_home(table, serves, first);
             self.discover(views, DISCOVERY_MAX, is_near).await;
