@@ -6,7 +6,12 @@ use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
+use std::time::Duration;
 use tokio::runtime::{Handle, RuntimeFlavor};
+
+/// A small query yields three times. Tasks that need more turns or more time are not waited for.
+const BRIEF_TURNS: usize = 4;
+const BRIEF: Duration = Duration::from_millis(2);
 
 #[derive(Debug)]
 struct Runtime(Env);
@@ -15,6 +20,14 @@ impl Env {
     /// For endpoints of quinn.
     pub fn quinn_runtime(&self) -> Arc<dyn quinn::Runtime> {
         Arc::new(Runtime(self.clone()))
+    }
+
+    /// Gives the tasks that are ready a few turns, if all of them share one worker.
+    pub(crate) async fn let_brief_tasks_end(&self) {
+        let until = self.now() + BRIEF;
+        for _ in (0..BRIEF_TURNS).take_while(|_| has_one_worker() && self.now() < until) {
+            tokio::task::yield_now().await;
+        }
     }
 }
 
@@ -37,7 +50,7 @@ impl quinn::Runtime for Runtime {
     }
 }
 
-fn has_one_worker() -> bool {
+pub(super) fn has_one_worker() -> bool {
     let runtime = Handle::current();
     runtime.runtime_flavor() == RuntimeFlavor::MultiThread && runtime.metrics().num_workers() == 1
 }

@@ -53,6 +53,10 @@ const WAITING_MAX: usize = 128;
 /// How often the wall clock is compared with the end of a connection. The monotonic clock stands still while a machine sleeps.
 const CLOCK_INTERVAL: Duration = Duration::from_secs(30);
 
+/// The calls of a connection that begin together. If they are brief, they end before more begin: their data then stays in the
+/// processor's caches, and the caller handles their replies while the next ones run.
+const CALLS_TOGETHER: usize = 16;
+
 /// The target of a connection. The certificate of the peer must match it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Target {
@@ -352,8 +356,12 @@ impl Peers {
 
     async fn serve(&self, peer: &Peer) {
         let budget = self.inner.state().budget(&peer.info().identity);
-        while let Ok((send, receive)) = peer.connection().accept_bi().await {
-            self.dispatch(peer, FrameWriter::new(send), FrameReader::of_requests(receive, budget.clone()));
+        loop {
+            for _ in 0..CALLS_TOGETHER {
+                let Ok((send, receive)) = peer.connection().accept_bi().await else { return };
+                self.dispatch(peer, FrameWriter::new(send), FrameReader::of_requests(receive, budget.clone()));
+            }
+            self.inner.env.let_brief_tasks_end().await;
         }
     }
 

@@ -11,9 +11,11 @@ use crate::message::{Call, Kind, allow};
 use bytes::{Buf, Bytes};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use std::future::poll_fn;
 use std::marker::PhantomData;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -244,11 +246,15 @@ pub(super) async fn dispatch(
                 None => std::future::pending().await,
             }
         };
+        // A handler that ends at once needs no timer, but none may go on after its deadline.
+        let is_late =
+            poll_fn(|_| if deadline.is_some_and(|at| env.now() >= at) { Poll::Ready(()) } else { Poll::Pending });
         tokio::select! {
             biased;
             () = &mut stopped => None,
-            () = late => Some((Err(passed()), None)),
+            () = is_late => Some((Err(passed()), None)),
             (outcome, writer) = served => Some((outcome, writer.ok())),
+            () = late => Some((Err(passed()), None)),
         }
     };
     // The handler was dropped, so the writer was returned. If another task still has it, dropping it there resets the stream.

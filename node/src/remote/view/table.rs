@@ -1,6 +1,6 @@
 //! The live table of all views that DNS names.
 
-use super::call::Answering;
+use super::call::call;
 use super::follow::follow_all;
 use super::record::{Asking, Record, Waiting};
 use super::{View, Views};
@@ -10,7 +10,7 @@ use beam_wire::message::view::{ViewLoad, ViewLoadReply, ViewStatusReply};
 use beam_wire::quic::{Directory, Lane, NodeAddress, Peers, Target};
 use beam_wire::{CallError, Code, Name};
 use futures::future::BoxFuture;
-use futures::stream::{self, BoxStream, StreamExt};
+use futures::stream::BoxStream;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use tokio::sync::Notify;
@@ -117,26 +117,7 @@ impl Views for RemoteViews {
         let waiting = Waiting::start(&self.shared.env, view, asking);
         // Bulk copies must not delay requests that a client waits for.
         let lane = if asking == Asking::Copy { Lane::Bulk } else { Lane::Calls };
-        let (shared, node) = (self.shared.clone(), view.node.clone());
-        let begin = Answering::<C>::Asking { shared, node, lane, request, deadline };
-        stream::unfold((begin, waiting), |(answering, mut waiting)| async move {
-            let step = answering.next().await;
-            match step {
-                Ok(Some((reply, rest))) => {
-                    waiting.answered();
-                    Some((Ok(reply), (rest, waiting)))
-                }
-                Ok(None) => {
-                    waiting.answered();
-                    None
-                }
-                Err(error) => {
-                    waiting.failed();
-                    Some((Err(error), (Answering::Ended, waiting)))
-                }
-            }
-        })
-        .boxed()
+        call(self.shared.clone(), view.node.clone(), lane, request, deadline, waiting)
     }
 }
 
