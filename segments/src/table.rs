@@ -9,6 +9,14 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::sync::Arc;
 
+/// More rows of a key are not cached.
+const KEY_ROWS_MAX: usize = 32;
+
+/// An order, the length of a prefix, and its local ids.
+pub(crate) type Prefix = (u8, u8, [u32; 4]);
+/// All rows with a prefix, and their values.
+pub(crate) type KeyRows = Arc<[([u32; 4], u64)]>;
+
 /// Four local ids as one number, which sorts as they do.
 pub(crate) type LocalKey = u128;
 
@@ -53,6 +61,12 @@ impl Block {
         std::array::from_fn(|column| self.ids[column][i] as u32)
     }
 
+    #[inline]
+    fn push(&mut self, ids: [u32; 4], value: u64) {
+        self.ids.iter_mut().zip(ids).for_each(|(column, id)| column.push(id.into()));
+        self.values.push(value);
+    }
+
     fn columns(&mut self) -> impl Iterator<Item = &mut Vec<u64>> {
         self.ids.iter_mut().chain([&mut self.values])
     }
@@ -90,8 +104,7 @@ pub(crate) struct TableWriter {
 impl TableWriter {
     #[inline]
     pub fn add(&mut self, pages: &mut PageWriter<'_>, ids: [u32; 4], value: u64) -> Result<()> {
-        self.block.ids.iter_mut().zip(ids).for_each(|(column, id)| column.push(id.into()));
-        self.block.values.push(value);
+        self.block.push(ids, value);
         if self.block.values.len() == PAGE_ROWS { self.write_page(pages) } else { Ok(()) }
     }
 
@@ -122,6 +135,8 @@ pub struct Blocks {
     order: Order,
     prefix: Vec<u32>,
     pages: Range<usize>,
+    /// The block has rows that were not returned yet.
+    is_ahead: bool,
     reader: PageReader,
 }
 
@@ -135,6 +150,7 @@ impl Segment {
             order,
             prefix: prefix.to_vec(),
             pages: self.pages(order, prefix),
+            is_ahead: false,
             reader,
         }
     }
@@ -166,6 +182,9 @@ impl Segment {
 impl Blocks {
     /// The next rows, at least one; none at the end.
     pub fn read(&mut self) -> Result<Option<&Block>> {
+        if std::mem::take(&mut self.is_ahead) {
+            return Ok(Some(&self.block));
+        }
         let table = &self.segment.index.tables[self.order as usize];
         for number in self.pages.by_ref() {
             let count = (table.rows as usize - number * PAGE_ROWS).min(PAGE_ROWS);
@@ -181,7 +200,30 @@ impl Blocks {
     /// Goes on with the rows of another prefix. Ascending prefixes share reads of the file.
     pub fn seek(&mut self, prefix: &[u32]) {
         prefix.clone_into(&mut self.prefix);
-        self.pages = self.segment.pages(self.order, prefix);
+        (self.pages, self.is_ahead) = (self.segment.pages(self.order, prefix), false);
+    }
+
+    /// As [`Blocks::seek`], through the cache of rows: for keys that are likely to be asked for again.
+    pub fn seek_cached(&mut self, prefix: &[u32]) -> Result<()> {
+        let ids = std::array::from_fn(|i| prefix.get(i).copied().unwrap_or(0));
+        let key = (self.order as u8, prefix.len() as u8, ids);
+        if let Some(rows) = self.segment.account.rows(key) {
+            self.block.columns().for_each(Vec::clear);
+            rows.iter().for_each(|(ids, value)| self.block.push(*ids, *value));
+            (self.pages, self.is_ahead) = (0..0, !rows.is_empty());
+            return Ok(());
+        }
+        self.seek(prefix);
+        if self.pages.len() == 1 {
+            let count = self.read()?.map_or(0, |block| block.values.len());
+            self.is_ahead = count > 0;
+            if count <= KEY_ROWS_MAX {
+                self.segment
+                    .account
+                    .keep_rows(key, (0..count).map(|i| (self.block.row(i), self.block.values[i])).collect());
+            }
+        }
+        Ok(())
     }
 
     /// Skips at most this many rows, in whole pages.
@@ -191,6 +233,6 @@ impl Blocks {
 
     /// Skips the pages before the one in which a row would be.
     pub fn skip_to(&mut self, row: [u32; 4]) {
-        self.pages.start = self.segment.pages(self.order, &row).start;
+        self.pages.start = self.pages.start.max(self.segment.pages(self.order, &row).start);
     }
 }

@@ -52,6 +52,14 @@ impl Model {
     }
 }
 
+fn all_rows(blocks: &mut crate::Blocks) -> Vec<([u32; 4], u64)> {
+    let mut rows = Vec::new();
+    while let Some(block) = blocks.read().unwrap() {
+        rows.extend(block.values.iter().enumerate().map(|(i, value)| (block.row(i), *value)));
+    }
+    rows
+}
+
 #[test]
 fn a_segment_has_what_was_added_whatever_memory_it_gets() {
     let mut chance = StdRng::seed_from_u64(1);
@@ -69,6 +77,14 @@ fn a_segment_has_what_was_added_whatever_memory_it_gets() {
                 let prefix = &key[..chance.random_range(0..=4)];
                 let with = segment.rows_with(order, prefix).unwrap().into_iter().flatten().map(Result::unwrap);
                 assert!(with.eq(rows.clone().into_iter().filter(|(key, _)| key.starts_with(prefix))));
+                let Some(ids) = segment.local_ids(prefix).unwrap() else { continue };
+                let (ids, mut cached) = (&ids[..prefix.len()], segment.blocks(order, &[]));
+                let expected = all_rows(&mut segment.blocks(order, ids));
+                for _ in ["a miss", "a hit"] {
+                    cached.seek_cached(ids).unwrap();
+                    cached.skip_to([0; 4]);
+                    assert_eq!(all_rows(&mut cached), expected);
+                }
             }
         }
         let ids: Vec<TermId> = (0..500).map(|_| id(&mut chance, 2 * n)).collect();

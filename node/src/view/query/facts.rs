@@ -17,6 +17,9 @@ const FIRST_ROWS: usize = 256;
 const ROWS_MAX: usize = if cfg!(test) { 8 } else { 16_384 };
 const KEY_ROWS: usize = 8;
 
+/// More keys are those of a large query, and would push all others out of the cache of rows.
+const CACHED_KEYS_MAX: usize = if cfg!(test) { 4 } else { 2048 };
+
 pub fn read<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
     Box::pin(try_fn_stream(move |out| async move {
         let mut reader = Reader::new(data, ids, &read)?;
@@ -29,7 +32,7 @@ pub fn read<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'
             let newer =
                 has_newer.then(|| data.checked(data.snapshot.above_base(order, &reader.prefix()?))).transpose()?;
             let mut newer = newer.into_iter().flatten().peekable();
-            let mut blocks = blocks.as_mut().and_then(|blocks| reader.seek(blocks));
+            let mut blocks = blocks.as_mut().map_or(Ok(None), |blocks| reader.seek(blocks))?;
             loop {
                 let block = data.checked(blocks.as_mut().map_or(Ok(None), |blocks| blocks.read()))?;
                 let block = block.filter(|block| !reader.is_past_share(block));
@@ -142,16 +145,22 @@ impl<'a> Reader<'a> {
     }
 
     /// None if the base lacks a term of the key.
-    fn seek<'b>(&self, blocks: &'b mut Blocks) -> Option<&'b mut Blocks> {
-        let prefix = Some(&self.key[..self.length]).filter(|ids| ids.iter().all(|id| *id < self.data.ids()))?;
-        blocks.seek(prefix);
+    fn seek<'b>(&self, blocks: &'b mut Blocks) -> Result<Option<&'b mut Blocks>> {
+        let prefix = &self.key[..self.length];
+        if prefix.iter().any(|id| *id >= self.data.ids()) {
+            return Ok(None);
+        }
+        match self.read.keys.len() {
+            ..=CACHED_KEYS_MAX => self.data.checked(blocks.seek_cached(prefix))?,
+            _ => blocks.seek(prefix),
+        }
         if self.places[self.length] == 0 && self.subjects.start > 0 {
             let mut row = [0; 4];
             row[..self.length].copy_from_slice(prefix);
             row[self.length] = self.subjects.start as Id;
             blocks.skip_to(row);
         }
-        Some(blocks)
+        Ok(Some(blocks))
     }
 
     fn is_past_share(&self, block: &Block) -> bool {

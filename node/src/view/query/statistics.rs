@@ -4,11 +4,12 @@
 use crate::view::storage::keys::{Key, Order};
 use crate::view::storage::{Snapshot, StorageError};
 use beam_segments::Segment;
-use beam_wire::TermId;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
+use beam_wire::{LogIndex, TermId};
 use foldhash::HashMap;
-use std::sync::{Arc, Mutex};
+use std::hash::Hash;
+use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Pages that are sampled for a predicate.
 const SAMPLES: u64 = 32;
@@ -16,9 +17,17 @@ const SAMPLES: u64 = 32;
 const FRESH_MAX: usize = 256;
 const PATTERNS_MAX: usize = 16_384;
 
-/// The samples of a view, each with the number of facts that it was taken of. Clones share them.
+/// What a view has found out. Clones share it.
 #[derive(Clone, Default)]
-pub struct Statistics(Arc<Mutex<HashMap<Pattern, (u64, Estimate)>>>);
+pub struct Statistics(Arc<Mutex<Known>>);
+
+#[derive(Default)]
+struct Known {
+    /// Each with the number of facts that it was taken of.
+    samples: HashMap<Pattern, (u64, Estimate)>,
+    /// Each with the entry that was applied then.
+    predicates: HashMap<TermId, (LogIndex, Estimate)>,
+}
 
 impl Statistics {
     /// Of a pattern in all graphs. Its subject is a predicate, and stands for all subjects that have it.
@@ -47,13 +56,19 @@ impl Statistics {
     }
 
     fn of_predicate(&self, snapshot: &Snapshot, predicate: TermId) -> Result<Estimate, StorageError> {
+        let applied = snapshot.progress().applied;
+        if let Some((_, estimate)) = self.known().predicates.get(&predicate).filter(|(then, _)| *then == applied) {
+            return Ok(*estimate);
+        }
         let facts = snapshot.count(&predicate, false)? + snapshot.count(&predicate, true)?;
         let pattern = Pattern { subject: None, predicate: Some(predicate), object: None, graph: GraphPattern::Any };
         let sampled = self.cached(pattern, facts, || {
             let [subjects, objects] = scaled(sample_distinct(snapshot, predicate)?, facts);
             Ok(Estimate { facts, subjects, objects })
         })?;
-        Ok(Estimate { facts, ..sampled })
+        let estimate = Estimate { facts, ..sampled };
+        keep(&mut self.known().predicates, predicate, (applied, estimate));
+        Ok(estimate)
     }
 
     /// A pattern is sampled again when the number of facts has changed by an eighth.
@@ -63,17 +78,26 @@ impl Statistics {
         facts: u64,
         sample: impl FnOnce() -> Result<Estimate, StorageError>,
     ) -> Result<Estimate, StorageError> {
-        let known = || self.0.lock().expect("no holder panics");
-        if let Some((_, sampled)) = known().get(&pattern).filter(|(then, _)| then.abs_diff(facts) <= facts / 8) {
+        if let Some((_, sampled)) =
+            self.known().samples.get(&pattern).filter(|(then, _)| then.abs_diff(facts) <= facts / 8)
+        {
             return Ok(*sampled);
         }
-        let (estimate, mut known) = (sample()?, known());
-        if known.len() >= PATTERNS_MAX {
-            known.clear();
-        }
-        known.insert(pattern, (facts, estimate));
+        let estimate = sample()?;
+        keep(&mut self.known().samples, pattern, (facts, estimate));
         Ok(estimate)
     }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.0.lock().expect("no holder panics")
+    }
+}
+
+fn keep<K: Eq + Hash, V>(known: &mut HashMap<K, V>, key: K, value: V) {
+    if known.len() >= PATTERNS_MAX {
+        known.clear();
+    }
+    known.insert(key, value);
 }
 
 fn scaled(shares: [f64; 2], facts: u64) -> [u64; 2] {
