@@ -7,7 +7,6 @@ use beam_wire::message::view::KEYS_MAX;
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use std::sync::Arc;
 
 /// Patterns in one look-up of facts, and ids in one look-up of terms: what a view accepts in one call.
 pub const BATCH_MAX: usize = KEYS_MAX;
@@ -31,10 +30,8 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// An encoded term, if it is at hand without a call.
-    fn cached_term(&self, _id: &TermId) -> Option<Arc<[u8]>> {
-        None
-    }
+    /// Gives `found` the position and the encoding of each term that is at hand without a call.
+    fn cached_terms(&self, _ids: &[TermId], _found: &mut dyn FnMut(usize, &[u8])) {}
 
     /// The views behind it, if they run pieces and have exactly its facts.
     fn pieces(&self) -> Option<&dyn Pieces> {

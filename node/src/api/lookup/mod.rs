@@ -16,7 +16,6 @@ use beam_wire::fact::Pattern;
 use beam_wire::{CallError, Fact, Point, Range, Term, TermId, Version};
 use facts::Keys;
 use futures::future::{BoxFuture, try_join_all};
-use std::sync::Arc;
 use terms::TermsById;
 use tokio::time::Instant;
 
@@ -57,8 +56,8 @@ impl<V: Views> Source for Lookups<'_, V> {
         self.runs_pieces.then(|| scan::scan(self, pattern))
     }
 
-    fn cached_term(&self, id: &TermId) -> Option<Arc<[u8]>> {
-        self.terms.encoded(id)
+    fn cached_terms(&self, ids: &[TermId], found: &mut dyn FnMut(usize, &[u8])) {
+        self.terms.encoded(ids, found)
     }
 
     fn pieces(&self) -> Option<&dyn Pieces> {

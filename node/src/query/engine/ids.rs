@@ -81,6 +81,13 @@ impl<'a> Ids<'a> {
         Ok(ids.zip(runs()).flat_map(|(id, run)| std::iter::repeat_n(id, run.len())).collect())
     }
 
+    /// Makes room for so many more terms that the dictionary lacks.
+    pub(super) fn reserve(&self, more: usize) {
+        let own = &mut *self.own();
+        own.ids.reserve(more);
+        own.terms.reserve(more);
+    }
+
     /// The terms with some ids.
     pub fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>> {
         let own = self.own();

@@ -31,6 +31,7 @@ mod texts;
 
 pub use context::Options;
 pub use data::{Data, Dictionary, Facts, Graphs, Indexed, Read};
+pub(crate) use hash::Numbering;
 pub use ids::{Id, Ids};
 pub use memory::Pool;
 pub(crate) use memory::{Held, Memory};

@@ -3,7 +3,7 @@
 use super::Result;
 use super::batch::BATCH_ROWS;
 use super::data::{Data, Facts, Read};
-use super::ids::{Id, Ids};
+use super::ids::{Id, Ids, UNBOUND};
 use super::texts::Texts;
 use crate::query::QueryError;
 use crate::query::source::{BATCH_MAX, Pieces, Source};
@@ -86,12 +86,15 @@ impl Data for Remote<'_> {
 
     fn texts<'a>(&'a self, mut wanted: Vec<(Id, TermId)>, found: &'a mut Texts) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
-            wanted.retain(|(id, term)| {
-                !found.is_full() && self.source.cached_term(term).map(|text| found.add(*id, &text)).is_none()
+            self.source.cached_terms(&Vec::from_iter(wanted.iter().map(|(_, term)| *term)), &mut |i, text| {
+                if !found.is_full() {
+                    found.add(std::mem::replace(&mut wanted[i].0, UNBOUND), text);
+                }
             });
             if found.is_full() {
                 return Ok(());
             }
+            wanted.retain(|(id, _)| *id != UNBOUND);
             let mut encoded = BytesMut::new();
             for wanted in wanted.chunks(BATCH_MAX) {
                 let ids: HashMap<TermId, Id> = wanted.iter().map(|(id, term)| (*term, *id)).collect();

@@ -70,9 +70,9 @@ pub fn borrow(encoded: &[u8]) -> Option<TermRef<'_>> {
     })
 }
 
-/// The text of an encoded string, with or without a language. With `any`, also that of another literal or an IRI.
+/// The UTF-8 of an encoded string, with or without a language. With `any`, also that of another literal or an IRI.
 #[inline]
-pub fn lexical(encoded: &[u8], any: bool) -> Option<&str> {
+pub fn lexical(encoded: &[u8], any: bool) -> Option<&[u8]> {
     let (variant, mut rest) = encoded.split_first()?;
     let text = take_text(&mut rest)?;
     let is_text = match variant {
@@ -80,7 +80,7 @@ pub fn lexical(encoded: &[u8], any: bool) -> Option<&str> {
         2 => any || take_text(&mut rest)? == xsd::STRING.as_str().as_bytes(),
         _ => *variant == 3,
     };
-    str::from_utf8(text).ok().filter(|_| is_text)
+    is_text.then_some(text)
 }
 
 #[inline]

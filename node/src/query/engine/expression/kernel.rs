@@ -49,11 +49,12 @@ impl Kernel<'_> {
 
     #[inline]
     pub fn evaluate(&self, encoded: &[u8]) -> Option<Cell<'static>> {
-        let text = lexical(encoded, self.is_str)?;
+        let bytes = lexical(encoded, self.is_str)?;
+        let text = || str::from_utf8(bytes).ok();
         Some(match self.function {
-            Of::Length => Cell::Integer(if text.is_ascii() { text.len() } else { text.chars().count() } as i64),
-            Of::Regex(regex) => regex.is_match(text).into(),
-            Of::Test(test, part) => test(text, part).into(),
+            Of::Length => Cell::Integer(if bytes.is_ascii() { bytes.len() } else { text()?.chars().count() } as i64),
+            Of::Regex(regex) => regex.is_match(text()?).into(),
+            Of::Test(test, part) => test(text()?, part).into(),
         })
     }
 }

@@ -46,7 +46,7 @@ impl Triple {
                 let call = if cx.data.dictionary().is_some() { 0.0 } else { CALL_WORK };
                 // A large batch is most likely one of many from the largest scan.
                 let has_most_keys =
-                    batch.len >= BATCH_ROWS / 4 && 1.5 * cx.expected.load(Relaxed) as f64 >= self.facts(cx);
+                    batch.len >= BATCH_ROWS / 4 && 2.0 * cx.expected.load(Relaxed) as f64 >= self.facts(cx);
                 let by_keys = call
                     + if on.is_empty() || has_most_keys {
                         call + self.facts(cx)

@@ -59,17 +59,31 @@ fn count(mut rows: Rows<'_>, vars: Bits) -> Rows<'_> {
     Box::pin(try_fn_stream(move |out| async move {
         loop {
             let (mut keys, mut distinct, mut counts) = (KeySet::new(&vars), Batch::default(), Vec::new());
+            let mut read = 0;
+            // Where no row has come twice yet, few will.
+            let is_useless = |read: usize, distinct: &Batch| read >= BATCH_ROWS && read == distinct.len;
             while distinct.len < COUNTED_MAX
+                && !is_useless(read, &distinct)
                 && let Some(batch) = rows.try_next().await?
             {
                 let (numbers, added) = keys.insert(&batch);
+                read += batch.len;
                 distinct.append(batch.gather_only(&added, &vars));
                 counts.resize(distinct.len, 0);
                 numbers.iter().zip(batch.weights()).for_each(|(i, weight)| counts[*i as usize] += u64::from(weight));
             }
+            let is_useless = is_useless(read, &distinct);
             let mut counted = weights(distinct, &counts).into_rows();
             while let Some(batch) = counted.try_next().await? {
                 out.emit(batch).await;
+            }
+            if is_useless {
+                let mut rows = coalesce(rows, BATCH_ROWS);
+                while let Some(batch) = rows.try_next().await? {
+                    let weights = batch.weights();
+                    out.emit(batch.keep(&vars).with(WEIGHT, weights)).await;
+                }
+                return Ok(());
             }
             if counts.len() < COUNTED_MAX {
                 return Ok(());

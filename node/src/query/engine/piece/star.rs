@@ -206,6 +206,10 @@ impl Star {
                     let mut held = cx.memory.hold("the rows of a piece");
                     held.resize(rows * row_bytes)?;
                     cx.facts.fetch_add(rows as u64, Relaxed);
+                    if keys.is_unit() {
+                        cx.expected.fetch_max(rows, Relaxed);
+                    }
+                    cx.ids.reserve(chunks.iter().map(|chunk| chunk.ids.len() / size_of::<TermId>()).sum());
                     for chunk in chunks {
                         out.emit(decode(cx, chunk, &keys, &returned)?).await;
                     }
