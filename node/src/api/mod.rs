@@ -122,7 +122,6 @@ impl ApiRole {
         Arc::new(ApiRole {
             _truncation: env.tasks().serve("api.truncate", truncation),
             env: env.clone(),
-            node,
             datacenter,
             peers,
             directory,
@@ -134,7 +133,8 @@ impl ApiRole {
             status_calls: status::limit(),
             latest: Latest::new(env, find_tail(env.clone(), log.clone())),
             log,
-            fanout: Fanout::new(env.clone(), views.clone(), options.hedging),
+            fanout: Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()),
+            node,
             views,
             terms: TermCache::new(options.term_cache_bytes),
             estimates: lookup::Estimates::default(),

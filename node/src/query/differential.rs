@@ -483,6 +483,50 @@ fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
 }
 
 #[test]
+fn traversals_give_the_results_of_the_oracle_also_at_old_versions() {
+    // Each node has few neighbours, except the hub, whose list no traversal may fetch.
+    let graph = |step: usize| -> Dataset {
+        let edge = |from: usize, predicate, to: usize| {
+            let [from, to] = [from, to].map(|i| iri(&format!("n{}", i % 64)));
+            let graph = if predicate == "g" { iri("g").into() } else { GraphName::DefaultGraph };
+            Quad::new(from, iri(predicate), to, graph)
+        };
+        let edges = |i: usize| {
+            [edge(i, "p", i + step), edge(i, "q", i * i), edge(i, "g", 3 * i), edge(i, "r", i / 2), edge(i, "hub", 0)]
+        };
+        (0..64).flat_map(edges).collect()
+    };
+    let patterns = [
+        "NODE :p ?a . ?a :q ?b . ?b :p ?c . ?d :r ?c . ?d :p ?e",
+        "?a :p NODE . ?a :q ?b ; :r ?c . ?b :r ?d ; :hub :n0 . ?c :p ?d",
+        "?a :r NODE ; :q :n4 ; :p ?b . ?b :p/:p ?c",
+        "NODE :r+ ?a . ?a :p ?b",
+        "NODE (:r|^:p/:hub)* ?a",
+        "?a :p ?b . ?b :r* NODE",
+        "NODE :hub ?a . ?b :hub ?a . ?b :p ?c",
+        "NODE :p ?a { ?a :q ?b . ?b :r ?c } UNION { ?c :p ?a . ?c :r ?b } ?c :p ?d",
+        "NODE :q ?a OPTIONAL { ?b :q ?a ; :r :n3 } FILTER NOT EXISTS { ?a :q ?a }",
+        "VALUES ?a { NODE :n9 'text' } ?a :p ?b . ?b :q ?c MINUS { ?c :r :n0 }",
+        "NODE :p ?a GRAPH :g { ?a :g ?b . ?b :g ?c . ?d :g ?c } ?d :r ?e",
+    ];
+    let ([old, new], mut cluster) = ([1, 5].map(graph), Cluster::start(3));
+    cluster.replace(&old);
+    let before = cluster.version();
+    cluster.replace(&new);
+    for (position, dataset) in [(before, &old), (cluster.position, &new)] {
+        cluster.position = position;
+        for (pattern, node) in
+            patterns.iter().flat_map(|pattern| [":n0", ":n1", ":n7", ":n36"].map(|node| (pattern, node)))
+        {
+            assert_eq!(
+                difference(&format!("SELECT * {{ {} }}", pattern.replace("NODE", node)), dataset, &cluster),
+                None
+            );
+        }
+    }
+}
+
+#[test]
 fn keys_with_many_facts_are_read_in_pages_also_at_old_versions_and_under_changes() {
     let spokes = |i: usize| {
         let (node, graph) =

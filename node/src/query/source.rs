@@ -2,7 +2,7 @@
 
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, Pattern};
-use beam_wire::message::query::{Estimate, Piece, PieceRows, Traffic};
+use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal};
 use beam_wire::message::view::KEYS_MAX;
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
@@ -48,6 +48,12 @@ pub trait Pieces: Send + Sync {
         subjects: Subjects,
         chunks_max: usize,
     ) -> BoxFuture<'a, Result<Option<Vec<PieceRows>>, CallError>>;
+
+    /// Whether each view holds the same points as subjects and as objects.
+    fn can_traverse(&self) -> bool;
+
+    /// What the views of its nodes have read.
+    fn traverse<'a>(&'a self, traversal: &'a Traversal) -> BoxFuture<'a, Result<Vec<AdjacencyLists>, CallError>>;
 
     /// The statistics of each pattern.
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>, CallError>>;

@@ -29,7 +29,9 @@ fn name(kind: Kind) -> Option<&'static str> {
         Kind::ApiUpdate | Kind::ApiUpdateCounted | Kind::ApiUpdateScoped => "update",
         Kind::ApiTransact => "transact",
         Kind::ApiGraph => "graph",
-        Kind::ViewLookup | Kind::ViewQuery | Kind::ViewNext | Kind::ViewPiece | Kind::ViewScan => "lookup",
+        Kind::ViewLookup | Kind::ViewQuery | Kind::ViewNext | Kind::ViewPiece | Kind::ViewScan | Kind::ViewTraverse => {
+            "lookup"
+        }
         Kind::ViewTerms => "terms",
         Kind::ViewCount | Kind::ViewEstimate => "count",
         Kind::ViewVerdict => "verdict",

@@ -1,4 +1,4 @@
-//! Long results while views fail, readers pause or leave, and operators cancel: in one view, and in pieces.
+//! Long results while views fail, readers pause or leave, and operators cancel: in one view, and in pieces. And traversals.
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
@@ -27,6 +27,37 @@ fn whole_queries_survive_their_view_and_end_when_told() {
 #[test]
 fn queries_in_pieces_survive_their_views_and_end_when_told() {
     with_large_stack(|| SimWorld::run(2, |world| story(world, false)));
+}
+
+#[test]
+fn a_traversal_takes_fewer_round_trips_than_it_has_steps_and_survives_its_views() {
+    with_large_stack(|| SimWorld::run(3, traversal));
+}
+
+async fn traversal(world: SimWorld) -> Result<()> {
+    const LINKS: usize = 24;
+    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let (env, home) = (cluster.env(), cluster.topology.datacenters[0].clone());
+    cluster.clients(PATIENCE).await?;
+    let client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE).await?;
+    let facts: String = (0..LINKS).map(|i| format!("<urn:{i}> <urn:next> <urn:{}> ; <urn:is> {i} . ", i + 1)).collect();
+    client.update(&format!("INSERT DATA {{ {facts} }}")).await?;
+    env.sleep(Duration::from_secs(2)).await;
+
+    let query = "SELECT ?n { <urn:0> <urn:next>+ ?node . ?node <urn:is> ?n }";
+    for plan in [client.explain(query, Position::Recent).await?, client.analyze(query, Position::Recent).await?] {
+        ensure!(plan.operators.iter().filter(|step| step.label.starts_with("traversed: ")).count() == 2, "{plan:?}");
+    }
+    let plan = client.analyze(query, Position::Recent).await?.operators;
+    // Those of the result are for statistics.
+    let calls: u32 = plan[1..].iter().flat_map(|operator| &operator.traffic).map(|to| to.calls).sum();
+    ensure!(plan[0].rows == LINKS as u64 - 1 && (2..LINKS as u32 * 3 / 4).contains(&calls), "{plan:?}");
+
+    for view in cluster.topology.clone().nodes_in(&home).filter(|node| node.has_role(Role::View)) {
+        cluster.kill_node(&view.name, Loss::Nothing).await;
+    }
+    ensure!(client.query_all(query, Position::Recent).await?.rows.len() == LINKS - 1);
+    Ok(())
 }
 
 async fn story(world: SimWorld, is_whole: bool) -> Result<()> {

@@ -11,6 +11,7 @@
 //! A blocking closure that has already started cannot be aborted.
 
 pub mod dns;
+mod polling;
 mod random;
 mod runtime;
 pub mod sim;
@@ -54,6 +55,7 @@ struct Inner {
     dns: Arc<dyn Dns>,
     crypto: Arc<CryptoProvider>,
     tasks: Tasks,
+    polling: polling::Polling,
 }
 
 /// The source of the wall clock time. Instants always come from the clock of tokio, which a simulation pauses.
@@ -96,6 +98,7 @@ impl Env {
             dns,
             crypto,
             tasks: Tasks::new(inner.clone()),
+            polling: Default::default(),
         });
         Env { inner }
     }

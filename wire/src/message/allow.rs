@@ -26,7 +26,7 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewRules | ViewLoad => {
             (&[Api], Some(ClientRole::Admin))
         }
-        ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan => (&[Api], Some(ClientRole::Admin)),
+        ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse => (&[Api], Some(ClientRole::Admin)),
         // It shows and ends the queries of other clients.
         ApiQueries => (&[], Some(ClientRole::Admin)),
         // Only operators change which ranges a node holds.
@@ -113,6 +113,7 @@ mod tests {
         ViewPiece      - - A  - - a
         ViewEstimate   - - A  - - a
         ViewScan       - - A  - - a
+        ViewTraverse   - - A  - - a
     ";
 
     fn identity(uri: &str) -> Identity {

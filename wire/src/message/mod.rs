@@ -74,11 +74,12 @@ pub enum Kind {
     ViewPiece = 114,
     ViewEstimate = 115,
     ViewScan = 116,
+    ViewTraverse = 117,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 52] = [
+    pub const ALL: [Kind; 53] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -131,6 +132,7 @@ impl Kind {
         Kind::ViewPiece,
         Kind::ViewEstimate,
         Kind::ViewScan,
+        Kind::ViewTraverse,
     ];
 
     /// The kind with this number, if it exists.

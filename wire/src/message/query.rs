@@ -135,6 +135,60 @@ impl Call for ViewPiece {
     type Reply = PieceRows;
 }
 
+/// Follows facts from node to node, as far as the view holds the nodes that it reaches.
+///
+/// The view may stop at any node. The caller finds out from the reply which nodes were reached but not read, and asks for these next.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewTraverse {
+    /// The version to read.
+    pub at: Version,
+    /// Of the subject and the object space. The first nodes are at these points.
+    pub range: Range,
+    /// What is followed.
+    pub traversal: Traversal,
+}
+
+/// An automaton whose transitions are facts, and the nodes at which it begins.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Traversal {
+    /// The graph of the facts.
+    pub graph: TermId,
+    /// Ascending by the state that they leave.
+    pub transitions: Vec<Transition>,
+    /// States, each with a node.
+    pub nodes: Vec<(u32, TermId)>,
+}
+
+/// Leads from a node in one state to its neighbours in another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Transition {
+    /// The state that it leaves.
+    pub from: u32,
+    /// The state that it leads to; none if the neighbours are only read.
+    pub to: Option<u32>,
+    /// Of the facts; none if it stays at its node.
+    pub predicate: Option<TermId>,
+    /// It leads from objects to subjects.
+    pub inverse: bool,
+    /// Without this neighbour, a node takes no transition from this state.
+    pub required: Option<TermId>,
+}
+
+/// The adjacency lists that a traversal has read. Each is complete. There are none if the view only shows that it is computing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AdjacencyLists {
+    /// For each list, the position of a transition with its predicate and direction, and the number of neighbours.
+    pub lists: Vec<(u32, u32)>,
+    /// Term ids of 17 bytes: for each list its node, and then the neighbours.
+    pub ids: Bytes,
+}
+
+impl Call for ViewTraverse {
+    const KIND: Kind = Kind::ViewTraverse;
+    type Item = ();
+    type Reply = AdjacencyLists;
+}
+
 /// Asks for a page of the facts of one pattern. The replies have at least its first `limit` facts, and at most twice as many.
 ///
 /// Facts count as sorted by object, predicate, subject and graph in the object space. In the subject space, they do by predicate,

@@ -305,6 +305,15 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             );
             names::<ViewScan>(kind)
         }
+        Kind::ViewTraverse => {
+            let (predicate, required) = (Some(TermId([1; 17])), Some(TermId([2; 17])));
+            let transitions = vec![Transition { from: 300, to: Some(7), predicate, inverse: true, required }];
+            let traversal =
+                Traversal { graph: TermId::DEFAULT_GRAPH, transitions, nodes: vec![(300, TermId([3; 17]))] };
+            samples.add("one", ViewTraverse { at: version(), range: Range::ALL, traversal });
+            samples.add("one", AdjacencyLists { lists: vec![(0, 1)], ids: vec![3; 34].into() });
+            names::<ViewTraverse>(kind)
+        }
         Kind::ApiExplain => {
             let query = ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
             samples.add("one", ApiExplain { query, analyze: true });

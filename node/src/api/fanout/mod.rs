@@ -81,6 +81,8 @@ pub struct Fanout<V> {
     views: V,
     started: Instant,
     hedging: bool,
+    /// The node on which it runs, if that may be a view.
+    node: Option<Name>,
     health: Arc<Mutex<ViewHealth>>,
     /// Since the start of the node.
     pub total: Tally,
@@ -98,7 +100,12 @@ impl<V: Views> Fanout<V> {
     pub fn new(env: Env, views: V, hedging: bool) -> Fanout<V> {
         let health = ViewHealth { ejector: Ejector::new(eject::HEALTH), extra: Budget::new(hedge::BUDGET) };
         let (started, health) = (env.now(), Arc::new(Mutex::new(health)));
-        Fanout { env, views, started, hedging, health, total: Tally::default() }
+        Fanout { env, views, started, hedging, node: None, health, total: Tally::default() }
+    }
+
+    /// It runs on this node.
+    pub fn on(self, node: Name) -> Fanout<V> {
+        Fanout { node: Some(node), ..self }
     }
 
     /// The views that it asks.

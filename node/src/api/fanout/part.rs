@@ -77,17 +77,23 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
     }
 
     async fn all_parts(&self) -> Result<Vec<Q::Found>, Failed> {
-        let (wanted, none) = (self.q.wanted(), BTreeSet::new());
+        let (wanted, none) = (self.q.wanted(), &BTreeSet::new());
         // The views for all parts are chosen together. A view that fails later is replaced for its part alone.
-        let assigned = self.assign(wanted, &none, &self.fanout.health().ejector);
+        let assigned = self.assign(wanted, none, &self.fanout.health().ejector);
         let parts = match assigned {
-            Ok(mut parts) if parts.len() == 1 => return self.part(wanted, parts.pop(), &none, true).await,
+            Ok(mut parts) if parts.len() == 1 => return self.part(wanted, parts.pop(), none, true).await,
             Ok(parts) => parts,
             // No view serves some of the points now: the whole is one part, until one does.
-            Err(_) => return self.part(wanted, None, &none, true).await,
+            Err(_) => return self.part(wanted, None, none, true).await,
         };
         let wanted_of: Vec<Vec<Range>> = parts.iter().map(|p| within(wanted, p.range)).collect();
-        let asked = parts.into_iter().zip(&wanted_of).map(|(p, wanted)| self.part(wanted, Some(p), &none, true));
+        let asked = parts.into_iter().zip(&wanted_of).map(|(p, wanted)| async move {
+            // A view of this node may read on this thread, so requests to others leave first.
+            if self.fanout.node.as_ref() == Some(&p.view) {
+                tokio::task::yield_now().await;
+            }
+            self.part(wanted, Some(p), none, true).await
+        });
         Ok(try_join_all(asked).await?.into_iter().flatten().collect())
     }
 

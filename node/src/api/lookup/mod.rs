@@ -5,6 +5,7 @@ mod pieces;
 mod scan;
 mod term_cache;
 mod terms;
+mod traversals;
 
 pub use pieces::Estimates;
 pub use term_cache::{TermCache, text_bytes};

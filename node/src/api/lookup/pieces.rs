@@ -1,11 +1,14 @@
 //! Asks views for the pieces of a query, and for statistics.
 
 use super::Lookups;
+use super::traversals::{Neighbours, traverses};
 use crate::api::fanout::{Question, ranges_of};
 use crate::query::{BATCH_MAX, Pieces, Subjects};
 use crate::remote::view::{Asking, Views};
 use beam_wire::fact::Pattern;
-use beam_wire::message::query::{Estimate, Piece, PieceRows, Traffic, ViewEstimate, ViewPiece};
+use beam_wire::message::query::{
+    AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal, ViewEstimate, ViewPiece,
+};
 use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
 use foldhash::HashMap;
 use futures::future::BoxFuture;
@@ -57,6 +60,16 @@ impl<V: Views> Pieces for Lookups<'_, V> {
             let rows = Rows { at: self.at, piece, points, wanted, served, chunks_max };
             let answer = self.fanout.ask(&rows, self.deadline, &self.tally).await?;
             Ok(answer.complete.then_some(answer.found))
+        })
+    }
+
+    fn can_traverse(&self) -> bool {
+        self.fanout.views().table().iter().all(traverses)
+    }
+
+    fn traverse<'a>(&'a self, traversal: &'a Traversal) -> BoxFuture<'a, Result<Vec<AdjacencyLists>, CallError>> {
+        Box::pin(async move {
+            Ok(self.fanout.ask(&Neighbours::new(self.at, traversal), self.deadline, &self.tally).await?.found)
         })
     }
 

@@ -8,13 +8,14 @@ use super::explain::Measurements;
 use super::ids::{Id, Ids, UNBOUND};
 use super::memory::Memory;
 use super::operators::{Caches, Indexes};
+use super::traversal::Traversed;
 use crate::query::{Limits, Reads};
 use beam_wire::env::Env;
 use beam_wire::message::query::Wanted;
-use beam_wire::{TermId, Version};
+use beam_wire::{TermId, Version, codec};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 /// A query lets other tasks run after it has handled this many rows.
 const PAUSE_ROWS: usize = 32_768;
@@ -59,17 +60,20 @@ pub struct Context<'a> {
     pub is_piece: bool,
     /// No row is returned before all are found.
     pub reads_all: bool,
-    /// The most rows that were expected of a piece without keys.
+    /// The most rows that were expected or returned of a piece without keys.
     pub expected: AtomicUsize,
     pub statistics: Statistics,
     pub reads: Option<Mutex<Reads>>,
     pub caches: Caches,
     pub indexes: Indexes,
+    pub traversed: Traversed,
     pub measurements: Measurements,
     /// Facts that were read.
     pub facts: AtomicU64,
-    /// What the labels of new blank nodes begin with, and how many there are.
-    pub blank_prefix: String,
+    /// Of its text.
+    pub query_hash: [u8; 32],
+    blank_prefix: OnceLock<String>,
+    /// How many blank nodes it has made.
     pub blanks: AtomicU64,
     /// Bytes that were written to temporary files.
     pub spilled: AtomicUsize,
@@ -84,6 +88,7 @@ impl<'a> Context<'a> {
             reads: options.reads.take().map(Mutex::new),
             options,
             ids: Ids::new(data.dictionary(), memory.hold("its terms")),
+            traversed: Traversed::new(memory.hold("its adjacency lists")),
             memory,
             default_graphs,
             named_graphs,
@@ -95,7 +100,8 @@ impl<'a> Context<'a> {
             indexes: Indexes::default(),
             measurements: Measurements::default(),
             facts: AtomicU64::new(0),
-            blank_prefix: String::new(),
+            query_hash: [0; 32],
+            blank_prefix: OnceLock::new(),
             blanks: AtomicU64::new(0),
             spilled: AtomicUsize::new(0),
             worked: AtomicUsize::new(0),
@@ -123,10 +129,18 @@ impl<'a> Context<'a> {
         Ok(batch.filter(|row| is_kept(&terms[row])))
     }
 
+    /// What the labels of new blank nodes begin with.
+    pub fn blank_prefix(&self) -> &str {
+        self.blank_prefix.get_or_init(|| {
+            let seed =
+                self.options.version.map_or_else(|| self.options.env.random::<16>().into(), |at| codec::encode(&at));
+            format!("b{}", &blake3::keyed_hash(&self.query_hash, &seed).to_hex()[..24])
+        })
+    }
+
     /// Whether a term is, or contains, a blank node that the query has made.
     pub fn has_new_blank(&self, id: Id) -> bool {
-        let prefix = self.blank_prefix.as_bytes();
-        let has_it = |text: &[u8]| text.windows(prefix.len()).any(|part| part == prefix);
+        let has_it = |text: &[u8]| memchr::memmem::find(text, self.blank_prefix().as_bytes()).is_some();
         self.blanks.load(Relaxed) > 0 && self.ids.with_texts(|own| own.get(&id).is_some_and(|text| has_it(text)))
     }
 }

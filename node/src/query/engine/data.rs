@@ -76,6 +76,8 @@ pub struct Read {
     pub given: [bool; 3],
     /// Distinct, at least one.
     pub keys: Vec<[Id; 3]>,
+    /// Keys have an object, and its facts are read from the object space, in whatever partition their subjects are.
+    pub by_object: bool,
     /// Where.
     pub graphs: Graphs,
 }

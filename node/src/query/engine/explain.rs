@@ -8,6 +8,7 @@ use super::context::{Context, Cx, lock};
 use super::piece::Star;
 use super::plan::{Action, Join, Mode, Modifier, Node, Slot, Step, Triple};
 use super::texts::decode;
+use super::traversal::expected_steps;
 use crate::query::source::add_traffic;
 use async_fn_stream::try_fn_stream;
 use beam_wire::message::query::{Operator, Wanted};
@@ -19,12 +20,16 @@ use tokio::time::Instant;
 /// The number of the operator that reads statistics, and the terms of the result.
 const RESULT: usize = 0;
 
+const TRAVERSED: &str = "traversed: ";
+
 /// By the numbers of operators.
 #[derive(Default)]
 pub struct Measurements {
     operators: Mutex<HashMap<usize, Measured>>,
     /// The one that is at work.
     current: Mutex<usize>,
+    /// The steps for which a traversal was made.
+    traversed: Mutex<Bits>,
 }
 
 #[derive(Clone, Default)]
@@ -72,6 +77,10 @@ impl<'a> Context<'a> {
         }
     }
 
+    pub fn note_traversal(&self, steps: &Bits) {
+        *lock(&self.measurements.traversed) |= steps;
+    }
+
     /// Charges the calls so far to the operator that was at work, and returns that.
     fn switch_to(&self, number: usize) -> usize {
         let previous = std::mem::replace(&mut *lock(&self.measurements.current), number);
@@ -112,7 +121,8 @@ pub fn explain(cx: Cx<'_>, compiled: &Compiled, rows: u64, began: Instant) -> Re
         cx.measurements.update(RESULT, |result| (result.operator.rows, result.operator.time) = (rows, time));
     }
     let measured = lock(&cx.measurements.operators).clone();
-    let mut list = List { cx, names: &compiled.names, measured, operators: Vec::new() };
+    let traversed = lock(&cx.measurements.traversed).clone();
+    let mut list = List { cx, names: &compiled.names, measured, traversed, operators: Vec::new() };
     let place = if cx.data.dictionary().is_some() { "in a view" } else { "at the api node" };
     list.add(RESULT, 0, format!("result, computed {place}"), compiled.root.cost(cx, &Bits::default(), 1.0).rows);
     list.node(&compiled.root, 1, &Bits::default(), 1.0)?;
@@ -123,6 +133,7 @@ struct List<'a> {
     cx: Cx<'a>,
     names: &'a [String],
     measured: HashMap<usize, Measured>,
+    traversed: Bits,
     operators: Vec<Operator>,
 }
 
@@ -176,7 +187,11 @@ impl List<'_> {
                 }
                 None => {
                     let first = join.choose(self.cx, &pending, &bound, rows);
+                    if !self.traversed.contains(join.steps[first].number) {
+                        self.traversed |= &expected_steps(self.cx, join, first, &pending, &bound, rows)?;
+                    }
                     let star = Star::around(self.cx, join, first, &pending, &bound)?;
+                    let star = star.filter(|_| !self.traversed.contains(join.steps[first].number));
                     (first, star.map(|star| star.steps.without(first)).unwrap_or_default())
                 }
             };
@@ -187,7 +202,8 @@ impl List<'_> {
                 bound |= &join.steps[i].binds;
             }
             if !others.is_empty() {
-                let labels: Vec<&str> = self.operators[line..].iter().map(|part| &*part.label).collect();
+                let labels =
+                    Vec::from_iter(self.operators[line..].iter().map(|part| part.label.trim_start_matches(TRAVERSED)));
                 let label = format!("in views: {}", labels.join("\n"));
                 self.operators.truncate(line);
                 self.add(join.steps[first].number, depth, label, rows);
@@ -219,6 +235,7 @@ impl List<'_> {
             Action::Unpack { term, parts } => format!("?{} is <<( {} )>>", self.name(*term), text(parts)?),
         };
         let expected = step.cost(self.cx, bound, rows).rows;
+        let label = if self.traversed.contains(step.number) { format!("{TRAVERSED}{label}") } else { label };
         self.add(step.number, depth, label, expected);
         match &step.action {
             Action::Union(branches) => {

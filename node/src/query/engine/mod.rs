@@ -5,7 +5,7 @@
 //! [expressions](expression), for sorting, and for the [`output`].
 //!
 //! Facts come from [`Data`]. In a view these are its segments. In an api node it is [`Remote`], and patterns with the same subject are
-//! sent to the views as [pieces](piece).
+//! sent to the views as [pieces](piece). What is near a few nodes is fetched by a [`traversal`].
 //!
 //! All of it is one stream, which works only while it is polled, and pauses after a bounded amount of work. Dropping it ends the query.
 
@@ -28,6 +28,7 @@ mod remote;
 mod spill;
 mod table;
 mod texts;
+mod traversal;
 
 pub use context::Options;
 pub use data::{Data, Dictionary, Facts, Graphs, Indexed, Read};
@@ -39,5 +40,6 @@ pub use output::{CHUNK_BYTES, Event, Summary, execute};
 pub use piece::{ALL_SHARES, execute_piece, share_of};
 pub use remote::Remote;
 pub use texts::Texts;
+pub use traversal::{NEXT_STEP_WITHIN, NODES_MAX, TRANSITIONS_MAX, execute_traversal};
 
 type Result<T> = std::result::Result<T, super::QueryError>;

@@ -52,9 +52,8 @@ pub struct Summary {
 pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
     Box::pin(try_fn_stream(move |out| async move {
         let (graphs, wanted, began) = (graphs_of(&query.0, &options.limits.rights), options.wanted, options.env.now());
-        let seed = options.version.map_or_else(|| options.env.random::<16>().into(), |at| codec::encode(&at));
         let mut cx = Context::new(data, options, graphs);
-        cx.blank_prefix = format!("b{}", &blake3::keyed_hash(query.1.as_bytes(), &seed).to_hex()[..24]);
+        cx.query_hash = *query.1.as_bytes();
         let compiled = compile(&mut cx, &query.0).await?;
         let (cx, mut head, mut count) = (&cx, Some(compiled.shape.clone()).filter(|_| wanted == Wanted::Result), 0);
         let (vars, is_graph) = (compiled.columns.iter().copied().collect(), compiled.shape == Shape::Graph);
@@ -135,7 +134,7 @@ impl Encoder<'_> {
     }
 
     fn relabel(&mut self, term: Term) -> Term {
-        let (prefix, next) = (&self.cx.blank_prefix, self.labels.len());
+        let (prefix, next) = (self.cx.blank_prefix(), self.labels.len());
         match term {
             Term::Blank(label) if label.starts_with(prefix) => {
                 Term::Blank(format!("{prefix}x{:x}", self.labels.entry(label).or_insert(next)))

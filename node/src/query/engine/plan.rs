@@ -7,6 +7,7 @@ use super::data::Graphs;
 use super::expression::Expression;
 use super::ids::Id;
 use crate::query::expressions::Aggregate;
+use beam_wire::TermId;
 
 /// Turns rows that are given, the *seed*, into rows.
 pub enum Node {
@@ -219,6 +220,14 @@ impl Triple {
     /// Whether several graphs count as one, so that a triple may be found more than once.
     pub fn is_merged(&self) -> bool {
         self.graph.is_none() && self.graphs.listed().is_some_and(|graphs| graphs.len() > 1)
+    }
+
+    /// Its graph and its predicate, if it has one of each.
+    pub fn property(&self) -> Option<(TermId, Id)> {
+        match (self.graphs.listed(), self.graph.and_then(Slot::var), self.slots[1]) {
+            (Some([graph]), None, Slot::Constant(predicate)) => Some((*graph, predicate)),
+            _ => None,
+        }
     }
 
     pub fn vars(&self) -> Bits {

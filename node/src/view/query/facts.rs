@@ -93,6 +93,7 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn new(data: &'a ViewData, ids: &'a Ids<'a>, read: &'a Read) -> Result<Reader<'a>> {
         let order = match read.given {
+            _ if read.by_object => Order::Opsg,
             [false, true, _] => Order::Posg,
             [false, false, true] => Order::Opsg,
             _ => Order::Spog,
@@ -123,8 +124,8 @@ impl<'a> Reader<'a> {
     /// False if no key can have a row above the base. For many keys with one predicate, that is asked once.
     fn has_newer(&self) -> Result<bool> {
         let (snapshot, Read { given, keys, .. }) = (&self.data.snapshot, self.read);
-        if !snapshot.has_rows_above_base() || !given[1] || keys.len() < 4 || keys.iter().any(|key| key[1] != keys[0][1])
-        {
+        let has_one_predicate = || given[1] && keys.iter().all(|key| key[1] == keys[0][1]);
+        if !snapshot.has_rows_above_base() || self.order == Order::Opsg || keys.len() < 4 || !has_one_predicate() {
             return Ok(snapshot.has_rows_above_base());
         }
         let predicate = Key::prefix(&[self.ids.term_id(keys[0][1])?]);

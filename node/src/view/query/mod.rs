@@ -40,19 +40,19 @@ pub struct ViewData {
 }
 
 impl ViewData {
-    /// The caller has waited until the version is applied.
-    pub fn open(
-        service: ViewService,
-        at: Version,
-        range: Range,
-        [from, to]: [u64; 2],
-    ) -> std::result::Result<ViewData, CallError> {
+    /// All that the view holds. The caller has waited until the version is applied.
+    pub fn whole(service: ViewService, at: Version) -> std::result::Result<ViewData, CallError> {
         let snapshot = service.store.snapshot();
         let progress = snapshot.progress();
         check_version(at, progress.rules.as_ref().map(|rules| rules.epoch), progress.oldest, progress.applied)?;
-        let range = Some(range).filter(|range| service.held.ranges(Space::Subject) != [*range]);
         let base = snapshot.segments().last().cloned();
-        Ok(ViewData { service, snapshot, base, at, range, share: from..to })
+        Ok(ViewData { service, snapshot, base, at, range: None, share: ALL_SHARES })
+    }
+
+    /// Only the subjects of a range and a share.
+    pub fn only(self, range: Range, [from, to]: [u64; 2]) -> ViewData {
+        let range = Some(range).filter(|range| self.service.held.ranges(Space::Subject) != [*range]);
+        ViewData { range, share: from..to, ..self }
     }
 
     /// If the disk has failed, the view stops.

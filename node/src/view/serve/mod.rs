@@ -1,7 +1,7 @@
 //! Answers the calls of other nodes.
 //!
 //! [`serve`] takes a call, and picks the view of this node that can answer it best. The view's [`service`] answers it:
-//! [`queries`], [`lookups`] of facts and terms, [`verdicts`] of entries, and [`replication`] by rows or by [`image`]. `maintenance` answers with
+//! [`queries`], [`traversals`], [`lookups`] of facts and terms, [`verdicts`] of entries, and [`replication`] by rows or by [`image`]. `maintenance` answers with
 //! checksums.
 
 mod image;
@@ -10,6 +10,7 @@ mod lookups;
 mod queries;
 mod replication;
 pub mod service;
+mod traversals;
 mod verdicts;
 
 use super::lifecycle::instance::Instance;
@@ -18,7 +19,7 @@ use super::status::{SharedStatus, WATCH_EVERY, WATCH_PAUSE};
 use super::storage::HeldRanges;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
-use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan};
+use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
 use beam_wire::message::view::{
     Served, ViewBlock, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewRules, ViewState,
     ViewStatus, ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
@@ -129,6 +130,13 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
             let call: Handle<ViewPiece> = call.open()?;
             let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
             service.counted(Box::pin(service.clone().piece(call))).await
+        }
+        Kind::ViewTraverse => {
+            let call: Handle<ViewTraverse> = call.open()?;
+            let ViewTraverse { at, range, .. } = call.request;
+            let service =
+                best(instances, at, |held| held.covers(Space::Subject, &range) && held.covers(Space::Object, &range))?;
+            service.counted(Box::pin(service.clone().traverse(call))).await
         }
         Kind::ViewScan => {
             let call: Handle<ViewScan> = call.open()?;

@@ -5,7 +5,7 @@
 
 use super::inline;
 use super::service::ViewService;
-use crate::query::engine::{ALL_SHARES, Event, Options, execute, execute_piece};
+use crate::query::engine::{Event, Options, execute, execute_piece};
 use crate::query::{Limits, MEMORY_BYTES, QueryError, Rights, parse_cached};
 use crate::view::query::ViewData;
 use crate::view::refusal::Refusal;
@@ -94,7 +94,7 @@ impl ViewService {
         let query = if is_small { parse()? } else { Box::pin(self.read(parse)).await? };
         self.next_stage().await;
         let work = try_fn_stream(move |out| async move {
-            let data = ViewData::open(service, at, Range::ALL, [ALL_SHARES.start, ALL_SHARES.end])?;
+            let data = ViewData::whole(service, at)?;
             let mut events = execute(&query, &data, options);
             while let Some(event) = events.try_next().await? {
                 let chunk = match event {
@@ -147,15 +147,23 @@ impl ViewService {
         self.wait_for(at, call.deadline).await?;
         let (service, options) = (self.clone(), self.options(Limits::default()));
         let work = Box::pin(try_fn_stream(move |out| async move {
-            let data = ViewData::open(service, at, range, piece.share)?;
+            let data = ViewData::whole(service, at)?.only(range, piece.share);
             let mut chunks = execute_piece(&piece, &data, options);
             while let Some(rows) = chunks.try_next().await? {
                 out.emit(rows).await;
             }
             Ok(())
         }));
-        let mut slices = Slices::new(work, is_small);
-        while let Some(chunks) = slices.next(&self).await? {
+        self.send_all(&mut call, Slices::new(work, is_small)).await
+    }
+
+    /// Replies with all items of some work.
+    pub(super) async fn send_all<C: Call<Reply: Item>>(
+        &self,
+        call: &mut Handle<C>,
+        mut slices: Slices<C::Reply>,
+    ) -> Result<(), CallError> {
+        while let Some(chunks) = slices.next(self).await? {
             chunks.iter().try_for_each(|chunk| call.queue(chunk))?;
             call.flush().await?;
         }
@@ -193,7 +201,7 @@ impl ViewService {
         }
     }
 
-    fn options(&self, limits: Limits) -> Options {
+    pub(super) fn options(&self, limits: Limits) -> Options {
         let limits = Limits { pool: self.pool.clone(), ..limits };
         Options { spill: Some(self.store.directory().into()), ..Options::new(&self.env, limits) }
     }

@@ -223,7 +223,7 @@ impl<'a> Row<'a> {
 
     fn label(&self, operands: &'a [Code]) -> Option<String> {
         let [text, solution] = operands else {
-            return Some(format!("{}x{:x}", self.cx.blank_prefix, self.cx.blanks.fetch_add(1, Relaxed)));
+            return Some(format!("{}x{:x}", self.cx.blank_prefix(), self.cx.blanks.fetch_add(1, Relaxed)));
         };
         let (hash, solution) = (blake3::hash(self.evaluate(text)?.simple()?.as_bytes()), self.evaluate(solution)?);
         let TermRef::BlankNode(solution) = solution.term()? else { return None };

@@ -7,7 +7,7 @@ use crate::query::engine::context::{Cx, lock};
 use crate::query::engine::data::Indexed;
 use crate::query::engine::hash::ABSENT;
 use crate::query::engine::memory::Held;
-use crate::query::engine::plan::{Slot, Triple};
+use crate::query::engine::plan::Triple;
 use crate::query::engine::table::KeySet;
 use async_fn_stream::try_fn_stream;
 use foldhash::HashMap;
@@ -44,17 +44,13 @@ impl Indexes {
 
     pub fn get(&self, cx: Cx<'_>, triple: &Triple, batch: &Batch) -> Result<Option<Arc<Index>>> {
         let from = [0, 2].into_iter().find(|i| triple.slots[*i].var().is_some_and(|var| batch.get(var).is_some()));
-        let (Some(from), Slot::Constant(predicate), Some([graph]), None) =
-            (from, triple.slots[1], triple.graphs.listed(), triple.graph.and_then(Slot::var))
-        else {
-            return Ok(None);
-        };
+        let (Some(from), Some((graph, predicate))) = (from, triple.property()) else { return Ok(None) };
         let mut entries = lock(&self.0);
         let entry = entries.entry((triple.number, from)).or_default();
         entry.keys += batch.len;
         if entry.index.is_none() && entry.keys >= KEYS_MIN.max(2 * entry.asked) {
             entry.asked = entry.keys;
-            let facts = cx.data.indexed(predicate, graph, from == 2, entry.keys)?;
+            let facts = cx.data.indexed(predicate, &graph, from == 2, entry.keys)?;
             let bytes = |facts: &Indexed| facts.adjacency.bytes() + 64 * facts.changed.len();
             if let Some(facts) = facts.filter(|facts| cx.memory.can_spare(bytes(facts))) {
                 let (mut changed, mut held) = (KeySet::new(&Bits::from_iter([KEY])), cx.memory.hold("its indexes"));

@@ -10,6 +10,7 @@ use crate::query::engine::piece::Star;
 use crate::query::engine::plan::{Action, Join, Slot, Step};
 use crate::query::engine::table::Table;
 use crate::query::engine::texts::Slices;
+use crate::query::engine::traversal;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -41,13 +42,19 @@ impl Join {
             let mut stack = vec![Frame { rows, parts: Vec::new(), pending, input: None, returned: 0, is_scan: false }];
             while let (depth, Some(frame)) = (stack.len(), stack.last_mut()) {
                 if let Some(batch) = frame.parts.pop() {
-                    let next = self.advance(cx, batch, &frame.pending, &needed)?;
+                    let batch = batch.keep(&(&needed | &self.mentioned_by(&frame.pending)));
+                    let chosen = self.choose(cx, &frame.pending, &batch.vars(), batch.len as f64);
+                    if let Some(traversal) = traversal::plan(cx, self, chosen, &frame.pending, &batch)? {
+                        Box::pin(cx.traversed.fetch(cx, traversal)).await?;
+                    }
+                    let next = self.advance(cx, batch, chosen, &frame.pending, &needed)?;
                     stack.push(next);
                     continue;
                 }
                 if self.releases && depth == 2 && frame.is_scan && cx.ids.bytes() > cx.memory.max / 4 {
                     cx.caches.clear();
                     cx.indexes.clear();
+                    cx.traversed.clear()?;
                     cx.ids.release(constants)?;
                 }
                 let Some(batch) = frame.rows.try_next().await? else {
@@ -73,14 +80,20 @@ impl Join {
     }
 
     /// Begins the next step for a batch.
-    fn advance<'a>(&'a self, cx: Cx<'a>, batch: Batch, pending: &Bits, needed: &Bits) -> Result<Frame<'a>> {
-        let batch = batch.keep(&(needed | &self.mentioned_by(pending)));
-        let (bound, len) = (batch.vars(), batch.len);
-        let chosen = self.choose(cx, pending, &bound, len as f64);
-        let (step, star) = (&self.steps[chosen], Star::around(cx, self, chosen, pending, &bound)?);
+    fn advance<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        batch: Batch,
+        chosen: usize,
+        pending: &Bits,
+        needed: &Bits,
+    ) -> Result<Frame<'a>> {
+        let (bound, len, step) = (batch.vars(), batch.len, &self.steps[chosen]);
+        let is_traversed = matches!(&step.action, Action::Triple(triple) if cx.traversed.covers(triple, &batch));
+        let star = if is_traversed { None } else { Star::around(cx, self, chosen, pending, &bound)? };
         let pending = star.as_ref().map_or_else(|| pending.without(chosen), |star| pending - &star.steps);
         let needed = needed | &self.mentioned_by(&pending);
-        let is_scan = matches!(&step.action, Action::Triple(triple) if !triple.is_merged());
+        let is_scan = !is_traversed && matches!(&step.action, Action::Triple(triple) if !triple.is_merged());
         let (rows, input) = match star {
             Some(star) => {
                 star.steps

@@ -22,6 +22,9 @@ const GRAPHS_MAX: usize = 8;
 
 impl Triple {
     pub fn join<'a>(&'a self, cx: Cx<'a>, mut batch: Batch, needed: Bits) -> Rows<'a> {
+        if let Some(joined) = cx.traversed.join(self, &batch) {
+            return joined.keep(&needed).into_rows();
+        }
         later(async move {
             let Some(index) = cx.indexes.get(cx, self, &batch)? else { return Ok(self.join_read(cx, batch, needed)) };
             let changed = index.take_changed(self, &mut batch);
@@ -94,7 +97,7 @@ impl Triple {
             }
             _ => self.graphs.clone(),
         };
-        Ok(Read { given: self.slots.map(|slot| slot.is_given(&bound)), keys, graphs })
+        Ok(Read { given: self.slots.map(|slot| slot.is_given(&bound)), keys, by_object: false, graphs })
     }
 
     /// The values of `vars` in the facts of distinct keys.

@@ -1,0 +1,28 @@
+//! Traversals: how a query that touches few nodes gets their facts from several partitions in few round trips.
+//!
+//! Step by step, a join takes a round trip for each pattern, and a path for each hop. Instead, the api node [plans](plan) an
+//! [`automaton`] of the pending steps, and a view [runs](run) it: from a node to its neighbours, and on from all of these that it holds
+//! too. Only where a neighbour is in another partition does the api node ask again.
+//!
+//! Views return no rows, but the adjacency lists that they have read, and the query [keeps](traversed) them. The join then runs as
+//! always, and fetches whatever is missing. So a traversal may read too much or stop anywhere, and never changes a result.
+
+mod automaton;
+mod plan;
+mod run;
+mod traversed;
+
+pub use plan::{expected_steps, plan};
+pub use run::execute_traversal;
+pub use traversed::Traversed;
+
+use std::time::Duration;
+
+/// The nodes at which a traversal may begin or go on. For more, pieces are faster.
+pub const NODES_MAX: usize = if cfg!(test) { 12 } else { 1024 };
+
+/// How long a node polls for the next step of a traversal: a round trip in a rack, and what a view does meanwhile.
+pub const NEXT_STEP_WITHIN: Duration = Duration::from_micros(300);
+
+/// The size of an automaton.
+pub const TRANSITIONS_MAX: usize = 64;
