@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The ways take turns this often, so that a busy moment of the machine favours none. Figures are medians.
-const ROUNDS: usize = 3;
+const ROUNDS: usize = 9;
 /// Queries whose results are compared.
 const COMPARED: usize = 100;
 
@@ -26,10 +26,10 @@ pub struct Args {
     #[arg(long, value_name = "PATH")]
     oxigraph: Option<PathBuf>,
     /// Duration of each measurement
-    #[arg(long, default_value_t = 3, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3600))]
+    #[arg(long, default_value_t = 1, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3600))]
     seconds: u64,
     /// Queries in flight; over HTTP each has a connection
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 64], value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=256))]
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 32, 64, 256], value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=256))]
     in_flight: Vec<u16>,
     /// Rows of the large result
     #[arg(long, default_value_t = 300_000)]
@@ -73,11 +73,14 @@ async fn measure(env: &Env, args: &Args, ways: &[Way], queries: &[String]) -> Re
         figures.add_compared(name, by_way[0], unit, Some(("the SDK", by_way[1])), peer);
     };
     let time = Duration::from_secs(args.seconds);
+    let mut highest = vec![0.0; ways.len()];
     for in_flight in &args.in_flight {
         let [rates, p99] = medians(ways, async |way| way.rate(env, queries, *in_flight, time).await).await?;
+        highest.iter_mut().zip(&rates).for_each(|(highest, rate)| *highest = rate.max(*highest));
         add(format!("small queries, {in_flight} in flight"), "queries/s", rates);
         add(format!("their p99, {in_flight} in flight"), "us", p99);
     }
+    add("small queries, each way at its best".into(), "queries/s", highest);
     let query = format!("SELECT * {{ ?s ?p ?o }} LIMIT {}", args.rows);
     let large = async |way: &Way| {
         let (mut connection, began) = (way.connect().await?, env.now());

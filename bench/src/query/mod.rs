@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// A time is the median of so many runs after the first, or of fewer once they have taken `RUNS_WITHIN`.
-const RUNS: usize = 9;
+const RUNS: usize = 49;
 const RUNS_WITHIN: Duration = Duration::from_secs(1);
 
 #[derive(clap::Args)]
