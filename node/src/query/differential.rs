@@ -484,7 +484,7 @@ fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
 
 #[test]
 fn traversals_give_the_results_of_the_oracle_also_at_old_versions() {
-    // Each node has few neighbours, except the hub, whose list no traversal may fetch.
+    // Each node has few neighbours, except the hub, whose list is too long for a traversal.
     let graph = |step: usize| -> Dataset {
         let edge = |from: usize, predicate, to: usize| {
             let [from, to] = [from, to].map(|i| iri(&format!("n{}", i % 64)));

@@ -39,7 +39,7 @@ pub trait Source: Send + Sync {
     }
 }
 
-/// Views that run pieces of a query.
+/// Views that run pieces of a query, and traversals.
 pub trait Pieces: Send + Sync {
     /// The rows from all partitions of its subjects; none if they fill more than `chunks_max` replies. Its keys are numbered from 0.
     fn run<'a>(

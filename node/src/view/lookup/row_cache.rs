@@ -6,6 +6,8 @@
 //!
 //! The cache only changes how long a look-up takes, never what it finds. Its size is limited, and so is that of an
 //! entry.
+//!
+//! It serves look-ups, in term ids. Queries inside a view read local ids, which segments cache by themselves.
 
 use crate::view::storage::keys::{Key, LIVE_BYTES_MAX, Order};
 use beam_wire::{Fact, LogIndex};

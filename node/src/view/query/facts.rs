@@ -17,7 +17,7 @@ const FIRST_ROWS: usize = 256;
 const ROWS_MAX: usize = if cfg!(test) { 8 } else { 16_384 };
 const KEY_ROWS: usize = 8;
 
-/// More keys are those of a large query, and would push all others out of the cache of rows.
+/// More keys are those of a large query, and would push all others out of the segments' cache of rows.
 const CACHED_KEYS_MAX: usize = if cfg!(test) { 4 } else { 2048 };
 
 pub fn read<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {

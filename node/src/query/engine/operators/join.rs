@@ -42,12 +42,7 @@ impl Join {
             let mut stack = vec![Frame { rows, parts: Vec::new(), pending, input: None, returned: 0, is_scan: false }];
             while let (depth, Some(frame)) = (stack.len(), stack.last_mut()) {
                 if let Some(batch) = frame.parts.pop() {
-                    let batch = batch.keep(&(&needed | &self.mentioned_by(&frame.pending)));
-                    let chosen = self.choose(cx, &frame.pending, &batch.vars(), batch.len as f64);
-                    if let Some(traversal) = traversal::plan(cx, self, chosen, &frame.pending, &batch)? {
-                        Box::pin(cx.traversed.fetch(cx, traversal)).await?;
-                    }
-                    let next = self.advance(cx, batch, chosen, &frame.pending, &needed)?;
+                    let next = self.advance(cx, batch, &frame.pending, &needed).await?;
                     stack.push(next);
                     continue;
                 }
@@ -80,16 +75,17 @@ impl Join {
     }
 
     /// Begins the next step for a batch.
-    fn advance<'a>(
-        &'a self,
-        cx: Cx<'a>,
-        batch: Batch,
-        chosen: usize,
-        pending: &Bits,
-        needed: &Bits,
-    ) -> Result<Frame<'a>> {
-        let (bound, len, step) = (batch.vars(), batch.len, &self.steps[chosen]);
-        let is_traversed = matches!(&step.action, Action::Triple(triple) if cx.traversed.covers(triple, &batch));
+    async fn advance<'a>(&'a self, cx: Cx<'a>, batch: Batch, pending: &Bits, needed: &Bits) -> Result<Frame<'a>> {
+        let batch = batch.keep(&(needed | &self.mentioned_by(pending)));
+        let (bound, len) = (batch.vars(), batch.len);
+        let chosen = self.choose(cx, pending, &bound, len as f64);
+        let step = &self.steps[chosen];
+        let is_covered = || matches!(&step.action, Action::Triple(triple) if cx.traversed.covers(triple, &batch));
+        let mut is_traversed = is_covered();
+        if !is_traversed && let Some(traversal) = traversal::plan(cx, self, chosen, pending, &batch)? {
+            Box::pin(cx.traversed.fetch(cx, traversal)).await?;
+            is_traversed = is_covered();
+        }
         let star = if is_traversed { None } else { Star::around(cx, self, chosen, pending, &bound)? };
         let pending = star.as_ref().map_or_else(|| pending.without(chosen), |star| pending - &star.steps);
         let needed = needed | &self.mentioned_by(&pending);

@@ -16,10 +16,9 @@ const FACTS_MAX: f64 = NODES_MAX as f64 / 2.0;
 /// The rows from which a traversal begins.
 const ROWS_MAX: f64 = NODES_MAX as f64 / 4.0;
 
-/// A traversal that begins with the step that was chosen for some rows; none unless it is expected to save round trips.
+/// A traversal that begins with a step whose facts some rows lack; none unless it is expected to save round trips.
 pub fn plan(cx: Cx<'_>, join: &Join, chosen: usize, pending: &Bits, batch: &Batch) -> Result<Option<Traversal>> {
-    let is_covered = matches!(&join.steps[chosen].action, Action::Triple(triple) if cx.traversed.covers(triple, batch));
-    if cx.data.pieces().is_none() || is_covered || cx.traversed.has_ended() {
+    if cx.data.pieces().is_none() || cx.traversed.has_ended() {
         return Ok(None);
     }
     let Some(planner) = Planner::of(cx, join, chosen, pending, &batch.vars(), batch.len as f64)? else {
@@ -119,7 +118,7 @@ impl<'a> Planner<'a> {
         };
         let is_plain = |triple: &Triple| triple.property().is_some_and(|(graph, _)| graph == self.graph);
         let start = match action {
-            // A subject has few facts.
+            // By its subject if possible, which has few facts.
             Action::Triple(triple) if is_plain(triple) => (0..2).find_map(|end| {
                 let slot = triple.slots[2 * end];
                 Some((end, rows(slot)? * triple.fanout(self.cx, &slot.var().into_iter().collect())))
@@ -162,7 +161,7 @@ impl<'a> Planner<'a> {
                 self.transition(from, None, Some(triple), end == 1, Some(other))
             }
             (Action::Triple(triple), _) => self.transition(from, to, Some(triple), end == 1, None),
-            _ => Ok(()),
+            _ => unreachable!("other steps have no start"),
         }
     }
 
