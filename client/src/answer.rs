@@ -20,7 +20,8 @@ pub struct Answer {
     node: Name,
     version: Version,
     shape: Shape,
-    replies: Replies,
+    /// Boxed, because a result is moved through many futures.
+    replies: Box<Replies>,
     env: Env,
     deadline: Instant,
     ready: VecDeque<Row>,
@@ -91,7 +92,7 @@ impl Answer {
     pub(crate) async fn begin(
         node: Name,
         env: Env,
-        mut replies: Replies,
+        mut replies: Box<Replies>,
         deadline: Instant,
     ) -> Result<Answer, CallError> {
         let no_head = || CallError::elsewhere(Code::Internal, "the result has no head");

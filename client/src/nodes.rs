@@ -74,7 +74,7 @@ impl ApiNodes {
     pub fn order(
         &self,
         kind: Kind,
-        nodes: Vec<NodeAddress>,
+        mut nodes: Vec<NodeAddress>,
         preference: &[Name],
         now: Instant,
         random_below: &mut dyn FnMut(usize) -> usize,
@@ -85,24 +85,24 @@ impl ApiNodes {
         let too_old = |node: &NodeAddress| unknown_until(node).is_some_and(|until| *until > now);
         let ejected_until = |node: &NodeAddress| self.ejector.probe_at(&node.node).filter(|until| *until > elapsed);
         let last = |node: &NodeAddress| (too_old(node), ejected_until(node));
-        let mut left = nodes;
-        left.sort_by_key(|n| (last(n), rank(n).unwrap_or(usize::MAX), n.priority, n.node.clone()));
-        let mut order = Vec::with_capacity(left.len());
-        while let Some(first) = left.first() {
-            let same = |n: &&NodeAddress| (last(n), rank(n), n.priority) == (last(first), rank(first), first.priority);
-            let group: Vec<usize> = left.iter().take_while(same).map(|n| usize::from(n.weight)).collect();
-            order.push(left.remove(by_weight(&group, random_below)));
+        nodes.sort_by_key(|n| (last(n), rank(n).unwrap_or(usize::MAX), n.priority, n.node.clone()));
+        let class = |n: &NodeAddress| (last(n), rank(n), n.priority);
+        for group in nodes.chunk_by_mut(|a, b| class(a) == class(b)) {
+            for placed in 0..group.len() {
+                let left = &mut group[placed..];
+                let next = by_weight(left.iter().map(|node| usize::from(node.weight)), random_below);
+                left[..=next].rotate_right(1);
+            }
         }
-        order
+        nodes
     }
 }
 
 /// A random position: the higher its weight, the more likely. Weight 0 has a small chance (RFC 2782).
-fn by_weight(weights: &[usize], random_below: &mut dyn FnMut(usize) -> usize) -> usize {
-    let weight = |w: &usize| w * 16 + 1;
-    let mut ticket = random_below(weights.iter().map(weight).sum());
+fn by_weight(mut weights: impl Iterator<Item = usize> + Clone, random_below: &mut dyn FnMut(usize) -> usize) -> usize {
+    let weight = |w: usize| w * 16 + 1;
+    let mut ticket = random_below(weights.clone().map(weight).sum());
     weights
-        .iter()
         .position(|w| {
             let found = ticket < weight(w);
             ticket = ticket.saturating_sub(weight(w));
@@ -170,7 +170,7 @@ mod tests {
         let mut counts = [0; 3];
         let total = tickets.end;
         for ticket in tickets {
-            counts[by_weight(&[3, 1, 0], &mut |n| {
+            counts[by_weight([3, 1, 0].into_iter(), &mut |n| {
                 assert_eq!(n, total);
                 ticket
             })] += 1;

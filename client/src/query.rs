@@ -73,7 +73,8 @@ impl Client {
             .anywhere(C::KIND, Changes::Nothing, |peer, deadline| {
                 let env = self.env().clone();
                 Box::pin(async move {
-                    let replies = replies(peer.call(request, CallOptions { deadline: Some(deadline) }).await?);
+                    let replies =
+                        Box::new(replies(peer.call(request, CallOptions { deadline: Some(deadline) }).await?));
                     Answer::begin(peer.info().hello.name.clone(), env, replies, deadline).await
                 })
             })

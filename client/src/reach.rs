@@ -13,9 +13,10 @@ use beam_wire::message::Kind;
 use beam_wire::quic::{Lane, NodeAddress, Peer};
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Name, Role, TransactionId};
-use futures::future::BoxFuture;
-use futures::stream::{FuturesUnordered, StreamExt};
+use futures::future::{BoxFuture, FutureExt};
 use std::collections::{BTreeMap, VecDeque};
+use std::future::poll_fn;
+use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -84,7 +85,7 @@ impl Client {
         let deadline = self.deadline();
         let mut failures = Failures::none(changes);
         let mut pause = BETWEEN_ROUNDS;
-        let mut running = FuturesUnordered::new();
+        let mut running = Vec::new();
         let mut nodes: VecDeque<NodeAddress> = self.order(kind).into();
         // The nodes with a request in flight, in the order in which they were tried.
         let mut asked: VecDeque<Name> = VecDeque::new();
@@ -99,7 +100,7 @@ impl Client {
                             started += 1;
                             wake = env.now() + self.hedge_delay(&address.node, changes);
                             asked.push_back(address.node.clone());
-                            running.push(self.attempt(address, deadline, &call));
+                            running.push(Box::pin(self.attempt(address, deadline, &call)));
                         }
                         Err(later) => {
                             nodes.push_front(address);
@@ -126,7 +127,7 @@ impl Client {
             }
             let attempt = tokio::select! {
                 biased;
-                Some(attempt) = running.next(), if !running.is_empty() => attempt,
+                attempt = poll_fn(|cx| take_ended(&mut running, cx)) => attempt,
                 () = env.sleep_until(wake.min(deadline)) => continue,
             };
             let Attempt { node, sent, outcome, took } = attempt;
@@ -254,6 +255,17 @@ impl Client {
             _ => ClientError::Refused { node, error },
         }
     }
+}
+
+/// Removes an attempt that has ended. Mostly only one is running, for which `FuturesUnordered` would wake its task twice.
+fn take_ended<F: Future + Unpin>(running: &mut Vec<F>, cx: &mut Context<'_>) -> Poll<F::Output> {
+    for i in 0..running.len() {
+        if let Poll::Ready(ended) = running[i].poll_unpin(cx) {
+            running.remove(i);
+            return Poll::Ready(ended);
+        }
+    }
+    Poll::Pending
 }
 
 /// Whether an error shows that no attempt of the call can have changed data.

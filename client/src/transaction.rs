@@ -304,7 +304,7 @@ impl Transaction {
                 let (request, env) = (request.clone(), client.env().clone());
                 Box::pin(async move {
                     let replies = peer.call(&request, CallOptions { deadline: Some(deadline) }).await?;
-                    Answer::begin(peer.info().hello.name.clone(), env, Replies::Read(replies), deadline).await
+                    Answer::begin(peer.info().hello.name.clone(), env, Box::new(Replies::Read(replies)), deadline).await
                 })
             })
             .await?;
