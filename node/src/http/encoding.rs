@@ -6,7 +6,7 @@ use super::problem::Problem;
 use beam_wire::Code;
 use flate2::write::GzEncoder;
 use hyper::HeaderMap;
-use hyper::header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderValue, VARY};
+use hyper::header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderValue};
 use std::io::{self, Read, Write};
 
 /// Less fits into one packet anyway.
@@ -56,7 +56,6 @@ impl Coding {
 
     /// Names this coding in a response.
     pub fn label(self, mut response: Response) -> Response {
-        response.headers_mut().append(VARY, HeaderValue::from_static("Accept-Encoding"));
         if let Some((name, _)) = CODINGS.iter().find(|(_, coding)| *coding == self && self != Coding::Identity) {
             response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static(name));
         }

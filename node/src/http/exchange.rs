@@ -35,7 +35,7 @@ impl Exchange<'_> {
 
     /// The public URL of a path, which begins without a slash.
     pub fn url(&self, path: &str) -> String {
-        format!("{}/{path}", self.base.trim_end_matches('/'))
+        [self.base.trim_end_matches('/'), path].join("/")
     }
 
     /// The caller's time limit, or a shorter one that the request names.

@@ -180,7 +180,7 @@ impl Gateway {
             .keep_until(self.client.env().now() + 2 * if route == Route::Store { transfer_timeout } else { timeout });
         let mut parameters = Parameters::default();
         parameters.add(head.uri.query().unwrap_or_default().as_bytes())?;
-        let exchange = Exchange {
+        let mut exchange = Exchange {
             cluster: &self.client,
             parsers: &self.parsers,
             head,
@@ -189,7 +189,7 @@ impl Gateway {
             base: self.site.url.as_ref().unwrap_or(&own).as_str(),
         };
         match route {
-            Route::Sparql => sparql::serve(exchange, body).await,
+            Route::Sparql => sparql::serve(&mut exchange, body).await,
             Route::Store => Box::pin(store::serve(exchange, body)).await,
             Route::Metrics => Box::pin(self.monitor.prometheus(&exchange, self.site.tls.as_deref())).await,
             _ => Box::pin(page::api(exchange, body, &self.monitor, self.controls.as_ref())).await,

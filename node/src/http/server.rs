@@ -5,6 +5,7 @@ use super::tls::Tls;
 use super::tokens::Credential;
 use beam_wire::env::{Env, Task};
 use futures::future::{BoxFuture, FutureExt, NeverError};
+use futures::stream::FuturesUnordered;
 use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, BodyStream, StreamBody};
 use hyper::body::{Body, Incoming};
@@ -172,10 +173,17 @@ impl Serving {
         let mut builder = auto::Builder::new(Spawner(self.env.clone()));
         builder.http2().max_header_list_size(HEADER_BYTES_MAX);
         let mut speaking = pin!(builder.serve_connection(TokioIo::new(stream), service));
+        let closing = async {
+            tokio::select! { biased;
+                () = connection.expired(&self.env) => {}
+                _ = self.stop.changed() => {}
+            }
+        };
+        // In a set, it is only polled after its own events, and not at each step of a request.
+        let mut closing = FuturesUnordered::from_iter([closing]);
         tokio::select! { biased;
             ended = &mut speaking => return ended.map_err(io::Error::other),
-            () = connection.expired(&self.env) => {}
-            _ = self.stop.changed() => {}
+            _ = futures::StreamExt::next(&mut closing) => {}
         }
         speaking.as_mut().graceful_shutdown();
         self.env.timeout(CLOSE_WITHIN, speaking).await?.map_err(io::Error::other)

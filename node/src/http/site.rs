@@ -84,13 +84,14 @@ pub(super) fn preflight() -> Response {
     response
 }
 
-/// Adds what browsers must know of every response: it is data, unless it says otherwise, and which other page may read it.
+/// Adds what browsers and caches must know of every response: that it is data unless it says otherwise, on which headers it may
+/// depend, and which other page may read it.
 pub(super) fn protect(headers: &mut HeaderMap, allowed_origin: Option<HeaderValue>) {
     let value = HeaderValue::from_static;
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, value("nosniff"));
     headers.entry(header::CONTENT_SECURITY_POLICY).or_insert(value("default-src 'none'; frame-ancestors 'none'"));
     headers.entry(header::CACHE_CONTROL).or_insert(value("no-store"));
-    headers.append(header::VARY, value("Origin"));
+    headers.insert(header::VARY, value("Accept, Accept-Encoding, Beam-At, Beam-Session, Origin"));
     if let Some(origin) = allowed_origin {
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         headers.insert(

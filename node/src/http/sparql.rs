@@ -11,27 +11,35 @@ use crate::query::{Request, decode, parse_query, parse_update};
 use beam_client::{ClientError, Dataset, Scope, Statement};
 use beam_wire::{ClientRole, Code};
 use futures::TryStreamExt;
-use hyper::{Method, StatusCode};
+use hyper::header::CONTENT_TYPE;
+use hyper::{HeaderMap, Method, StatusCode};
 use serde_json::json;
 
 /// A query or an update travels in one frame.
 const TEXT_BYTES_MAX: u64 = 1_000_000;
 
+/// The media types of bodies, and the parameters that they stand for.
+const BODIES: [(&str, Option<&str>); 3] = [
+    ("application/sparql-query", Some("query")),
+    ("application/sparql-update", Some("update")),
+    ("application/x-www-form-urlencoded", None),
+];
+
 /// Functions whose results do not depend on the version alone.
 const VOLATILE: [&str; 4] = ["now", "rand", "uuid", "struuid"];
 
 /// Answers a request to the SPARQL endpoint.
-pub async fn serve(mut exchange: Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
+pub async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let slot = exchange.caller.enter()?;
     match exchange.head.method {
         Method::GET | Method::HEAD => {}
-        Method::POST => read_body(&mut exchange, body).await?,
+        Method::POST => read_body(exchange, body).await?,
         _ => return Err(Problem::method("GET, HEAD, POST")),
     }
     let is_post = exchange.head.method == Method::POST;
-    match operation(&exchange)? {
-        Some((Request::Query, text)) => query(&exchange, text, slot).await,
-        Some((Request::Update, text)) if is_post => Box::pin(update(&exchange, text)).await,
+    match operation(exchange)? {
+        Some((Request::Query, text)) => query(exchange, text, slot).await,
+        Some((Request::Update, text)) if is_post => Box::pin(update(exchange, text)).await,
         Some((Request::Update, _)) => Err(Problem::method("POST")),
         None if is_post => Err(no_operation()),
         None => description::respond(&exchange.head.headers, &exchange.url("sparql")),
@@ -48,22 +56,7 @@ pub async fn check(mut exchange: Exchange<'_>, body: Incoming) -> Result<Respons
 
 /// Adds the body to the parameters.
 async fn read_body(exchange: &mut Exchange<'_>, body: Incoming) -> Result<(), Problem> {
-    let media_type = body::media_type(&exchange.head.headers);
-    let parameter = match media_type.as_ref().map(mime::Mime::essence_str) {
-        Some("application/sparql-query") => Some("query"),
-        Some("application/sparql-update") => Some("update"),
-        Some("application/x-www-form-urlencoded") => None,
-        _ => {
-            let types = "application/sparql-query, application/sparql-update or application/x-www-form-urlencoded";
-            return Err(Problem::media_type(format!("Content-Type must be {types}. RDF goes to /store")));
-        }
-    };
-    let charset = media_type.as_ref().and_then(|media_type| media_type.get_param(mime::CHARSET));
-    if let Some(charset) = charset
-        .filter(|charset| parameter.is_some() && !["utf-8", "utf8", "us-ascii"].iter().any(|name| charset == name))
-    {
-        return Err(Problem::media_type(format!("SPARQL must be sent as UTF-8, not as {charset}")));
-    }
+    let parameter = parameter_of(&exchange.head.headers)?;
     // A form may have three bytes for each one of the text.
     let bytes = TEXT_BYTES_MAX * if parameter.is_some() { 1 } else { 3 };
     let limit =
@@ -75,6 +68,25 @@ async fn read_body(exchange: &mut Exchange<'_>, body: Incoming) -> Result<(), Pr
     let not_text = |line| Problem::invalid(format!("line {line}: this is not UTF-8 text. Send it as UTF-8"));
     exchange.parameters.push(parameter, decode(content).map_err(not_text)?);
     Ok(())
+}
+
+/// The parameter whose value the body is; none if it is a form.
+fn parameter_of(headers: &HeaderMap) -> Result<Option<&'static str>, Problem> {
+    let find = |name: &str| BODIES.iter().find(|(known, _)| *known == name).map(|(_, parameter)| *parameter);
+    if let Some(parameter) = header(headers, CONTENT_TYPE).and_then(find) {
+        return Ok(parameter);
+    }
+    let media_type = body::media_type(headers);
+    let Some(parameter) = media_type.as_ref().map(mime::Mime::essence_str).and_then(find) else {
+        let types = "application/sparql-query, application/sparql-update or application/x-www-form-urlencoded";
+        return Err(Problem::media_type(format!("Content-Type must be {types}. RDF goes to /store")));
+    };
+    match media_type.as_ref().and_then(|media_type| media_type.get_param(mime::CHARSET)) {
+        Some(charset) if parameter.is_some() && !["utf-8", "utf8", "us-ascii"].iter().any(|name| charset == *name) => {
+            Err(Problem::media_type(format!("SPARQL must be sent as UTF-8, not as {charset}")))
+        }
+        _ => Ok(parameter),
+    }
 }
 
 fn operation<'e>(exchange: &'e Exchange<'_>) -> Result<Option<(Request, &'e str)>, Problem> {
@@ -99,7 +111,7 @@ async fn query(exchange: &Exchange<'_>, text: &str, slot: Slot) -> Result<Respon
     }
     let answer = match exchange.client()?.query_statement(&statement, reading.position).await {
         Ok(answer) => answer,
-        Err(error) => return Err(explain(exchange, Request::Query, text, error).await),
+        Err(error) => return Err(Box::pin(explain(exchange, Request::Query, text, error)).await),
     };
     let version = answer.version();
     Ok(reading.label(results::respond(&exchange.head.headers, answer, slot).await?, version))
@@ -144,8 +156,8 @@ fn statement(exchange: &Exchange<'_>, text: &str, default: &'static str, named: 
 
 /// The same words in a string or a name count, too: that only costs caching.
 fn is_volatile(text: &str) -> bool {
-    text.split(|c: char| !c.is_ascii_alphabetic())
-        .any(|word| VOLATILE.iter().any(|name| word.eq_ignore_ascii_case(name)))
+    let mut words = text.as_bytes().split(|byte| !byte.is_ascii_alphabetic());
+    words.any(|word| VOLATILE.iter().any(|name| word.eq_ignore_ascii_case(name.as_bytes())))
 }
 
 /// Adds the place to an error of syntax. Valid texts are parsed by api nodes only.

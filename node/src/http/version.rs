@@ -5,12 +5,15 @@ use super::exchange::Exchange;
 use super::problem::Problem;
 use beam_wire::{Epoch, LogIndex, Position, Version};
 use hyper::StatusCode;
-use hyper::header::{ACCEPT, CACHE_CONTROL, ETAG, HeaderName, HeaderValue, IF_NONE_MATCH, VARY};
+use hyper::header::{ACCEPT, CACHE_CONTROL, ETAG, HeaderName, HeaderValue, IF_NONE_MATCH};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 const AT: HeaderName = HeaderName::from_static("beam-at");
 const SESSION: HeaderName = HeaderName::from_static("beam-session");
 const VERSION: HeaderName = HeaderName::from_static("beam-version");
+
+/// ETags are weak: codings differ, and so may the rows that a LIMIT without ORDER BY takes.
+const WEAK: &str = "W/";
 
 /// The newest version that the client has read or written, if it says so.
 #[derive(Clone, Copy)]
@@ -73,7 +76,8 @@ impl Reading {
         let (Some(known), Some(variant)) = (known, self.variant) else { return Ok(None) };
         let version = resolve(exchange, self.position).await?;
         let current = tag(version, variant);
-        let has_it = known.split(',').any(|known| known.trim().trim_start_matches("W/") == current);
+        let has_it =
+            known.split(',').any(|known| known.trim().trim_start_matches(WEAK) == current.trim_start_matches(WEAK));
         Ok(has_it.then(|| self.label(empty(StatusCode::NOT_MODIFIED), version)))
     }
 
@@ -81,8 +85,7 @@ impl Reading {
     pub fn label(&self, response: Response, version: Version) -> Response {
         let mut response = self.session.label(response, version);
         let headers = response.headers_mut();
-        // Weak: codings differ, and so may the rows that a LIMIT without ORDER BY takes.
-        headers.insert(ETAG, value(format!("W/{}", tag(version, self.variant.unwrap_or_default()))));
+        headers.insert(ETAG, value(tag(version, self.variant.unwrap_or_default())));
         let caching = match self.position {
             _ if self.variant.is_none() => "no-store",
             _ if self.is_private => "private, no-cache",
@@ -90,14 +93,14 @@ impl Reading {
             _ => "no-cache",
         };
         headers.insert(CACHE_CONTROL, HeaderValue::from_static(caching));
-        headers.append(VARY, HeaderValue::from_static("Accept, Beam-At, Beam-Session"));
         response
     }
 }
 
 /// The version that a position means now.
 pub async fn resolve(exchange: &Exchange<'_>, position: Position) -> Result<Version, Problem> {
-    Ok(exchange.client()?.query_all("ASK {}", position).await?.version)
+    // Few requests need it, and all would have room for it.
+    Ok(Box::pin(exchange.client()?.query_all("ASK {}", position)).await?.version)
 }
 
 fn parse(text: &str) -> Option<Version> {
@@ -106,7 +109,7 @@ fn parse(text: &str) -> Option<Version> {
 }
 
 fn tag(version: Version, variant: u64) -> String {
-    format!("\"{version}-{variant:x}\"")
+    format!("{WEAK}\"{version}-{variant:x}\"")
 }
 
 fn value(text: String) -> HeaderValue {

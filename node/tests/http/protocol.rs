@@ -15,6 +15,11 @@ fn versions_can_be_read_again_and_cached() {
     assert_eq!(read.header("beam-version"), version);
     let again = || beam.query(VALUES).header("if-none-match", read.header("etag"));
     assert_eq!(again().expect(304).header("etag"), read.header("etag"));
+    assert!(read.header("etag").starts_with("W/\""));
+    beam.query(VALUES).header("if-none-match", &read.header("etag")[2..]).expect(304);
+    for response in [&read, &again().expect(304)] {
+        assert_eq!(response.header("vary"), "Accept, Accept-Encoding, Beam-At, Beam-Session, Origin");
+    }
     assert_eq!(again().rows(), "1", "another format has another ETag");
 
     let second =
@@ -48,6 +53,8 @@ fn invalid_requests_are_explained_and_change_nothing() {
     beam.post("/sparql", "application/x-www-form-urlencoded", "update=INSERT DATA{<urn:a><urn:p>'%E9'}")
         .refused(400, "UTF-8");
     beam.post("/sparql", "application/x-www-form-urlencoded", VALUES).refused(400, "application/sparql-query");
+    beam.post("/sparql", "text/plain", VALUES).refused(415, "application/sparql-query");
+    beam.post("/sparql", "application/sparql-query; charset=UTF-16", VALUES).refused(415, "as UTF-8");
     beam.post("/sparql?using-graph-uri=urn:g", "application/sparql-update", "MOVE DEFAULT TO <urn:h>")
         .refused(400, "MOVE");
     beam.update(&format!("INSERT DATA {{ {} }}", numbers(40_000))).refused(413, "/store");
