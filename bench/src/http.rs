@@ -13,8 +13,10 @@ use futures::future::try_join_all;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The ways take turns this often, so that a busy moment of the machine favours none. Figures are medians.
-const ROUNDS: usize = 9;
+/// The ways and the numbers in flight take short turns, so that a busy second of the machine favours none. Figures are medians.
+const TURN: Duration = Duration::from_millis(200);
+/// How often each way fetches the large result.
+const LARGE_TURNS: u16 = 9;
 /// Queries whose results are compared.
 const COMPARED: usize = 100;
 
@@ -25,11 +27,11 @@ pub struct Args {
     /// Also measure oxigraph's server: the path of its binary
     #[arg(long, value_name = "PATH")]
     oxigraph: Option<PathBuf>,
-    /// Duration of each measurement
-    #[arg(long, default_value_t = 1, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=3600))]
-    seconds: u64,
+    /// How often each way is measured with each number in flight, for 0.2 s
+    #[arg(long, default_value_t = 49, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    turns: u16,
     /// Queries in flight; over HTTP each has a connection
-    #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 32, 64, 256], value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=256))]
+    #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 32, 64, 128, 256], value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=256))]
     in_flight: Vec<u16>,
     /// Rows of the large result
     #[arg(long, default_value_t = 300_000)]
@@ -72,13 +74,14 @@ async fn measure(env: &Env, args: &Args, ways: &[Way], queries: &[String]) -> Re
         let peer = by_way.get(2).map(|value| ("oxigraph", *value));
         figures.add_compared(name, by_way[0], unit, Some(("the SDK", by_way[1])), peer);
     };
-    let time = Duration::from_secs(args.seconds);
     let mut highest = vec![0.0; ways.len()];
-    for in_flight in &args.in_flight {
-        let [rates, p99] = medians(ways, async |way| way.rate(env, queries, *in_flight, time).await).await?;
-        highest.iter_mut().zip(&rates).for_each(|(highest, rate)| *highest = rate.max(*highest));
-        add(format!("small queries, {in_flight} in flight"), "queries/s", rates);
-        add(format!("their p99, {in_flight} in flight"), "us", p99);
+    let small = async |(in_flight, way): &(u16, &Way)| way.rate(env, queries, *in_flight, TURN).await;
+    let cases: Vec<_> = args.in_flight.iter().flat_map(|count| ways.iter().map(|way| (*count, way))).collect();
+    let [rates, p99] = medians(&cases, args.turns, small).await?;
+    for ((in_flight, rates), p99) in args.in_flight.iter().zip(rates.chunks(ways.len())).zip(p99.chunks(ways.len())) {
+        highest.iter_mut().zip(rates).for_each(|(highest, rate)| *highest = rate.max(*highest));
+        add(format!("small queries, {in_flight} in flight"), "queries/s", rates.into());
+        add(format!("their p99, {in_flight} in flight"), "us", p99.into());
     }
     add("small queries, each way at its best".into(), "queries/s", highest);
     let query = format!("SELECT * {{ ?s ?p ?o }} LIMIT {}", args.rows);
@@ -86,26 +89,27 @@ async fn measure(env: &Env, args: &Args, ways: &[Way], queries: &[String]) -> Re
         let (mut connection, began) = (way.connect().await?, env.now());
         Ok([connection.ask(&query).await?.len() as f64 / 1e6 / (env.now() - began).as_secs_f64()])
     };
-    let [rates] = medians(ways, large).await?;
+    let [rates] = medians(ways, LARGE_TURNS, large).await?;
     add(format!("a result of {} rows", args.rows), "MB/s", rates);
     Ok(figures)
 }
 
-/// For each figure of a measurement, its median on each way.
-async fn medians<const N: usize>(
-    ways: &[Way],
-    measure: impl AsyncFn(&Way) -> Result<[f64; N]>,
+/// For each figure of a measurement, its median in each case.
+async fn medians<C, const N: usize>(
+    cases: &[C],
+    turns: u16,
+    measure: impl AsyncFn(&C) -> Result<[f64; N]>,
 ) -> Result<[Vec<f64>; N]> {
-    let mut measured = vec![Vec::new(); ways.len()];
-    for _ in 0..ROUNDS {
-        for (way, rounds) in ways.iter().zip(&mut measured) {
-            rounds.push(measure(way).await?);
+    let mut measured = vec![Vec::new(); cases.len()];
+    for _ in 0..turns {
+        for (case, rounds) in cases.iter().zip(&mut measured) {
+            rounds.push(measure(case).await?);
         }
     }
     Ok(std::array::from_fn(|figure| {
         let median = |rounds: &mut Vec<[f64; N]>| {
             rounds.sort_by(|a, b| a[figure].total_cmp(&b[figure]));
-            rounds[ROUNDS / 2][figure]
+            rounds[rounds.len() / 2][figure]
         };
         measured.iter_mut().map(median).collect()
     }))

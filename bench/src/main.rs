@@ -36,6 +36,7 @@ mod facts;
 mod figures;
 mod hedge;
 mod http;
+mod http_client;
 mod load;
 mod loaded;
 mod overload;

@@ -1,6 +1,7 @@
 //! The ways in which a query gets to its server.
 
-use anyhow::{Result, bail, ensure};
+use crate::http_client::HttpClient;
+use anyhow::{Result, ensure};
 use beam_client::{Client, Position};
 use beam_node::rdf::read::{Format, Quad, open};
 use beam_node::rdf::write::{RowFormat, Rows, Triples, boolean};
@@ -9,11 +10,9 @@ use beam_wire::env::Env;
 use beam_wire::message::api::Shape;
 use bytes::Bytes;
 use futures::future::try_join_all;
+use futures::stream::{FuturesUnordered, TryStreamExt};
 use hdrhistogram::Histogram;
-use http_body_util::BodyExt;
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use std::cell::RefCell;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -21,6 +20,8 @@ use tokio::net::TcpStream;
 
 /// Every so manyth fact of the file gives a query.
 const SAMPLE_EVERY: usize = 97;
+/// A rate is measured after this time, in which the server accepts the connections and its queues fill.
+const RAMP_UP: Duration = Duration::from_millis(50);
 
 pub enum Way {
     /// To this path of a server.
@@ -30,7 +31,7 @@ pub enum Way {
 
 /// For one query at a time.
 pub enum Connection {
-    Http(http1::SendRequest<String>, Box<http1::Connection<TokioIo<TcpStream>, String>>, &'static str),
+    Http(HttpClient<TcpStream>),
     Sdk(Client),
 }
 
@@ -50,18 +51,23 @@ impl Way {
     /// Queries a second, and their p99 in microseconds.
     pub async fn rate(&self, env: &Env, queries: &[String], in_flight: u16, time: Duration) -> Result<[f64; 2]> {
         let connections = try_join_all((0..in_flight).map(|_| self.connect())).await?;
-        let began = env.now();
+        let (began, latency_us) = (env.now(), RefCell::new(Histogram::<u64>::new(3)?));
+        let measured = began + RAMP_UP..began + RAMP_UP + time;
         let asking = connections.into_iter().map(async |mut connection| {
-            let mut latency_us = Histogram::<u64>::new(3)?;
-            while env.now() < began + time {
-                let sent = env.now();
+            let (mut sent, mut answered) = (env.now(), 0_u32);
+            while sent < measured.end {
                 connection.ask(&queries[env.random_below(queries.len())]).await?;
-                latency_us.record((env.now() - sent).as_micros() as u64)?;
+                let now = env.now();
+                if now >= measured.start {
+                    latency_us.borrow_mut().record((now - sent).as_micros() as u64)?;
+                }
+                (sent, answered) = (now, answered + u32::from(measured.contains(&now)));
             }
-            anyhow::Ok(latency_us)
+            anyhow::Ok(answered)
         });
-        let latency_us: Histogram<u64> = try_join_all(asking).await?.into_iter().sum();
-        Ok([latency_us.len() as f64 / (env.now() - began).as_secs_f64(), latency_us.value_at_percentile(99.0) as f64])
+        let answered: Vec<u32> = asking.collect::<FuturesUnordered<_>>().try_collect().await?;
+        let rate = f64::from(answered.into_iter().sum::<u32>()) / time.as_secs_f64();
+        Ok([rate, latency_us.into_inner().value_at_percentile(99.0) as f64])
     }
 
     pub async fn connect(&self) -> Result<Connection> {
@@ -69,8 +75,7 @@ impl Way {
             Way::Http(address, path) => {
                 let socket = TcpStream::connect(address).await?;
                 socket.set_nodelay(true)?;
-                let (sender, driver) = http1::handshake(TokioIo::new(socket)).await?;
-                Ok(Connection::Http(sender, Box::new(driver), path))
+                Ok(Connection::Http(HttpClient::new(socket, path)))
             }
             Way::Sdk(client) => Ok(Connection::Sdk(client.clone())),
         }
@@ -86,10 +91,7 @@ impl Connection {
     /// The result as JSON or TSV, or a graph as N-Triples.
     pub async fn ask_as(&mut self, query: &str, format: RowFormat) -> Result<Bytes> {
         match self {
-            Connection::Http(sender, driver, path) => tokio::select! { biased;
-                answer = post(sender, path, query, format) => answer,
-                ended = driver => bail!("the server has closed the connection: {ended:?}"),
-            },
+            Connection::Http(client) => client.query(query, media_type(query, format)).await,
             Connection::Sdk(client) => {
                 let mut answer = client.query(query, Position::Recent).await?;
                 if let Some(value) = answer.boolean() {
@@ -112,24 +114,13 @@ impl Connection {
     }
 }
 
-async fn post(sender: &mut http1::SendRequest<String>, path: &str, query: &str, format: RowFormat) -> Result<Bytes> {
-    let is_graph = query.split_whitespace().any(|word| ["CONSTRUCT", "DESCRIBE"].contains(&word));
-    let accepted = match format {
+fn media_type(query: &str, format: RowFormat) -> &'static str {
+    let is_graph = query.split_ascii_whitespace().any(|word| ["CONSTRUCT", "DESCRIBE"].contains(&word));
+    match format {
         _ if is_graph => "application/n-triples",
         RowFormat::Tsv => "text/tab-separated-values",
         _ => "application/sparql-results+json",
-    };
-    // Virtuoso 7.2.5 never answers a query that is the body itself.
-    let form = format!("query={}", utf8_percent_encode(query, NON_ALPHANUMERIC));
-    let request = hyper::Request::post(path)
-        .header("host", "localhost")
-        .header("content-type", "application/x-www-form-urlencoded")
-        .header("accept", accepted);
-    sender.ready().await?;
-    let (head, body) = sender.send_request(request.body(form)?).await?.into_parts();
-    let body = body.collect().await?.to_bytes();
-    ensure!(head.status.is_success(), "{}: {}", head.status, String::from_utf8_lossy(&body));
-    Ok(body)
+    }
 }
 
 /// Look-ups of one property of one subject, all over the file.

@@ -22,6 +22,7 @@ use std::time::Duration;
 /// A time is the median of so many runs after the first, or of fewer once they have taken `RUNS_WITHIN`.
 const RUNS: usize = 49;
 const RUNS_WITHIN: Duration = Duration::from_secs(1);
+const WORDING_RUNS_MIN: usize = 3;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -92,8 +93,8 @@ pub fn run(args: Args) -> Result<Figures> {
                 let timed = time_all(&way, &queries).await?;
                 compare(&queries, &timed, &baselines, &mut figures);
                 small(&beam, &way, &lookups, &mut figures).await?;
-                for (query, timed) in queries.iter().zip(&timed).filter(|_| args.variants > 0) {
-                    let spread = spread(&way, query, timed, args.variants).await?;
+                for query in queries.iter().filter(|_| args.variants > 0) {
+                    let spread = spread(&way, query, args.variants).await?;
                     figures.add(format!("{}, worst wording", query.name), spread, "x the best");
                 }
                 anyhow::Ok(())
@@ -129,21 +130,29 @@ fn read_queries(directory: &Path) -> Result<Vec<Query>> {
 async fn time_all(way: &Way, queries: &[Query]) -> Result<Vec<Timed>> {
     let mut timed = Vec::new();
     for query in queries {
-        timed.push(time(way, &query.text, RUNS).await.with_context(|| query.name.clone())?);
+        timed.extend(time(way, &[&query.text], 1).await.with_context(|| query.name.clone())?);
         eprintln!("{}: {:.1} ms", query.name, timed[timed.len() - 1].ms);
     }
     Ok(timed)
 }
 
-async fn time(way: &Way, query: &str, runs: usize) -> Result<Timed> {
-    let mut connection = way.connect().await?;
-    let (result, began, mut times) = (connection.ask(query).await?, now(), Vec::new());
-    while times.is_empty() || times.len() < runs && began.elapsed() < RUNS_WITHIN {
-        let sent = now();
-        connection.ask_as(query, RowFormat::Tsv).await?;
-        times.push(sent.elapsed());
+/// The queries take turns, so that a busy moment of the machine favours none.
+async fn time(way: &Way, queries: &[&String], runs_min: usize) -> Result<Vec<Timed>> {
+    let (mut connection, mut results) = (way.connect().await?, Vec::new());
+    for query in queries {
+        results.push(connection.ask(query).await.with_context(|| query.to_string())?);
     }
-    Ok(Timed { ms: median_ms(times), content: Content::of(query, &result)? })
+    let (began, mut times) = (now(), vec![Vec::new(); queries.len()]);
+    for _ in (0..RUNS).take_while(|run| *run < runs_min || began.elapsed() < RUNS_WITHIN) {
+        for (query, times) in queries.iter().zip(&mut times) {
+            let sent = now();
+            connection.ask_as(query, RowFormat::Tsv).await?;
+            times.push(sent.elapsed());
+        }
+    }
+    let timed =
+        |(i, times): (usize, _)| Ok(Timed { ms: median_ms(times), content: Content::of(queries[i], &results[i])? });
+    times.into_iter().enumerate().map(timed).collect()
 }
 
 fn median_ms(mut times: Vec<Duration>) -> f64 {
@@ -201,15 +210,16 @@ async fn median_of(runs: usize, run: impl AsyncFn() -> Result<()>) -> Result<f64
 }
 
 /// The time of the slowest wording, divided by that of the fastest.
-async fn spread(way: &Way, query: &Query, original: &Timed, variants: u64) -> Result<f64> {
-    let mut times = vec![(original.ms, query.text.clone())];
-    for seed in 0..variants {
-        let text = variants::variant(&query.text, seed)?;
-        let timed = time(way, &text, if original.ms < 10.0 { RUNS } else { 2 }).await.with_context(|| text.clone())?;
+async fn spread(way: &Way, query: &Query, variants: u64) -> Result<f64> {
+    let others: Vec<_> = (0..variants).map(|seed| variants::variant(&query.text, seed)).collect::<Result<_>>()?;
+    let texts: Vec<_> = [&query.text].into_iter().chain(&others).collect();
+    let timed = time(way, &texts, WORDING_RUNS_MIN).await?;
+    let (original, mut times) = (&timed[0].content, Vec::new());
+    for (text, Timed { ms, content }) in texts.iter().zip(&timed) {
         // Which rows are within a limit may be open.
-        let is_limited = text.contains(" LIMIT ") && timed.content.rows == original.content.rows;
-        ensure!(timed.content == original.content || is_limited, "{} has another result as {text}", query.name);
-        times.push((timed.ms, text));
+        let is_limited = text.contains(" LIMIT ") && content.rows == original.rows;
+        ensure!(content == original || is_limited, "{} has another result as {text}", query.name);
+        times.push((*ms, text));
     }
     times.sort_by(|a, b| a.0.total_cmp(&b.0));
     let ((best, _), (worst, text)) = (&times[0], &times[times.len() - 1]);

@@ -1,0 +1,120 @@
+//! A client of HTTP/1.1 that does little more than write and read: it shares the cores with the servers that it measures.
+
+use anyhow::{Context, Result, anyhow, ensure};
+use bytes::{Buf, Bytes, BytesMut};
+use httparse::{EMPTY_HEADER, Response, Status, parse_chunk_size};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use std::str::from_utf8;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+
+const HEADERS_MAX: usize = 32;
+/// The room that a read has at least.
+const READ_BYTES: usize = 2048;
+
+/// One connection, for one request at a time.
+pub struct HttpClient<S> {
+    socket: S,
+    path: &'static str,
+    received: BytesMut,
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
+    pub fn new(socket: S, path: &'static str) -> Self {
+        HttpClient { socket, path, received: BytesMut::new() }
+    }
+
+    /// Posts a query as a form, and returns the result. Virtuoso 7.2.5 never answers a query that is the body itself.
+    pub async fn query(&mut self, query: &str, accepted: &str) -> Result<Bytes> {
+        let mut form = String::with_capacity(2 * query.len());
+        form.push_str("query=");
+        form.extend(utf8_percent_encode(query, NON_ALPHANUMERIC));
+        let headers = " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-www-form-urlencoded\r\nAccept: ";
+        let length = form.len().to_string();
+        let request = ["POST ", self.path, headers, accepted, "\r\nContent-Length: ", &length, "\r\n\r\n", &form];
+        self.socket.write_all(request.concat().as_bytes()).await?;
+        let (status, length) = self.parse(head).await?;
+        let body = match length {
+            Some(length) => self.take(length).await?,
+            None => self.chunks().await?,
+        };
+        ensure!(status == 200, "status {status}: {}", String::from_utf8_lossy(&body));
+        Ok(body.freeze())
+    }
+
+    async fn chunks(&mut self) -> Result<BytesMut> {
+        let mut body = BytesMut::new();
+        loop {
+            let size = self.parse(|bytes| parse_chunk_size(bytes).map_err(|error| anyhow!("{error}"))).await?;
+            let chunk = self.take(usize::try_from(size)? + 2).await?;
+            body.extend_from_slice(chunk.strip_suffix(b"\r\n").context("a chunk is longer than its size")?);
+            if size == 0 {
+                return Ok(body);
+            }
+        }
+    }
+
+    /// Reads until a parser has enough, and drops the bytes that it has used.
+    async fn parse<T>(&mut self, parser: impl Fn(&[u8]) -> Result<Status<(usize, T)>>) -> Result<T> {
+        loop {
+            if !self.received.is_empty()
+                && let Status::Complete((used, parsed)) = parser(&self.received)?
+            {
+                self.received.advance(used);
+                return Ok(parsed);
+            }
+            self.read(READ_BYTES).await?;
+        }
+    }
+
+    async fn take(&mut self, length: usize) -> Result<BytesMut> {
+        while self.received.len() < length {
+            self.read(length - self.received.len() + READ_BYTES).await?;
+        }
+        Ok(self.received.split_to(length))
+    }
+
+    async fn read(&mut self, room: usize) -> Result<()> {
+        self.received.reserve(room);
+        ensure!(self.socket.read_buf(&mut self.received).await? > 0, "the server has closed the connection");
+        Ok(())
+    }
+}
+
+/// The status of a response, and the length of its body unless that is chunked.
+type Head = (u16, Option<usize>);
+
+fn head(bytes: &[u8]) -> Result<Status<(usize, Head)>> {
+    let mut headers = [EMPTY_HEADER; HEADERS_MAX];
+    let mut response = Response::new(&mut headers);
+    let Status::Complete(used) = response.parse(bytes)? else { return Ok(Status::Partial) };
+    let length = response.headers.iter().find(|header| header.name.eq_ignore_ascii_case("content-length"));
+    let length = length.map(|header| anyhow::Ok(from_utf8(header.value)?.parse()?)).transpose()?;
+    Ok(Status::Complete((used, (response.code.context("a response has no status")?, length))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{duplex, join, sink};
+
+    #[tokio::test]
+    async fn responses_are_read_however_they_are_cut() {
+        let responses = "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\none\
+            HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nt\r\nb\r\nwo\r\nchunks!\r\n0\r\n\r\n\
+            HTTP/1.1 429 Too Many Requests\r\ncontent-length: 4\r\n\r\nbusy\
+            HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\ncut";
+        for bytes_at_once in [1, 7, 1000] {
+            let (mut server, reader) = duplex(bytes_at_once);
+            let serve = async move { server.write_all(responses.as_bytes()).await.unwrap() };
+            let ask = async {
+                let mut client = HttpClient::new(join(reader, sink()), "/");
+                let mut ask = async || client.query("ASK {}", "*/*").await.map_err(|error| error.to_string());
+                assert_eq!(ask().await.unwrap(), "one");
+                assert_eq!(ask().await.unwrap(), "two\r\nchunks!");
+                assert_eq!(ask().await.unwrap_err(), "status 429: busy");
+                assert_eq!(ask().await.unwrap_err(), "the server has closed the connection");
+            };
+            tokio::join!(serve, ask);
+        }
+    }
+}
