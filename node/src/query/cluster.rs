@@ -8,7 +8,8 @@ use crate::rdf::convert::from_quad;
 use beam_client::{Builder, Client, Position, Statement};
 use beam_wire::topology::Topology;
 use oxrdf::{Dataset, GraphName, NamedOrBlankNode, Triple};
-use std::net::UdpSocket;
+use std::net::{SocketAddr, UdpSocket};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 pub struct Cluster {
@@ -31,9 +32,8 @@ impl Cluster {
             (0..2 * partitions)
                 .map(|i| (i % 3, format!("roles = {}\npartition = '{}/{partitions}'", roles(i), i / 2 + 1))),
         );
-        let sockets: Vec<_> = nodes.iter().map(|_| UdpSocket::bind("127.0.0.1:0").unwrap()).collect();
-        for (i, ((datacenter, roles), socket)) in nodes.iter().zip(sockets).enumerate() {
-            let address = socket.local_addr().unwrap();
+        for (i, (datacenter, roles)) in nodes.iter().enumerate() {
+            let address = free_address();
             text += &format!("[[node]]\nname = 'n{i}'\ndatacenter = 'd{datacenter}'\naddress = '{address}'\n{roles}\n");
         }
         let (topology, directory) = (Topology::parse(&text, "topology.toml").unwrap(), tempfile::tempdir().unwrap());
@@ -66,6 +66,14 @@ impl Cluster {
         };
         rows.into_iter().map(quad).collect()
     }
+}
+
+/// Its port is below those that systems assign, so no other test gets it before the node has opened it.
+fn free_address() -> SocketAddr {
+    static TAKEN: AtomicU32 = AtomicU32::new(0);
+    let next = || 20_000 + (std::process::id() % 100 * 100 + TAKEN.fetch_add(1, Ordering::Relaxed)) % 10_000;
+    let socket = (0..10_000).find_map(|_| UdpSocket::bind(("127.0.0.1", next() as u16)).ok());
+    socket.expect("a port is free").local_addr().unwrap()
 }
 
 fn statement(text: &str, base: Option<&str>) -> Statement {
