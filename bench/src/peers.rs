@@ -70,7 +70,7 @@ impl Peer {
         let settings = format!(
             "[Database]\nDatabaseFile = facts.db\n[Parameters]\nServerPort = {sql}\nDisableUnixSocket = 1\n\
              NumberOfBuffers = 340000\nMaxDirtyBuffers = 250000\nMaxQueryMem = 2G\nThreadsPerQuery = {cores}\n\
-             DirsAllowed = {directory}\nCheckpointInterval = 0\nCaseMode = 2\n[HTTPServer]\nServerPort = {http}\nServerThreads = 10\nMaxKeepAlives = 10\nKeepAliveTimeout = 60\n\
+             DirsAllowed = {directory}\nCheckpointInterval = 0\nCaseMode = 2\n[HTTPServer]\nServerPort = {http}\nServerThreads = 10\nMaxKeepAlives = 10\nKeepAliveTimeout = 3600\n\
              [SPARQL]\nResultSetMaxRows = 100000000\nMaxQueryExecutionTime = 0\n"
         );
         std::fs::write(home.path().join("virtuoso.ini"), settings)?;

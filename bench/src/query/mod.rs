@@ -1,6 +1,6 @@
 //! The same queries on the same data by Beam over QUIC, at several sizes and numbers of partitions, and by other servers over HTTP.
-//! Each server runs alone. A time includes the text of the result: TSV, or N-Triples for a graph. Results are
-//! compared as JSON, which takes Virtuoso up to ten times as long.
+//! The servers take turns, so that a busy second of the machine favours none. A time includes the text of the result: TSV, or
+//! N-Triples for a graph. Results are compared as JSON, which takes Virtuoso up to ten times as long.
 
 mod content;
 mod sample;
@@ -9,7 +9,7 @@ mod variants;
 use crate::dataset::Dataset;
 use crate::figures::Figures;
 use crate::loaded::Beam;
-use crate::peers::Programs;
+use crate::peers::{Peer, Programs};
 use crate::usage::now;
 use crate::way::{Way, lookups};
 use anyhow::{Context, Result, ensure};
@@ -19,10 +19,11 @@ use content::Content;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A time is the median of so many runs after the first, or of fewer once they have taken `RUNS_WITHIN`.
-const RUNS: usize = 49;
-const RUNS_WITHIN: Duration = Duration::from_secs(1);
-const WORDING_RUNS_MIN: usize = 3;
+/// A time is the median of the runs in so many turns, or in fewer once they have taken `RUNS_WITHIN`.
+const TURNS: usize = 25;
+const RUNS_WITHIN: Duration = Duration::from_secs(2);
+/// A query is repeated within its turn for this long.
+const TURN: Duration = Duration::from_millis(20);
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -70,13 +71,8 @@ pub fn run(args: Args) -> Result<Figures> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (queries, lookups, mut figures) = (read_queries(&args.queries)?, lookups(&args.file)?, Figures::new("query"));
     for copies in &args.copies {
-        let (dataset, mut baselines) = (dataset(&args.file, *copies, &queries)?, Vec::new());
-        for peer in args.programs.start(&dataset) {
-            let peer = peer?;
-            eprintln!("{}: loaded in {:.1} s", peer.name, peer.load_seconds);
-            let timed = runtime.block_on(time_all(&peer.way(), &queries)).context(peer.name)?;
-            baselines.push(Baseline { name: peer.name, load_seconds: peer.load_seconds, timed });
-        }
+        let dataset = dataset(&args.file, *copies, &queries)?;
+        let peers: Vec<Peer> = args.programs.start(&dataset).collect::<Result<_>>()?;
         for partitions in args.partitions.iter().copied() {
             let (first, facts) = (figures.figures.len(), dataset.facts as f64);
             runtime.block_on(async {
@@ -87,10 +83,10 @@ pub fn run(args: Args) -> Result<Figures> {
                 );
                 let beam = Beam::start(&dataset.file(), partitions, settings).await?;
                 eprintln!("Beam in {partitions}: loaded in {:.1} s", beam.load_seconds);
+                let way = Way::Sdk(beam.client.clone());
+                let (timed, baselines) = time_all(&way, &peers, &queries).await?;
                 let [a, b] = of_each(&baselines, |peer| facts / peer.load_seconds);
                 figures.add_compared("loaded and applied", facts / beam.load_seconds, "facts/s", a, b);
-                let way = Way::Sdk(beam.client.clone());
-                let timed = time_all(&way, &queries).await?;
                 compare(&queries, &timed, &baselines, &mut figures);
                 small(&beam, &way, &lookups, &mut figures).await?;
                 for query in queries.iter().filter(|_| args.variants > 0) {
@@ -127,32 +123,39 @@ fn read_queries(directory: &Path) -> Result<Vec<Query>> {
     Ok(queries)
 }
 
-async fn time_all(way: &Way, queries: &[Query]) -> Result<Vec<Timed>> {
-    let mut timed = Vec::new();
+async fn time_all(beam: &Way, peers: &[Peer], queries: &[Query]) -> Result<(Vec<Timed>, Vec<Baseline>)> {
+    let baseline = |peer: &Peer| Baseline { name: peer.name, load_seconds: peer.load_seconds, timed: Vec::new() };
+    let (mut own, mut baselines) = (Vec::new(), Vec::from_iter(peers.iter().map(baseline)));
+    let others: Vec<Way> = peers.iter().map(Peer::way).collect();
     for query in queries {
-        timed.extend(time(way, &[&query.text], 1).await.with_context(|| query.name.clone())?);
-        eprintln!("{}: {:.1} ms", query.name, timed[timed.len() - 1].ms);
+        let cases: Vec<_> = [beam].into_iter().chain(&others).map(|way| (way, &*query.text)).collect();
+        let mut timed = time(&cases).await.with_context(|| query.name.clone())?;
+        eprintln!("{}: {:.1?} ms", query.name, Vec::from_iter(timed.iter().map(|timed| timed.ms)));
+        own.push(timed.remove(0));
+        baselines.iter_mut().zip(timed).for_each(|(peer, timed)| peer.timed.push(timed));
     }
-    Ok(timed)
+    Ok((own, baselines))
 }
 
-/// The queries take turns, so that a busy moment of the machine favours none.
-async fn time(way: &Way, queries: &[&String], runs_min: usize) -> Result<Vec<Timed>> {
-    let (mut connection, mut results) = (way.connect().await?, Vec::new());
-    for query in queries {
-        results.push(connection.ask(query).await.with_context(|| query.to_string())?);
+/// Times queries in turns, each on its way.
+async fn time(cases: &[(&Way, &str)]) -> Result<Vec<Timed>> {
+    let mut running = Vec::new();
+    for (way, query) in cases {
+        let mut connection = way.connect().await?;
+        let content = Content::of(query, &connection.ask(query).await?)?;
+        running.push((connection, query, content, Vec::new()));
     }
-    let (began, mut times) = (now(), vec![Vec::new(); queries.len()]);
-    for _ in (0..RUNS).take_while(|run| *run < runs_min || began.elapsed() < RUNS_WITHIN) {
-        for (query, times) in queries.iter().zip(&mut times) {
-            let sent = now();
-            connection.ask_as(query, RowFormat::Tsv).await?;
-            times.push(sent.elapsed());
+    for _ in 0..TURNS {
+        for (connection, query, _, times) in &mut running {
+            let (began, has_enough) = (now(), times.iter().sum::<Duration>() >= RUNS_WITHIN);
+            while !has_enough && began.elapsed() < TURN {
+                let sent = now();
+                connection.ask_as(query, RowFormat::Tsv).await?;
+                times.push(sent.elapsed());
+            }
         }
     }
-    let timed =
-        |(i, times): (usize, _)| Ok(Timed { ms: median_ms(times), content: Content::of(queries[i], &results[i])? });
-    times.into_iter().enumerate().map(timed).collect()
+    Ok(running.into_iter().map(|(_, _, content, times)| Timed { ms: median_ms(times), content }).collect())
 }
 
 fn median_ms(mut times: Vec<Duration>) -> f64 {
@@ -194,7 +197,7 @@ async fn small(beam: &Beam, way: &Way, lookups: &[String], figures: &mut Figures
     figures.add("a query without patterns", median_of(1000, empty).await?, "ms");
     let first =
         async || Ok(beam.client.query("SELECT * { ?s ?p ?o }", Position::Recent).await?.next().await.map(drop)?);
-    figures.add("first row of all facts", median_of(RUNS, first).await?, "ms");
+    figures.add("first row of all facts", median_of(49, first).await?, "ms");
     Ok(())
 }
 
@@ -213,7 +216,7 @@ async fn median_of(runs: usize, run: impl AsyncFn() -> Result<()>) -> Result<f64
 async fn spread(way: &Way, query: &Query, variants: u64) -> Result<f64> {
     let others: Vec<_> = (0..variants).map(|seed| variants::variant(&query.text, seed)).collect::<Result<_>>()?;
     let texts: Vec<_> = [&query.text].into_iter().chain(&others).collect();
-    let timed = time(way, &texts, WORDING_RUNS_MIN).await?;
+    let timed = time(&Vec::from_iter(texts.iter().map(|text| (way, text.as_str())))).await?;
     let (original, mut times) = (&timed[0].content, Vec::new());
     for (text, Timed { ms, content }) in texts.iter().zip(&timed) {
         // Which rows are within a limit may be open.
