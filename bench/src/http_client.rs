@@ -1,4 +1,5 @@
 //! A client of HTTP/1.1 that does little more than write and read: it shares the cores with the servers that it measures.
+//! A response must have a length or be chunked, without trailers.
 
 use anyhow::{Context, Result, anyhow, ensure};
 use bytes::{Buf, Bytes, BytesMut};

@@ -29,6 +29,15 @@ pub enum Way {
     Sdk(Client),
 }
 
+impl std::fmt::Display for Way {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Way::Http(address, path) => write!(f, "http://{address}{path}"),
+            Way::Sdk(_) => f.write_str("Beam"),
+        }
+    }
+}
+
 /// For one query at a time.
 pub enum Connection {
     Http(HttpClient<TcpStream>),

@@ -24,6 +24,7 @@ const TURNS: usize = 25;
 const RUNS_WITHIN: Duration = Duration::from_secs(2);
 /// A query is repeated within its turn for this long.
 const TURN: Duration = Duration::from_millis(20);
+const FIRST_ROW_RUNS: usize = 49;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -142,7 +143,8 @@ async fn time(cases: &[(&Way, &str)]) -> Result<Vec<Timed>> {
     let mut running = Vec::new();
     for (way, query) in cases {
         let mut connection = way.connect().await?;
-        let content = Content::of(query, &connection.ask(query).await?)?;
+        let result = connection.ask(query).await.with_context(|| format!("{way} has not answered {query}"))?;
+        let content = Content::of(query, &result)?;
         running.push((connection, query, content, Vec::new()));
     }
     for _ in 0..TURNS {
@@ -197,7 +199,7 @@ async fn small(beam: &Beam, way: &Way, lookups: &[String], figures: &mut Figures
     figures.add("a query without patterns", median_of(1000, empty).await?, "ms");
     let first =
         async || Ok(beam.client.query("SELECT * { ?s ?p ?o }", Position::Recent).await?.next().await.map(drop)?);
-    figures.add("first row of all facts", median_of(49, first).await?, "ms");
+    figures.add("first row of all facts", median_of(FIRST_ROW_RUNS, first).await?, "ms");
     Ok(())
 }
 

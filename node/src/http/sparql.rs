@@ -73,6 +73,7 @@ async fn read_body(exchange: &mut Exchange<'_>, body: Incoming) -> Result<(), Pr
 /// The parameter whose value the body is; none if it is a form.
 fn parameter_of(headers: &HeaderMap) -> Result<Option<&'static str>, Problem> {
     let find = |name: &str| BODIES.iter().find(|(known, _)| *known == name).map(|(_, parameter)| *parameter);
+    // Programs mostly send a plain type, which needs no parsing.
     if let Some(parameter) = header(headers, CONTENT_TYPE).and_then(find) {
         return Ok(parameter);
     }

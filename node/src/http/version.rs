@@ -99,7 +99,7 @@ impl Reading {
 
 /// The version that a position means now.
 pub async fn resolve(exchange: &Exchange<'_>, position: Position) -> Result<Version, Problem> {
-    // Few requests need it, and all would have room for it.
+    // Boxed, so that it does not enlarge the future of every request.
     Ok(Box::pin(exchange.client()?.query_all("ASK {}", position)).await?.version)
 }
 
