@@ -24,14 +24,14 @@ pub fn read<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'
     Box::pin(try_fn_stream(move |out| async move {
         let mut reader = Reader::new(data, ids, &read)?;
         let (order, has_newer) = (reader.order, reader.has_newer()?);
+        let share = data.share().filter(|_| reader.is_by_subject());
         let mut keys: Vec<[Id; 4]> = read.keys.iter().map(|[s, p, o]| order.permute([*s, *p, *o, 0])).collect();
         keys.sort_unstable();
         let mut blocks = data.base.as_ref().map(|base| base.blocks(order, &[]));
         for key in keys {
             reader.begin(key);
-            let newer =
-                has_newer.then(|| data.checked(data.snapshot.above_base(order, &reader.prefix()?))).transpose()?;
-            let mut newer = newer.into_iter().flatten().peekable();
+            let newer = || data.checked(data.snapshot.above_base(order, &reader.prefix()?, share.clone()));
+            let mut newer = has_newer.then(newer).transpose()?.into_iter().flatten().peekable();
             let mut blocks = blocks.as_mut().map_or(Ok(None), |blocks| reader.seek(blocks))?;
             loop {
                 let block = data.checked(blocks.as_mut().map_or(Ok(None), |blocks| blocks.read()))?;
@@ -129,7 +129,7 @@ impl<'a> Reader<'a> {
             return Ok(snapshot.has_rows_above_base());
         }
         let predicate = Key::prefix(&[self.ids.term_id(keys[0][1])?]);
-        Ok(self.data.checked(snapshot.above_base(Order::Posg, &predicate))?.next().is_some())
+        Ok(self.data.checked(snapshot.above_base(Order::Posg, &predicate, None))?.next().is_some())
     }
 
     fn begin(&mut self, key: [Id; 4]) {
@@ -155,7 +155,7 @@ impl<'a> Reader<'a> {
             ..=CACHED_KEYS_MAX => self.data.checked(blocks.seek_cached(prefix))?,
             _ => blocks.seek(prefix),
         }
-        if self.places[self.length] == 0 && self.subjects.start > 0 {
+        if self.is_by_subject() && self.subjects.start > 0 {
             let mut row = [0; 4];
             row[..self.length].copy_from_slice(prefix);
             row[self.length] = self.subjects.start as Id;
@@ -164,8 +164,13 @@ impl<'a> Reader<'a> {
         Ok(Some(blocks))
     }
 
+    /// The rows of a key ascend by subject, so those of a share are together.
+    fn is_by_subject(&self) -> bool {
+        self.places[self.length] == 0
+    }
+
     fn is_past_share(&self, block: &Block) -> bool {
-        self.places[self.length] == 0 && block.ids[self.length][0] >= self.subjects.end
+        self.is_by_subject() && block.ids[self.length][0] >= self.subjects.end
     }
 
     fn terms(&self, [a, b, c, d]: [Id; 4]) -> Result<[TermId; 4]> {

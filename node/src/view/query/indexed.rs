@@ -21,7 +21,7 @@ pub fn indexed(data: &ViewData, predicate: Id, graph: &TermId, inverse: bool, ke
         return Ok(None);
     };
     let mut changed = Vec::new();
-    for row in data.checked(data.snapshot.above_base(Order::Posg, &Key::prefix(&[data.term_id(predicate)?])))? {
+    for row in data.checked(data.snapshot.above_base(Order::Posg, &Key::prefix(&[data.term_id(predicate)?]), None))? {
         let ([_, object, subject, _], _) = data.checked(row)?;
         changed.push(if inverse { object } else { subject });
         if changed.len() > NEWER_MAX.min(keys * NEWER_PER_KEY) {

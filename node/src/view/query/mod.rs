@@ -74,12 +74,17 @@ impl ViewData {
         first..if is_settled { Row::Live(self.at.index.next()).value() } else { first }
     }
 
+    /// The subjects of the share; none for all.
+    fn share(&self) -> Option<std::ops::Range<TermId>> {
+        let lowest = |share: u64| TermId(std::array::from_fn(|i| share.to_be_bytes().get(i).copied().unwrap_or(0)));
+        (self.share != ALL_SHARES).then(|| lowest(self.share.start)..lowest(self.share.end))
+    }
+
     /// The local ids of the share; none for all.
     fn subjects(&self) -> Result<Option<std::ops::Range<Id>>> {
-        let Some(base) = self.base.as_ref().filter(|_| self.share != ALL_SHARES) else { return Ok(None) };
-        let lowest = |share: u64| TermId(std::array::from_fn(|i| share.to_be_bytes().get(i).copied().unwrap_or(0)));
-        let rank = |share| self.checked(base.search(&lowest(share))).map(|(Ok(id) | Err(id))| id);
-        Ok(Some(rank(self.share.start)?..rank(self.share.end)?))
+        let (Some(base), Some(share)) = (&self.base, self.share()) else { return Ok(None) };
+        let rank = |term| self.checked(base.search(&term)).map(|(Ok(id) | Err(id))| id);
+        Ok(Some(rank(share.start)?..rank(share.end)?))
     }
 
     /// For the facts of the version that have been deleted since; none if there can be none.

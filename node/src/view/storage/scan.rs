@@ -9,6 +9,7 @@ use beam_segments::Rows;
 use beam_wire::message::view::KeyInterval;
 use beam_wire::{Fact, LogIndex, TermId};
 use bytes::Bytes;
+use std::ops::Range;
 
 type Result<T> = std::result::Result<T, StorageError>;
 
@@ -18,13 +19,28 @@ impl Snapshot {
         LiveScan::new(self, order, self.prefix_layers(order, prefix, usize::MAX)?, None)
     }
 
-    /// The newest rows with a prefix, deleted ones too, in all layers but the oldest segment.
+    /// The newest rows with a prefix, deleted ones too, in all layers but the oldest segment. With `next`, only those in which one
+    /// of these terms follows the prefix.
     pub fn above_base(
         &self,
         order: Order,
         prefix: &Key,
+        next: Option<Range<TermId>>,
     ) -> Result<impl Iterator<Item = Result<([TermId; 4], Row)>> + Send + use<>> {
-        Newest::of(self.prefix_layers(order, prefix, self.layers().segments.len().saturating_sub(1))?)
+        let segments = self.layers().segments.len().saturating_sub(1);
+        let (layers, end) = match next {
+            None => (self.prefix_layers(order, prefix, segments)?, None),
+            Some(next) => {
+                let (mut from, mut end) = (keys::padded(prefix.as_ref()), keys::padded(prefix.as_ref()));
+                (from[prefix.terms()], end[prefix.terms()]) = (next.start, next.end);
+                let mut layers = self.fresh_layers(order, prefix, &Key::prefix(&from[..=prefix.terms()]));
+                for segment in self.layers().folded().take(segments) {
+                    layers.push(Layer::Folded(Box::new(segment.rows_from(order, &from)?)));
+                }
+                (layers, Some(end))
+            }
+        };
+        Ok(Newest::of(layers)?.take_while(move |row| !matches!((row, &end), (Ok((row, _)), Some(end)) if row >= end)))
     }
 
     /// Whether [`Snapshot::above_base`] can find anything.

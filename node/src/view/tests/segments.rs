@@ -82,3 +82,26 @@ fn intervals_are_of_bytes_in_every_layer() {
         assert!(read(&[], Some(&bound)).eq(keys.range(..bound).cloned()));
     }
 }
+
+#[test]
+fn a_share_of_subjects_is_read_alone_from_every_layer_above_the_base() {
+    let (_directory, store) = empty();
+    [0..8, 8..16, 16..24, 24..28].into_iter().for_each(|facts| write(&store, facts, true));
+    let snapshot = store.snapshot();
+    assert!(snapshot.segments().count() > 1 && store.fresh_rows() > 0);
+    // Subjects, and terms that no layer has.
+    let bounds: BTreeSet<_> = (0..10).map(|i| fact(4 * i).subject).collect();
+    let Fact { predicate, object, .. } = fact(12);
+    for (order, prefix) in [(Order::Spog, &[][..]), (Order::Posg, &[predicate, object])] {
+        let read = |next| {
+            let rows = snapshot.above_base(order, &Key::prefix(prefix), next).unwrap();
+            rows.map(|row| order.restore(row.unwrap().0)).collect::<Vec<_>>()
+        };
+        let all = read(None);
+        assert!(!all.is_empty());
+        for share in bounds.iter().flat_map(|from| bounds.range(from..).map(|to| *from..*to)) {
+            let expected: Vec<_> = all.iter().copied().filter(|fact| share.contains(&fact.subject)).collect();
+            assert_eq!(read(Some(share)), expected);
+        }
+    }
+}
