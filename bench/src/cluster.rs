@@ -1,10 +1,11 @@
 //! A local cluster with one process per node: three log nodes, and in the first datacenter two partitions with two replicas each, and api
 //! nodes.
 
-use crate::processes::{Processes, free_addresses, peers, topology_text};
+use crate::processes::{Processes, peers, topology_text};
 use anyhow::{Context, Result, ensure};
 use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions};
+use beam_node::local::ports::free_addresses;
 use beam_wire::env::Env;
 use beam_wire::message::api::{ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, QueryReply};
 use beam_wire::message::view::ViewState;

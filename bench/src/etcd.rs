@@ -1,10 +1,11 @@
 //! A local etcd cluster of three processes, for comparison with the log. The client uses gRPC over HTTP/2 on many connections.
 
 use anyhow::{Context, Result, bail, ensure};
+use beam_node::local::ports::free_addresses;
 use beam_wire::env::{Env, Task};
 use bytes::{BufMut, Bytes, BytesMut};
 use h2::client::SendRequest;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -27,12 +28,6 @@ pub struct Etcd {
     /// Where each member serves clients.
     pub clients: Vec<SocketAddr>,
     _home: TempDir,
-}
-
-/// Unused TCP addresses on loopback.
-pub fn free_addresses(count: usize) -> Result<Vec<SocketAddr>> {
-    let held: Vec<TcpListener> = (0..count).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
-    Ok(held.iter().map(TcpListener::local_addr).collect::<Result<_, _>>()?)
 }
 
 impl Etcd {

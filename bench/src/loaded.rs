@@ -2,11 +2,12 @@
 //! api node.
 
 use crate::peers::Server;
-use crate::processes::{Processes, free_addresses, topology_text};
+use crate::processes::{Processes, topology_text};
 use crate::usage::now;
 use anyhow::Result;
 use beam_client::{Client, LOADS_IN_FLIGHT, Position};
 use beam_node::load::load;
+use beam_node::local::ports::free_addresses;
 use beam_node::rdf::batch::{FACTS, batches};
 use beam_node::rdf::read::open;
 use beam_wire::Role;

@@ -4,7 +4,8 @@ use crate::dataset::Dataset;
 use crate::usage::{allocated_bytes, now};
 use crate::way::Way;
 use anyhow::{Context, Result, bail, ensure};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use beam_node::local::ports::free_address;
+use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -114,10 +115,6 @@ fn run(command: &mut Command) -> Result<String> {
     let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success() && !errors.contains("*** Error"), "{command:?}: {errors}");
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-}
-
-fn free_address() -> Result<SocketAddr> {
-    Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?)
 }
 
 /// A process that listens. It is killed when this is dropped.

@@ -5,6 +5,7 @@ use anyhow::{Context, Result};
 use beam_certs::Credentials;
 use beam_client::Client;
 use beam_node::discovery::DnsServer;
+use beam_node::local::ports::{free_address, free_addresses};
 use beam_node::remote::log::RemoteLog;
 use beam_node::remote::view::RemoteViews;
 use beam_node::repartition::Nodes;
@@ -20,7 +21,7 @@ use futures::future::{BoxFuture, FutureExt};
 use rustix::process::{Pid, Signal, kill_process};
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
@@ -60,7 +61,7 @@ impl Processes {
 
     /// As [`Processes::start`], with a view of all data. It serves replicas that bootstrap from it at this rate at most, or without a limit.
     pub async fn start_with_view(copy_mib_per_second: Option<u32>) -> Result<Processes> {
-        let address = free_addresses(1)?[0];
+        let address = free_address()?;
         let rate = format!("[view]\ncopy_mib_per_second = {}\n", copy_mib_per_second.unwrap_or(UNLIMITED_MIB));
         let view =
             format!("[[node]]\nname = \"{VIEW}\"\ndatacenter = \"a\"\nroles = [\"view\"]\naddress = \"{address}\"\n");
@@ -229,13 +230,6 @@ impl Drop for Processes {
 /// Three datacenters on free ports of loopback, with more lines at the end.
 pub fn topology(more: &str) -> Result<Topology> {
     Ok(Topology::parse(&topology_text(more)?, "topology.toml")?)
-}
-
-/// Unused loopback addresses.
-pub fn free_addresses(count: usize) -> Result<Vec<SocketAddr>> {
-    // Sockets stay open until all have an address, so that all are different.
-    let sockets: Vec<UdpSocket> = (0..count).map(|_| UdpSocket::bind("127.0.0.1:0")).collect::<Result<_, _>>()?;
-    Ok(sockets.iter().map(UdpSocket::local_addr).collect::<Result<_, _>>()?)
 }
 
 /// Three datacenters with one log node each, and more lines at the end.

@@ -1,28 +1,22 @@
 //! The binary as users run it: a real cluster on this machine, SIGKILL, and invalid input. Every failure names the cause, the place and
 //! what to do, and has its exit code.
 
+use beam_node::local::ports::free_address;
 use std::io::{BufRead, BufReader, Write};
 use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The topology at the root, with two views per datacenter instead of four and ports that are free now.
 fn topology() -> String {
     let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../topology.toml")).unwrap();
-    let mut held = vec![];
-    let mut port = || {
-        let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-        let port = socket.local_addr().unwrap().port();
-        held.push(socket);
-        port
-    };
     let mut out = String::new();
     for line in text.lines() {
         match line.split_once("127.0.0.1:") {
             Some((before, after)) => {
                 let rest: String = after.chars().skip_while(char::is_ascii_digit).collect();
-                out += &format!("{before}127.0.0.1:{}{rest}\n", port());
+                out += &format!("{before}{}{rest}\n", free_address().unwrap());
             }
             None => out += &format!("{line}\n"),
         }
@@ -48,10 +42,10 @@ impl Cluster {
     fn run(&mut self) {
         let mut process = beam(self.home.path()).arg("dev").stderr(Stdio::piped()).spawn().unwrap();
         let mut lines = BufReader::new(process.stderr.take().unwrap()).lines();
-        for line in lines.by_ref() {
-            if line.unwrap().contains("Ctrl-C stops it") {
-                break;
-            }
+        let mut before = String::new();
+        while !before.contains("Ctrl-C stops it") {
+            let line = lines.next().unwrap_or_else(|| panic!("`beam dev` has ended: {before}"));
+            before += &format!("{}\n", line.unwrap());
         }
         // Later output must not fill the pipe.
         #[allow(clippy::disallowed_methods, reason = "this test runs processes, in real time")]
@@ -60,14 +54,12 @@ impl Cluster {
         self.serves();
     }
 
-    fn serves(&self) {
-        for _ in 0..600 {
-            if self.beam(&["status"]).status.success() {
-                return;
-            }
-            std::thread::sleep(Duration::from_millis(100));
-        }
-        panic!("the cluster does not serve: {}", text(&self.beam(&["status"])));
+    fn serves(&mut self) {
+        eventually(|| {
+            assert_eq!(self.process.as_mut().expect("it runs").try_wait().unwrap(), None, "`beam dev` has ended");
+            let status = self.beam(&["status"]);
+            if status.status.success() { Ok(()) } else { Err(format!("the cluster does not serve: {}", text(&status))) }
+        });
     }
 
     /// SIGKILL: no destructor runs, nothing is flushed.
@@ -93,6 +85,17 @@ impl Drop for Cluster {
         if self.process.is_some() {
             self.kill();
         }
+    }
+}
+
+/// Repeats a check until it passes. The limit is a time, since one check of a cluster that is down takes half a minute.
+#[track_caller]
+fn eventually(mut check: impl FnMut() -> Result<(), String>) {
+    #[allow(clippy::disallowed_methods, reason = "this test runs processes, in real time")]
+    let began = Instant::now();
+    while let Err(why) = check() {
+        assert!(began.elapsed() < Duration::from_secs(90), "{why}");
+        std::thread::sleep(Duration::from_millis(100));
     }
 }
 
@@ -305,14 +308,10 @@ fn a_damaged_log_is_reported_and_rebuilt_from_the_other_nodes() {
     fails(&cluster.beam(&["log", "verify", "--data", data_text]), 1, &["no log"]);
 
     cluster.run();
-    let votes_again = || raft_id(&members(&cluster)).is_some_and(|id| id != before);
-    for _ in 0..600 {
-        if votes_again() {
-            break;
-        }
-        std::thread::sleep(Duration::from_millis(100));
-    }
-    assert!(votes_again(), "{}", members(&cluster));
+    eventually(|| {
+        let members = members(&cluster);
+        if raft_id(&members).is_some_and(|id| id != before) { Ok(()) } else { Err(members.to_string()) }
+    });
     assert_eq!(count(&cluster), "1");
     cluster.kill();
     succeeds(&cluster.beam(&["log", "verify", "--data", data_text]));

@@ -2,12 +2,13 @@
 
 use crate::dataset::Dataset;
 use crate::figures::Figures;
-use crate::processes::{Processes, UNLIMITED_MIB, free_addresses, peers, topology_text};
+use crate::processes::{Processes, UNLIMITED_MIB, peers, topology_text};
 use crate::read::raw_quic;
 use crate::usage::{allocated_bytes, now};
 use anyhow::{Context, Result, ensure};
 use beam_client::LOADS_IN_FLIGHT;
 use beam_node::load::load;
+use beam_node::local::ports::free_addresses;
 use beam_node::rdf::batch::{FACTS, batches};
 use beam_node::rdf::read::open;
 use beam_node::view::storage::{Store, StoreOptions};

@@ -2,12 +2,12 @@
 
 use super::operation::Site;
 use super::profile::Profile;
-use crate::processes::free_addresses;
 use anyhow::{Context, Result, bail};
 use beam_certs::Credentials;
 use beam_client::Client;
 use beam_node::discovery::DnsServer;
 use beam_node::health::{Reports, diagnose};
+use beam_node::local::ports::free_addresses;
 use beam_node::node::{Node, NodeOptions};
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;

@@ -12,6 +12,7 @@ pub use report::Report;
 
 use crate::load::load;
 use crate::local::Local;
+use crate::local::ports::free_address;
 use crate::local::wan::{Lab, Wan};
 use crate::rdf;
 use crate::rdf::batch::{FACTS, batches};
@@ -23,7 +24,7 @@ use beam_wire::topology::Topology;
 use beam_wire::{Name, Position, Term};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -169,12 +170,8 @@ pub async fn run(options: Options, home: &Path) -> Result<(Report, Local)> {
 
 /// Gives every node a free port.
 fn on_free_ports(mut topology: Topology) -> Result<Topology> {
-    // All sockets stay open until each node has a port, so that none is used twice.
-    let mut held = vec![];
     for node in &mut topology.nodes {
-        let socket = UdpSocket::bind((node.address.ip(), 0)).context("no free UDP port")?;
-        node.address = socket.local_addr()?;
-        held.push(socket);
+        node.address = free_address()?;
     }
     Ok(topology)
 }

@@ -4,6 +4,7 @@
 //! Killing a node aborts all its tasks at one instant and closes its socket without a message, as the loss of a machine would. Unsynced
 //! writes survive, though; the simulation covers their loss.
 
+pub mod ports;
 pub mod wan;
 
 use crate::discovery::DnsServer;

@@ -3,13 +3,12 @@
 use super::STACK_BYTES;
 use super::testing::{Database, Table, convert};
 use crate::local::Local;
+use crate::local::ports::free_address;
 use crate::local::wan::{Lab, Wan};
 use crate::rdf::convert::from_quad;
 use beam_client::{Builder, Client, Position, Statement};
 use beam_wire::topology::Topology;
 use oxrdf::{Dataset, GraphName, NamedOrBlankNode, Triple};
-use std::net::{SocketAddr, UdpSocket};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 pub struct Cluster {
@@ -33,7 +32,7 @@ impl Cluster {
                 .map(|i| (i % 3, format!("roles = {}\npartition = '{}/{partitions}'", roles(i), i / 2 + 1))),
         );
         for (i, (datacenter, roles)) in nodes.iter().enumerate() {
-            let address = free_address();
+            let address = free_address().unwrap();
             text += &format!("[[node]]\nname = 'n{i}'\ndatacenter = 'd{datacenter}'\naddress = '{address}'\n{roles}\n");
         }
         let (topology, directory) = (Topology::parse(&text, "topology.toml").unwrap(), tempfile::tempdir().unwrap());
@@ -66,14 +65,6 @@ impl Cluster {
         };
         rows.into_iter().map(quad).collect()
     }
-}
-
-/// Its port is below those that systems assign, so no other test gets it before the node has opened it.
-fn free_address() -> SocketAddr {
-    static TAKEN: AtomicU32 = AtomicU32::new(0);
-    let next = || 20_000 + (std::process::id() % 100 * 100 + TAKEN.fetch_add(1, Ordering::Relaxed)) % 10_000;
-    let socket = (0..10_000).find_map(|_| UdpSocket::bind(("127.0.0.1", next() as u16)).ok());
-    socket.expect("a port is free").local_addr().unwrap()
 }
 
 fn statement(text: &str, base: Option<&str>) -> Statement {

@@ -1,10 +1,10 @@
 //! A cluster in a temporary directory, its gateways, and requests to them.
 
+use beam_node::local::ports::free_address;
 use reqwest::Method;
 use reqwest::blocking::{Client, RequestBuilder};
 use reqwest::header::HeaderMap;
 use std::io::Write;
-use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command};
 use std::time::{Duration, Instant};
@@ -63,11 +63,7 @@ impl Home {
     }
 
     fn of(datacenters: &[&str], nodes: &[(&str, &str)]) -> Home {
-        let mut held = Vec::new();
-        let mut address = || {
-            held.push(UdpSocket::bind("127.0.0.1:0").unwrap());
-            held.last().unwrap().local_addr().unwrap()
-        };
+        let address = || free_address().unwrap();
         let mut text = format!(
             "cluster = 'beam'\nzone = 'beam.test'\n[dns]\nservers = ['{}']\n[verdicts]\nslots_log2 = 16\n",
             address()

@@ -1,7 +1,7 @@
 //! Other programs against the gateway: RDF clients, a browser, Prometheus. Each is skipped if it is not installed.
 
 use crate::cluster::{BEAM, Expect, Home, Server, is_installed, skip, source};
-use std::net::TcpListener;
+use beam_node::local::ports::free_address;
 use std::process::Command;
 
 /// The exit code of a script that lacks what it tests.
@@ -25,7 +25,7 @@ fn with_sample(home: &Home) -> Server {
 fn script(path: &str) {
     let home = Home::small();
     let (_cluster, token) = (with_sample(&home), home.token("client --role writer"));
-    let origin = format!("http://{}", TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap());
+    let origin = format!("http://{}", free_address().unwrap());
     let beam = home.gateway(&format!("--tokens tokens.json --allow-origin {origin}"));
     run(
         path,

@@ -1,9 +1,9 @@
 //! A directory with a topology, the cluster that runs in it, and the documented commands that are typed there.
 
 use crate::inside;
+use beam_node::local::ports::free_address;
 use std::cell::Cell;
 use std::io::{BufRead, BufReader};
-use std::net::UdpSocket;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -57,15 +57,11 @@ impl Nodes {
                  address = \"127.0.0.1:0\"\n"
             );
         }
-        // All are held until each has one of its own.
-        let mut held = Vec::new();
         let mut lines = Vec::new();
         for line in text.lines() {
             lines.push(match line.split_once("127.0.0.1:") {
                 Some((before, after)) => {
-                    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-                    let port = socket.local_addr().unwrap().port();
-                    held.push(socket);
+                    let port = free_address().unwrap().port();
                     format!("{before}127.0.0.1:{port}{}", after.trim_start_matches(|c: char| c.is_ascii_digit()))
                 }
                 None => line.to_owned(),
