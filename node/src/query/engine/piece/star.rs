@@ -23,6 +23,8 @@ use std::sync::atomic::Ordering::Relaxed;
 /// The rows that the first share should have, and later ones at most.
 const FIRST_ROWS: f64 = BATCH_ROWS as f64 / 8.0;
 const SHARE_ROWS: f64 = BATCH_ROWS as f64 * 16.0;
+/// The first share of a piece that needs several full ones. To such a piece, one more round trip matters little.
+const FIRST_ROWS_OF_MANY: f64 = FIRST_ROWS / 8.0;
 /// The most full replies for one share.
 const CHUNKS_MAX: usize = 96;
 
@@ -184,8 +186,9 @@ impl Star {
             for first in (0..keys.len).step_by(together) {
                 let keys = keys.slice(first..keys.len.min(first + together));
                 let (mut piece, subjects) = self.piece(cx, &keys, &returned, counted)?;
-                let mut wanted = if counted || cx.reads_all || keys.len > 1 { SHARE_ROWS } else { FIRST_ROWS };
                 let expected = if counted && returned.is_empty() { 1.0 } else { self.fanout * keys.len as f64 };
+                let few = if expected > SHARE_ROWS { FIRST_ROWS_OF_MANY } else { FIRST_ROWS };
+                let mut wanted = if counted || cx.reads_all || keys.len > 1 { SHARE_ROWS } else { few };
                 let (mut from, mut width) =
                     (ALL_SHARES.start, (ALL_SHARES.end - ALL_SHARES.start) as f64 * wanted / expected);
                 while from < ALL_SHARES.end {
