@@ -1,20 +1,21 @@
 //! The same queries on the same data through the gateway, through the SDK, and by oxigraph's server.
 //!
 //! The cluster has three log nodes, and one node that is view and api node. All three ways make the text of each result, as JSON.
+//! Figures are medians of [turns](crate::turns).
 
 use crate::dataset::Dataset;
 use crate::figures::Figures;
 use crate::loaded::Beam;
 use crate::peers::Peer;
+use crate::turns::{RATE_TURN, Series, in_turns};
 use crate::way::{Way, lookups};
 use anyhow::{Context, Result, ensure};
 use beam_wire::env::Env;
 use futures::future::try_join_all;
 use std::path::PathBuf;
-use std::time::Duration;
 
-/// The ways and the numbers in flight take short turns, so that a busy second of the machine favours none. Figures are medians.
-const TURN: Duration = Duration::from_millis(200);
+/// The best case of each way gets this many times the turns of the others.
+const BEST_TURNS: u16 = 5;
 /// How often each way fetches the large result.
 const LARGE_TURNS: u16 = 9;
 /// Queries whose results are compared.
@@ -28,7 +29,7 @@ pub struct Args {
     #[arg(long, value_name = "PATH")]
     oxigraph: Option<PathBuf>,
     /// How often each way is measured with each number in flight, for 0.2 s
-    #[arg(long, default_value_t = 49, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, default_value_t = 25, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..))]
     turns: u16,
     /// Queries in flight; over HTTP each has a connection
     #[arg(long, value_delimiter = ',', default_values_t = [1, 16, 32, 64, 128, 256], value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=256))]
@@ -70,47 +71,38 @@ async fn compare(ways: &[Way], queries: &[String]) -> Result<()> {
 
 async fn measure(env: &Env, args: &Args, ways: &[Way], queries: &[String]) -> Result<Figures> {
     let mut figures = Figures::new("http");
-    let mut add = |name: String, unit, by_way: Vec<f64>| {
-        let peer = by_way.get(2).map(|value| ("oxigraph", *value));
-        figures.add_compared(name, by_way[0], unit, Some(("the SDK", by_way[1])), peer);
-    };
-    let mut highest = vec![0.0; ways.len()];
-    let small = async |(in_flight, way): &(u16, &Way)| way.rate(env, queries, *in_flight, TURN).await;
+    let small = async |(in_flight, way): &(u16, &Way)| way.rate(env, queries, *in_flight, RATE_TURN).await;
     let cases: Vec<_> = args.in_flight.iter().flat_map(|count| ways.iter().map(|way| (*count, way))).collect();
-    let [rates, p99] = medians(&cases, args.turns, small).await?;
+    let [rates, p99] = in_turns(&cases, args.turns, small).await?;
     for ((in_flight, rates), p99) in args.in_flight.iter().zip(rates.chunks(ways.len())).zip(p99.chunks(ways.len())) {
-        highest.iter_mut().zip(rates).for_each(|(highest, rate)| *highest = rate.max(*highest));
-        add(format!("small queries, {in_flight} in flight"), "queries/s", rates.into());
-        add(format!("their p99, {in_flight} in flight"), "us", p99.into());
+        add(&mut figures, &format!("small queries, {in_flight} in flight"), "queries/s", rates);
+        add(&mut figures, &format!("their p99, {in_flight} in flight"), "us", p99);
     }
-    add("small queries, each way at its best".into(), "queries/s", highest);
+
+    // The best cases are measured anew: the highest of several medians is partly luck.
+    let best_of = |way: usize| {
+        let own = cases.iter().zip(&rates).skip(way).step_by(ways.len());
+        own.max_by(|(_, a), (_, b)| a.median().total_cmp(&b.median())).map(|(case, _)| *case)
+    };
+    let best: Vec<_> = (0..ways.len()).filter_map(best_of).collect();
+    best.iter().for_each(|(in_flight, way)| eprintln!("{way} is fastest with {in_flight} in flight"));
+    let [rates, _] = in_turns(&best, args.turns.saturating_mul(BEST_TURNS), small).await?;
+    add(&mut figures, "small queries, each way at its best", "queries/s", &rates);
+    for (other, unit) in rates[1..].iter().zip(["% of the SDK", "% of oxigraph"]) {
+        figures.add("the same, turn by turn", 100.0 * rates[0].relative_to(other).median(), unit);
+    }
+
     let query = format!("SELECT * {{ ?s ?p ?o }} LIMIT {}", args.rows);
     let large = async |way: &Way| {
         let (mut connection, began) = (way.connect().await?, env.now());
         Ok([connection.ask(&query).await?.len() as f64 / 1e6 / (env.now() - began).as_secs_f64()])
     };
-    let [rates] = medians(ways, LARGE_TURNS, large).await?;
-    add(format!("a result of {} rows", args.rows), "MB/s", rates);
+    let [rates] = in_turns(ways, LARGE_TURNS, large).await?;
+    add(&mut figures, &format!("a result of {} rows", args.rows), "MB/s", &rates);
     Ok(figures)
 }
 
-/// For each figure of a measurement, its median in each case.
-async fn medians<C, const N: usize>(
-    cases: &[C],
-    turns: u16,
-    measure: impl AsyncFn(&C) -> Result<[f64; N]>,
-) -> Result<[Vec<f64>; N]> {
-    let mut measured = vec![Vec::new(); cases.len()];
-    for _ in 0..turns {
-        for (case, rounds) in cases.iter().zip(&mut measured) {
-            rounds.push(measure(case).await?);
-        }
-    }
-    Ok(std::array::from_fn(|figure| {
-        let median = |rounds: &mut Vec<[f64; N]>| {
-            rounds.sort_by(|a, b| a[figure].total_cmp(&b[figure]));
-            rounds[rounds.len() / 2][figure]
-        };
-        measured.iter_mut().map(median).collect()
-    }))
+fn add(figures: &mut Figures, name: &str, unit: &'static str, by_way: &[Series]) {
+    let (floor, peer) = (("the SDK", by_way[1].median()), by_way.get(2).map(|peer| ("oxigraph", peer.median())));
+    figures.add_compared(name, by_way[0].median(), unit, Some(floor), peer);
 }

@@ -50,6 +50,7 @@ mod restart;
 mod segments;
 mod shared_scan;
 mod store;
+mod turns;
 mod usage;
 mod views;
 mod wan;

@@ -10,6 +10,7 @@ use crate::dataset::Dataset;
 use crate::figures::Figures;
 use crate::loaded::Beam;
 use crate::peers::{Peer, Programs};
+use crate::turns::{RATE_TURN, in_turns};
 use crate::usage::now;
 use crate::way::{Way, lookups};
 use anyhow::{Context, Result, ensure};
@@ -19,12 +20,14 @@ use content::Content;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A time is the median of the runs in so many turns, or in fewer once they have taken `RUNS_WITHIN`.
+/// A time is the median of the runs in so many turns.
 const TURNS: usize = 25;
-const RUNS_WITHIN: Duration = Duration::from_secs(2);
+/// A slow query stops earlier: after so many runs that have taken so long together.
+const ENOUGH: [(usize, Duration); 2] = [(5, Duration::from_secs(2)), (1, Duration::from_secs(15))];
 /// A query is repeated within its turn for this long.
 const TURN: Duration = Duration::from_millis(20);
 const FIRST_ROW_RUNS: usize = 49;
+const LOOKUP_TURNS: u16 = 49;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -56,16 +59,16 @@ struct Query {
     text: String,
 }
 
-struct Timed {
-    ms: f64,
-    content: Content,
+/// The result of each query on one server, and its time in ms.
+struct Measured {
+    contents: Vec<Content>,
+    ms: Vec<f64>,
 }
 
 /// All queries on another server.
 struct Baseline {
-    name: &'static str,
-    load_seconds: f64,
-    timed: Vec<Timed>,
+    peer: Peer,
+    measured: Measured,
 }
 
 pub fn run(args: Args) -> Result<Figures> {
@@ -73,7 +76,11 @@ pub fn run(args: Args) -> Result<Figures> {
     let (queries, lookups, mut figures) = (read_queries(&args.queries)?, lookups(&args.file)?, Figures::new("query"));
     for copies in &args.copies {
         let dataset = dataset(&args.file, *copies, &queries)?;
-        let peers: Vec<Peer> = args.programs.start(&dataset).collect::<Result<_>>()?;
+        let mut baselines = Vec::new();
+        for peer in args.programs.start(&dataset) {
+            let peer = peer?;
+            baselines.push(Baseline { measured: runtime.block_on(ask_all(&peer.way(), &queries))?, peer });
+        }
         for partitions in args.partitions.iter().copied() {
             let (first, facts) = (figures.figures.len(), dataset.facts as f64);
             runtime.block_on(async {
@@ -85,10 +92,11 @@ pub fn run(args: Args) -> Result<Figures> {
                 let beam = Beam::start(&dataset.file(), partitions, settings).await?;
                 eprintln!("Beam in {partitions}: loaded in {:.1} s", beam.load_seconds);
                 let way = Way::Sdk(beam.client.clone());
-                let (timed, baselines) = time_all(&way, &peers, &queries).await?;
-                let [a, b] = of_each(&baselines, |peer| facts / peer.load_seconds);
+                let mut own = ask_all(&way, &queries).await?;
+                time_all(&way, &mut own, &mut baselines, &queries).await?;
+                let [a, b] = of_each(&baselines, |other| facts / other.peer.load_seconds);
                 figures.add_compared("loaded and applied", facts / beam.load_seconds, "facts/s", a, b);
-                compare(&queries, &timed, &baselines, &mut figures);
+                compare(&queries, &own, &baselines, &mut figures);
                 small(&beam, &way, &lookups, &mut figures).await?;
                 for query in queries.iter().filter(|_| args.variants > 0) {
                     let spread = spread(&way, query, args.variants).await?;
@@ -124,40 +132,50 @@ fn read_queries(directory: &Path) -> Result<Vec<Query>> {
     Ok(queries)
 }
 
-async fn time_all(beam: &Way, peers: &[Peer], queries: &[Query]) -> Result<(Vec<Timed>, Vec<Baseline>)> {
-    let baseline = |peer: &Peer| Baseline { name: peer.name, load_seconds: peer.load_seconds, timed: Vec::new() };
-    let (mut own, mut baselines) = (Vec::new(), Vec::from_iter(peers.iter().map(baseline)));
-    let others: Vec<Way> = peers.iter().map(Peer::way).collect();
-    for query in queries {
-        let cases: Vec<_> = [beam].into_iter().chain(&others).map(|way| (way, &*query.text)).collect();
-        let mut timed = time(&cases).await.with_context(|| query.name.clone())?;
-        eprintln!("{}: {:.1?} ms", query.name, Vec::from_iter(timed.iter().map(|timed| timed.ms)));
-        own.push(timed.remove(0));
-        baselines.iter_mut().zip(timed).for_each(|(peer, timed)| peer.timed.push(timed));
-    }
-    Ok((own, baselines))
+async fn content(way: &Way, query: &str) -> Result<Content> {
+    let result = way.connect().await?.ask(query).await.with_context(|| format!("{way} has not answered {query}"))?;
+    Content::of(query, &result)
 }
 
-/// Times queries in turns, each on its way.
-async fn time(cases: &[(&Way, &str)]) -> Result<Vec<Timed>> {
+/// The results, without times yet. It also warms the caches.
+async fn ask_all(way: &Way, queries: &[Query]) -> Result<Measured> {
+    let mut contents = Vec::new();
+    for query in queries {
+        contents.push(content(way, &query.text).await.with_context(|| query.name.clone())?);
+    }
+    Ok(Measured { contents, ms: vec![0.0; queries.len()] })
+}
+
+async fn time_all(beam: &Way, own: &mut Measured, baselines: &mut [Baseline], queries: &[Query]) -> Result<()> {
+    let others: Vec<Way> = baselines.iter().map(|other| other.peer.way()).collect();
+    for (i, query) in queries.iter().enumerate() {
+        let cases: Vec<_> = [beam].into_iter().chain(&others).map(|way| (way, &*query.text)).collect();
+        let times = time(&cases).await.with_context(|| query.name.clone())?;
+        eprintln!("{}: {times:.1?} ms", query.name);
+        own.ms[i] = times[0];
+        baselines.iter_mut().zip(&times[1..]).for_each(|(other, ms)| other.measured.ms[i] = *ms);
+    }
+    Ok(())
+}
+
+/// Times queries in turns, each on its way. In milliseconds.
+async fn time(cases: &[(&Way, &str)]) -> Result<Vec<f64>> {
     let mut running = Vec::new();
     for (way, query) in cases {
-        let mut connection = way.connect().await?;
-        let result = connection.ask(query).await.with_context(|| format!("{way} has not answered {query}"))?;
-        let content = Content::of(query, &result)?;
-        running.push((connection, query, content, Vec::new()));
+        running.push((way, way.connect().await?, query, Vec::new()));
     }
     for _ in 0..TURNS {
-        for (connection, query, _, times) in &mut running {
-            let (began, has_enough) = (now(), times.iter().sum::<Duration>() >= RUNS_WITHIN);
+        for (way, connection, query, times) in &mut running {
+            let (began, total) = (now(), times.iter().sum::<Duration>());
+            let has_enough = ENOUGH.iter().any(|(runs, time)| times.len() >= *runs && total >= *time);
             while !has_enough && began.elapsed() < TURN {
                 let sent = now();
-                connection.ask_as(query, RowFormat::Tsv).await?;
+                connection.ask_as(query, RowFormat::Tsv).await.with_context(|| format!("{way} has not answered"))?;
                 times.push(sent.elapsed());
             }
         }
     }
-    Ok(running.into_iter().map(|(_, _, content, times)| Timed { ms: median_ms(times), content }).collect())
+    Ok(running.into_iter().map(|(.., times)| median_ms(times)).collect())
 }
 
 fn median_ms(mut times: Vec<Duration>) -> f64 {
@@ -166,24 +184,23 @@ fn median_ms(mut times: Vec<Duration>) -> f64 {
 }
 
 fn of_each(baselines: &[Baseline], value: impl Fn(&Baseline) -> f64) -> [Option<(&'static str, f64)>; 2] {
-    [0, 1].map(|i| baselines.get(i).map(|peer| (peer.name, value(peer))))
+    [0, 1].map(|i| baselines.get(i).map(|other| (other.peer.name, value(other))))
 }
 
-fn compare(queries: &[Query], timed: &[Timed], baselines: &[Baseline], figures: &mut Figures) {
+fn compare(queries: &[Query], own: &Measured, baselines: &[Baseline], figures: &mut Figures) {
     for (i, query) in queries.iter().enumerate() {
-        let [a, b] = of_each(baselines, |peer| peer.timed[i].ms);
-        figures.add_compared(&query.name, timed[i].ms, "ms", a, b);
+        let [a, b] = of_each(baselines, |other| other.measured.ms[i]);
+        figures.add_compared(&query.name, own.ms[i], "ms", a, b);
     }
-    let mean = |timed: &[Timed]| (timed.iter().map(|timed| timed.ms.ln()).sum::<f64>() / timed.len() as f64).exp();
-    let [a, b] = of_each(baselines, |peer| mean(&peer.timed));
-    figures.add_compared("geometric mean", mean(timed), "ms", a, b);
-    for peer in baselines {
-        let differing: Vec<usize> =
-            (0..queries.len()).filter(|i| timed[*i].content != peer.timed[*i].content).collect();
+    let mean = |times: &[f64]| (times.iter().map(|ms| ms.ln()).sum::<f64>() / times.len() as f64).exp();
+    let [a, b] = of_each(baselines, |other| mean(&other.measured.ms));
+    figures.add_compared("geometric mean", mean(&own.ms), "ms", a, b);
+    for Baseline { peer, measured } in baselines {
+        let differing: Vec<usize> = (0..queries.len()).filter(|i| own.contents[*i] != measured.contents[*i]).collect();
         figures.add(format!("results equal to {}'s", peer.name), (queries.len() - differing.len()) as f64, "queries");
         for i in differing {
-            let (name, rows) = (format!("{} differs", queries[i].name), peer.timed[i].content.rows as f64);
-            figures.add_beside(name, timed[i].content.rows as f64, "rows", (peer.name, rows));
+            let (name, rows) = (format!("{} differs", queries[i].name), measured.contents[i].rows as f64);
+            figures.add_beside(name, own.contents[i].rows as f64, "rows", (peer.name, rows));
         }
     }
 }
@@ -191,9 +208,12 @@ fn compare(queries: &[Query], timed: &[Timed], baselines: &[Baseline], figures: 
 /// Look-ups, a query that reads nothing, and the first row of all facts.
 async fn small(beam: &Beam, way: &Way, lookups: &[String], figures: &mut Figures) -> Result<()> {
     way.warm_up(lookups).await?;
-    for in_flight in [1, 64] {
-        let [rate, _] = way.rate(beam.client.env(), lookups, in_flight, Duration::from_secs(3)).await?;
-        figures.add(format!("look-ups, {in_flight} in flight"), rate, "queries/s");
+    let rate = async |in_flight: &u16| way.rate(beam.client.env(), lookups, *in_flight, RATE_TURN).await;
+    let in_flight = [1, 64];
+    let [rates, _] = in_turns(&in_flight, LOOKUP_TURNS, rate).await?;
+    for (in_flight, rates) in in_flight.iter().zip(rates) {
+        figures.add(format!("look-ups, {in_flight} in flight"), rates.median(), "queries/s");
+        figures.add(format!("look-ups, {in_flight} in flight, best turn"), rates.max(), "queries/s");
     }
     let empty = async || Ok(beam.client.query_all("ASK {}", Position::Recent).await.map(drop)?);
     figures.add("a query without patterns", median_of(1000, empty).await?, "ms");
@@ -217,15 +237,16 @@ async fn median_of(runs: usize, run: impl AsyncFn() -> Result<()>) -> Result<f64
 /// The time of the slowest wording, divided by that of the fastest.
 async fn spread(way: &Way, query: &Query, variants: u64) -> Result<f64> {
     let others: Vec<_> = (0..variants).map(|seed| variants::variant(&query.text, seed)).collect::<Result<_>>()?;
-    let texts: Vec<_> = [&query.text].into_iter().chain(&others).collect();
-    let timed = time(&Vec::from_iter(texts.iter().map(|text| (way, text.as_str())))).await?;
-    let (original, mut times) = (&timed[0].content, Vec::new());
-    for (text, Timed { ms, content }) in texts.iter().zip(&timed) {
+    let original = content(way, &query.text).await?;
+    for text in &others {
+        let content = content(way, text).await?;
         // Which rows are within a limit may be open.
         let is_limited = text.contains(" LIMIT ") && content.rows == original.rows;
         ensure!(content == original || is_limited, "{} has another result as {text}", query.name);
-        times.push((*ms, text));
     }
+    let texts: Vec<_> = [&query.text].into_iter().chain(&others).collect();
+    let times = time(&Vec::from_iter(texts.iter().map(|text| (way, text.as_str())))).await?;
+    let mut times: Vec<_> = times.into_iter().zip(texts).collect();
     times.sort_by(|a, b| a.0.total_cmp(&b.0));
     let ((best, _), (worst, text)) = (&times[0], &times[times.len() - 1]);
     if worst / best > 3.0 {
