@@ -4,6 +4,7 @@
 use beam_node::local::ports::free_address;
 use std::io::{BufRead, BufReader, Write};
 use std::net::UdpSocket;
+use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
@@ -436,16 +437,30 @@ fn queries_are_explained_limited_listed_and_cancelled() {
     let endless = |aggregate| {
         format!("SELECT ({aggregate} AS ?x) {{ ?a ?p ?b . ?c ?p ?d . ?e ?p ?f . ?g ?p ?h . ?i ?p ?j . ?k ?p ?l }}")
     };
+    let listed = || json(&["status", "--queries", "--output", "json"])["queries"][0].take();
+    let running = || {
+        let mut command = beam(cluster.home.path());
+        let mut process = command.args(["query", &endless("COUNT(*)")]).stderr(Stdio::piped()).spawn().unwrap();
+        let mut listed = std::iter::repeat_with(listed).take_while(|_| process.try_wait().unwrap().is_none());
+        let found = listed.find(|query| query["state"] == "running").unwrap();
+        (process, found)
+    };
+    // However a command ends, nothing of it goes on: a slow query is sent to several api nodes.
     fails(&cluster.beam(&["query", "--memory-mib", "1", &endless("GROUP_CONCAT(?a)")]), 1, &["more than 1 MiB"]);
-    std::thread::scope(|scope| {
-        let running = scope.spawn(|| cluster.beam(&["query", &endless("COUNT(*)")]));
-        let listed = std::iter::repeat_with(|| json(&["status", "--queries", "--output", "json"])["queries"][0].take());
-        let found = listed.take_while(|_| !running.is_finished()).find(|query| query["state"] == "running").unwrap();
-        let cancel = ["cancel", found["id"].as_str().unwrap()];
-        succeeds(&cluster.beam(&cancel));
-        fails(&running.join().unwrap(), 1, &["cancelled"]);
-        fails(&cluster.beam(&cancel), 1, &["no query", "beam status --queries"]);
-    });
+    assert_ne!(listed()["state"], "running");
+
+    let (process, _) = running();
+    assert!(Command::new("kill").args(["-INT", &process.id().to_string()]).status().unwrap().success());
+    let interrupted = process.wait_with_output().unwrap();
+    assert_eq!((interrupted.status.signal(), text(&interrupted)), (Some(2), String::new()));
+    assert_ne!(listed()["state"], "running");
+
+    let (process, found) = running();
+    let cancel = ["cancel", found["id"].as_str().unwrap()];
+    succeeds(&cluster.beam(&cancel));
+    fails(&process.wait_with_output().unwrap(), 1, &["cancelled"]);
+    assert_ne!(listed()["state"], "running");
+    fails(&cluster.beam(&cancel), 1, &["no query", "beam status --queries"]);
 }
 
 #[test]

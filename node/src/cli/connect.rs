@@ -1,5 +1,6 @@
 //! How commands connect to a cluster: topology, certificate, and the client SDK.
 
+use super::signals::StopSignals;
 use crate::remote::log::RemoteLog;
 use anyhow::{Context, Result};
 use beam_client::{Client, ClientConfig, config};
@@ -15,6 +16,7 @@ use futures::future::{BoxFuture, FutureExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::Mutex;
 
 /// The cluster, and the identity of the client.
 #[derive(clap::Args, Clone)]
@@ -56,6 +58,23 @@ impl Connection {
     pub async fn open(&self) -> Result<(Client, Topology)> {
         let ClientConfig { topology, env, options, .. } = self.config()?;
         Ok((Client::connect(env, options).await?, topology))
+    }
+
+    /// Runs all of a command, and closes its client however it ends: with an error, a closed pipe or Ctrl-C. Nodes would otherwise go
+    /// on with its calls, hedged ones too, until the connection times out.
+    pub async fn with_client(&self, command: impl AsyncFnOnce(&Client) -> Result<()>) -> Result<()> {
+        let (client, _) = self.open().await?;
+        // Whoever holds it ends the process. After a signal, the command must not report that its client is closed.
+        let ending = Arc::new(Mutex::new(client.clone()));
+        let interrupted = ending.clone().lock_owned().then(async |client| {
+            client.close().await;
+            client
+        });
+        // In a task of its own, since the command may be blocked in writing its output.
+        client.env().tasks().serve("cli.signals", StopSignals::listen()?.end_process_after(interrupted)).detach();
+        let outcome = command(&client).await;
+        ending.lock().await.close().await;
+        outcome
     }
 
     /// The configuration of the SDK with these arguments.

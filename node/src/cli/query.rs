@@ -70,13 +70,10 @@ const ROWS: usize = 1000;
 pub fn run(args: Args) -> Result<()> {
     let (text, known) = (sparql::read(&args.sparql)?, Prefixes::common());
     let written = Written::new(&text, Request::Query, &known);
-    runtime()?.block_on(async {
-        let (client, _) = args.connection.open().await?;
-        let position = position_of(&args.at, &client).await?;
+    runtime()?.block_on(args.connection.with_client(async |client| {
+        let position = position_of(&args.at, client).await?;
         if args.explain || args.analyze {
-            let printed = print_plan(&args, &client, &written, position).await;
-            client.close().await;
-            return printed;
+            return print_plan(&args, client, &written, position).await;
         }
         let scope = Scope { memory_bytes: args.memory_mib.map(|mib| u64::from(mib) << 20), ..Scope::default() };
         let asked = client.query_statement(&Statement::new(written.complete()).scope(scope), position).await;
@@ -87,9 +84,8 @@ pub fn run(args: Args) -> Result<()> {
             let (facts, requests, hedges) = (summary.facts_fetched, summary.requests, summary.hedges);
             eprintln!("version {version}: fetched {facts} facts in {requests} requests ({hedges} hedged)");
         }
-        client.close().await;
         Ok(())
-    })
+    }))
 }
 
 async fn print_plan(args: &Args, client: &Client, written: &Written<'_>, position: Position) -> Result<()> {

@@ -15,11 +15,23 @@ impl StopSignals {
 
     /// Waits for one of them.
     pub async fn next(&mut self) {
+        self.next_kind().await;
+    }
+
+    async fn next_kind(&mut self) -> SignalKind {
         let [interrupt, terminate] = &mut self.0;
         tokio::select! { biased;
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
+            _ = interrupt.recv() => SignalKind::interrupt(),
+            _ = terminate.recv() => SignalKind::terminate(),
         }
+    }
+
+    /// Lets a signal end the process as it would without a handler, but only after `cleanup`. Its result is never dropped.
+    pub async fn end_process_after<T>(mut self, cleanup: impl Future<Output = T>) {
+        let signal = self.next_kind().await.as_raw_value();
+        let _kept = cleanup.await;
+        // A shell stops its script only if the signal itself has ended the command.
+        signal_hook::low_level::emulate_default_handler(signal).expect("both signals are known");
     }
 
     /// Waits for nodes that are stopping. Another signal ends the process at once, as a crash would: no data is lost.

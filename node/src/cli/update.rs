@@ -22,13 +22,11 @@ pub struct Args {
 pub fn run(args: Args) -> Result<()> {
     let (text, known) = (sparql::read(&args.sparql)?, Prefixes::common());
     let written = Written::new(&text, Request::Update, &known);
-    runtime()?.block_on(async {
-        let (client, _) = args.connection.open().await?;
+    runtime()?.block_on(args.connection.with_client(async |client| {
         let updated = client.update_counted(&written.complete()).await;
         print(&updated.map_err(|error| sparql::explain(error, &written))?, args.output);
-        client.close().await;
         Ok(())
-    })
+    }))
 }
 
 /// Prints to stdout what an update did.
