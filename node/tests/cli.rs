@@ -449,6 +449,13 @@ fn queries_are_explained_limited_listed_and_cancelled() {
     fails(&cluster.beam(&["query", "--memory-mib", "1", &endless("GROUP_CONCAT(?a)")]), 1, &["more than 1 MiB"]);
     assert_ne!(listed()["state"], "running");
 
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+    let rows = ["query", "--format", "tsv", "SELECT * { ?a ?p ?b . ?c ?p ?d . ?e ?p ?f . ?g ?p ?h }"];
+    let unread = beam(cluster.home.path()).args(rows).stdout(writer).output().unwrap();
+    assert_eq!((unread.status.code(), text(&unread)), (Some(141), String::new()));
+    assert_ne!(listed()["state"], "running");
+
     let (process, _) = running();
     assert!(Command::new("kill").args(["-INT", &process.id().to_string()]).status().unwrap().success());
     let interrupted = process.wait_with_output().unwrap();
