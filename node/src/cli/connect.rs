@@ -64,7 +64,7 @@ impl Connection {
     /// on with its calls, hedged ones too, until the connection times out.
     pub async fn with_client(&self, command: impl AsyncFnOnce(&Client) -> Result<()>) -> Result<()> {
         let (client, _) = self.open().await?;
-        // Whoever holds it ends the process. After a signal, the command must not report that its client is closed.
+        // After a signal, the lock is held until the process ends, so that the command does not report its closed client as an error.
         let ending = Arc::new(Mutex::new(client.clone()));
         let interrupted = ending.clone().lock_owned().then(async |client| {
             client.close().await;

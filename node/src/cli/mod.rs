@@ -207,7 +207,7 @@ const BROKEN_PIPE: u8 = 141;
 fn is_broken_pipe(error: &anyhow::Error) -> bool {
     let is_broken = |cause: &std::io::Error| cause.kind() == std::io::ErrorKind::BrokenPipe;
     error.chain().any(|cause| match cause.downcast_ref() {
-        // It is transparent, so its own cause is not in the chain.
+        // `#[error(transparent)]` leaves the I/O error out of the chain.
         Some(crate::rdf::write::WriteError::Output(cause)) => is_broken(cause),
         _ => cause.downcast_ref().is_some_and(is_broken),
     })

@@ -26,7 +26,8 @@ impl StopSignals {
         }
     }
 
-    /// Lets a signal end the process as it would without a handler, but only after `cleanup`. Its result is never dropped.
+    /// Lets a signal end the process as it would without a handler, but only after `cleanup`.
+    /// What `cleanup` returns, such as the guard of a lock, is held until then.
     pub async fn end_process_after<T>(mut self, cleanup: impl Future<Output = T>) {
         let signal = self.next_kind().await.as_raw_value();
         let _kept = cleanup.await;

@@ -19,7 +19,7 @@ pub fn free_address() -> io::Result<SocketAddr> {
     OF_THIS_PROCESS.lock().unwrap_or_else(PoisonError::into_inner).next()
 }
 
-/// So many of [`free_address`].
+/// `count` addresses from [`free_address`].
 pub fn free_addresses(count: usize) -> io::Result<Vec<SocketAddr>> {
     (0..count).map(|_| free_address()).collect()
 }
