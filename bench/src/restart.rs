@@ -6,6 +6,7 @@
 
 use crate::entries::Appended;
 use crate::figures::Figures;
+use crate::turns::median;
 use anyhow::{Context, Result, ensure};
 use beam_node::log::types::LogTypes;
 use openraft::storage::RaftLogReader;
@@ -212,11 +213,6 @@ fn segments(log: &Path) -> Result<Vec<PathBuf>> {
     let mut segments: Vec<_> = paths.into_iter().filter(named).collect();
     segments.sort();
     Ok(segments)
-}
-
-fn median(values: &mut [f64]) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }
 
 #[allow(clippy::disallowed_methods, reason = "a benchmark measures real time")]

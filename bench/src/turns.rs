@@ -11,9 +11,7 @@ pub struct Series(Vec<f64>);
 
 impl Series {
     pub fn median(&self) -> f64 {
-        let mut sorted = self.0.clone();
-        sorted.sort_by(f64::total_cmp);
-        sorted[sorted.len() / 2]
+        median(&mut self.0.clone())
     }
 
     pub fn max(&self) -> f64 {
@@ -24,6 +22,11 @@ impl Series {
     pub fn relative_to(&self, other: &Series) -> Series {
         Series(self.0.iter().zip(&other.0).map(|(own, other)| own / other).collect())
     }
+}
+
+pub fn median(values: &mut [f64]) -> f64 {
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
 }
 
 /// For each figure of a measurement, the series of each case.
