@@ -23,6 +23,8 @@ pub mod directory;
 mod duplication;
 pub mod endpoint;
 mod frame;
+#[cfg(feature = "fuzzing")]
+pub mod fuzzing;
 pub mod peer;
 pub mod peers;
 pub mod serve;

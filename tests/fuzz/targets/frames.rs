@@ -1,0 +1,126 @@
+//! Bytes from a peer: as a stream of frames, as each request, item and reply, as a term, and as the body of a log entry.
+
+#![no_main]
+
+use beam_fuzz::Limits;
+use beam_wire::command::Command;
+use beam_wire::message::{Call, Kind, api, hello, log, metrics, node, query, raft, scope, view};
+use beam_wire::quic::fuzzing::read_frames;
+use beam_wire::{CallError, Term, TermId, codec};
+use serde::{Serialize, de::DeserializeOwned};
+use std::time::Duration;
+
+/// The stack is tokio's default, which programs that use the SDK have. The memory is that of the largest frame or command, twice.
+const LIMITS: Limits = Limits { time: Duration::from_secs(1), stack_bytes: 2 << 20, memory_bytes: 40 << 20 };
+
+libfuzzer_sys::fuzz_target!(|bytes: &[u8]| LIMITS.check(|| {
+    frames(bytes);
+    Kind::ALL.into_iter().for_each(|kind| call_of_kind(kind, bytes));
+    message::<CallError>(bytes);
+    term(bytes);
+    command(bytes);
+}));
+
+/// The frames of a stream don't depend on how it is divided into packets.
+fn frames(bytes: &[u8]) {
+    let packet_bytes = 1 + bytes.len() / 5;
+    assert_eq!(read_frames(bytes.chunks(packet_bytes)), read_frames([bytes]));
+}
+
+fn call_of_kind(kind: Kind, bytes: &[u8]) {
+    let call = match kind {
+        Kind::Hello => call::<hello::Greeting>,
+        Kind::LogAppend => call::<log::LogAppend>,
+        Kind::LogRead => call::<log::LogRead>,
+        Kind::LogTail => call::<log::LogTail>,
+        Kind::LogInfo => call::<log::LogInfo>,
+        Kind::LogDiscard => call::<log::LogDiscard>,
+        Kind::LogStatus => call::<log::LogStatus>,
+        Kind::LogChange => call::<log::LogChange>,
+        Kind::LogRecover => call::<log::LogRecover>,
+        Kind::RaftPipe => call::<raft::RaftPipe>,
+        Kind::RaftVote => call::<raft::RaftVote>,
+        Kind::RaftSnapshot => call::<raft::RaftSnapshot>,
+        Kind::RaftTransfer => call::<raft::RaftTransfer>,
+        Kind::RaftHeartbeat => call::<raft::RaftHeartbeat>,
+        Kind::ViewStatus => call::<view::ViewStatus>,
+        Kind::ViewLookup => call::<view::ViewLookup>,
+        Kind::ViewTerms => call::<view::ViewTerms>,
+        Kind::ViewVerdict => call::<view::ViewVerdict>,
+        Kind::ViewCount => call::<view::ViewCount>,
+        Kind::ViewCopy => call::<view::ViewCopy>,
+        Kind::ViewCheckpoint => call::<view::ViewCheckpoint>,
+        Kind::ViewRules => call::<view::ViewRules>,
+        Kind::ViewInstances => call::<view::ViewInstances>,
+        Kind::ViewHold => call::<view::ViewHold>,
+        Kind::ViewDrop => call::<view::ViewDrop>,
+        Kind::ViewVerdicts => call::<view::ViewVerdicts>,
+        Kind::ViewImage => call::<view::ViewImage>,
+        Kind::ViewBlock => call::<view::ViewBlock>,
+        Kind::ViewVerify => call::<view::ViewVerify>,
+        Kind::ViewLoad => call::<view::ViewLoad>,
+        Kind::ApiQuery => call::<api::ApiQuery>,
+        Kind::ApiUpdate => call::<api::ApiUpdate>,
+        Kind::ApiTransact => call::<api::ApiTransact>,
+        Kind::ApiStatus => call::<api::ApiStatus>,
+        Kind::ApiRead => call::<api::ApiRead>,
+        Kind::ApiWatch => call::<api::ApiWatch>,
+        Kind::ApiCommitted => call::<api::ApiCommitted>,
+        Kind::ApiLoad => call::<api::ApiLoad>,
+        Kind::ApiUpdateCounted => call::<api::ApiUpdateCounted>,
+        Kind::NodeRevocations => call::<node::NodeRevocations>,
+        Kind::NodeMetrics => call::<metrics::NodeMetrics>,
+        Kind::ApiQueryScoped => call::<scope::ApiQueryScoped>,
+        Kind::ApiUpdateScoped => call::<scope::ApiUpdateScoped>,
+        Kind::ApiGraph => call::<api::ApiGraph>,
+        Kind::ApiMetrics => call::<metrics::ApiMetrics>,
+        Kind::ApiExplain => call::<query::ApiExplain>,
+        Kind::ApiQueries => call::<query::ApiQueries>,
+        Kind::ViewQuery => call::<query::ViewQuery>,
+        Kind::ViewNext => call::<query::ViewNext>,
+        Kind::ViewPiece => call::<query::ViewPiece>,
+        Kind::ViewEstimate => call::<query::ViewEstimate>,
+        Kind::ViewScan => call::<query::ViewScan>,
+        Kind::ViewTraverse => call::<query::ViewTraverse>,
+    };
+    call(bytes);
+}
+
+fn call<C: Call>(bytes: &[u8]) {
+    message::<C>(bytes);
+    message::<C::Item>(bytes);
+    message::<C::Reply>(bytes);
+}
+
+/// A message that was decoded can be passed on: its encoding decodes to the same message.
+fn message<M: Serialize + DeserializeOwned>(bytes: &[u8]) -> Option<M> {
+    let (message, _) = codec::take::<M>(bytes).ok()?;
+    let encoded = codec::encode(&message);
+    let again: M = codec::decode(&encoded).expect("an encoded message decodes");
+    assert_eq!(codec::encode(&again), encoded);
+    Some(message)
+}
+
+/// A value within an id is the term that has this id.
+fn term(bytes: &[u8]) {
+    if let Some(term) = message::<Term>(bytes).filter(|term| term.check().is_ok()) {
+        let id = TermId::of(&term);
+        assert!(id.is_valid(), "{term:?}");
+        assert!(id.inline().is_none_or(|inline| inline == term), "{term:?}");
+    }
+    if let Some(id) = message::<TermId>(bytes)
+        && let Some(term) = id.inline()
+        && id.is_valid()
+    {
+        assert_eq!(TermId::of(&term), id);
+    }
+}
+
+/// Encoding compresses a command, so this covers both forms.
+fn command(body: &[u8]) {
+    let declared_bytes = Command::bytes_of(body);
+    assert!(declared_bytes <= LIMITS.memory_bytes);
+    if let Ok(command) = Command::decode(body) {
+        assert_eq!(Command::decode(&command.encode()), Ok(command));
+    }
+}
