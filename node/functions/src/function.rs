@@ -1,0 +1,240 @@
+//! An entry of the table, and one use of it in a query.
+
+use crate::budget::{Budget, Context, Error};
+use crate::library::{casts, texts};
+use crate::values::Cell;
+use memchr::memmem::Finder;
+use oxrdf::Term;
+use oxrdf::vocab::xsd;
+use smallvec::SmallVec;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::ops::RangeInclusive;
+
+/// The steps of a call, besides those that depend on the size of its arguments.
+const CALL_STEPS: usize = 50;
+
+/// The values of the arguments of a call.
+pub type Arguments<'a> = SmallVec<[Cell<'a>; 2]>;
+
+/// A function that queries can call. Functions are equal if their names are.
+pub struct Function {
+    pub name: Name,
+    /// The numbers of arguments that it takes.
+    pub arity: RangeInclusive<usize>,
+    pub volatility: Volatility,
+    /// What it returns, for the manual.
+    pub(crate) summary: &'static str,
+    implementation: Implementation,
+    kernel: Option<KernelKind>,
+}
+
+/// How a query names a function.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Name {
+    /// As the grammar of SPARQL spells it.
+    Keyword(&'static str),
+    Iri(&'static str),
+}
+
+/// What the result of a function depends on, besides its arguments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Volatility {
+    /// Nothing.
+    Immutable,
+    /// The query: its time or its base IRI.
+    Stable,
+    /// Each call has another result.
+    Volatile,
+}
+
+/// Computes the result. The number of arguments has been checked, and the work of reading each of them once has been asked for.
+pub(crate) type Evaluate = for<'a> fn(&[Cell<'a>], &dyn Context) -> Result<Cell<'a>, Error>;
+
+#[derive(Clone, Copy)]
+pub(crate) enum Implementation {
+    /// It looks at variables or skips arguments, so the engine evaluates it.
+    Engine,
+    Plain(Evaluate),
+    /// To the datatype that names the function.
+    Cast,
+    Matches,
+    Replace,
+}
+
+/// Which [`Kernel`] a function has.
+#[derive(Clone, Copy)]
+pub(crate) enum KernelKind {
+    Length,
+    Contains,
+    StartsWith,
+    EndsWith,
+}
+
+impl Function {
+    pub(crate) const fn new(
+        name: Name,
+        arity: RangeInclusive<usize>,
+        summary: &'static str,
+        implementation: Implementation,
+    ) -> Self {
+        Self { name, arity, volatility: Volatility::Immutable, summary, implementation, kernel: None }
+    }
+
+    pub(crate) const fn with_volatility(self, volatility: Volatility) -> Self {
+        Self { volatility, ..self }
+    }
+
+    pub(crate) const fn with_kernel(self, kernel: KernelKind) -> Self {
+        Self { kernel: Some(kernel), ..self }
+    }
+
+    /// True for BOUND, IF and COALESCE, which can't be prepared.
+    pub fn is_evaluated_by_engine(&self) -> bool {
+        matches!(self.implementation, Implementation::Engine)
+    }
+
+    /// Prepares one use of the function. `constants` has an element for each argument: its term, if that is the same in all rows.
+    ///
+    /// Constant patterns are compiled here. [`Error::Refused`] and [`Error::TooLarge`] say what is wrong with a constant.
+    ///
+    /// BNODE with a text takes the blank node of the solution as a second argument.
+    pub fn prepare(&'static self, constants: &[Option<&Term>], cx: &dyn Context) -> Result<Call, Error> {
+        let has_solution = self.name == Name::Keyword("BNODE") && constants.len() == 2;
+        if !self.arity.contains(&constants.len()) && !has_solution {
+            return Err(Error::Refused(format!("{} does not take {} arguments", self.name, constants.len())));
+        }
+        let prepared = match self.implementation {
+            Implementation::Engine | Implementation::Matches | Implementation::Replace => {
+                return Err(Error::Refused(format!("{} can't be called with the values of its arguments", self.name)));
+            }
+            Implementation::Plain(evaluate) => Prepared::Plain(evaluate),
+            Implementation::Cast => Prepared::Cast(self.name.as_str()),
+        };
+        let kernel = match self.kernel {
+            Some(kind) => Kernel::new(kind, constants, cx)?,
+            None => None,
+        };
+        Ok(Call { arguments: constants.len(), prepared, kernel })
+    }
+}
+
+/// One use of a function in a query.
+pub struct Call {
+    /// How many it was prepared for.
+    arguments: usize,
+    prepared: Prepared,
+    kernel: Option<Kernel>,
+}
+
+enum Prepared {
+    Plain(Evaluate),
+    Cast(&'static str),
+}
+
+impl Call {
+    /// The result for one row. `arguments` has the values of all arguments, constants included.
+    pub fn evaluate<'a>(&self, arguments: Arguments<'a>, cx: &dyn Context) -> Result<Cell<'a>, Error> {
+        assert_eq!(arguments.len(), self.arguments, "a call gets the arguments that it was prepared for");
+        cx.work(CALL_STEPS + arguments.iter().map(Cell::steps).sum::<usize>())?;
+        match &self.prepared {
+            Prepared::Plain(evaluate) => evaluate(&arguments, cx),
+            Prepared::Cast(datatype) => casts::cast(&arguments[0], datatype, cx),
+        }
+    }
+
+    /// A faster form, if the function has one and all arguments but the first are constants.
+    pub fn kernel(&self) -> Option<&Kernel> {
+        self.kernel.as_ref()
+    }
+}
+
+/// A call that works on the bytes of a string, so that no term has to be decoded.
+pub struct Kernel(Test);
+
+enum Test {
+    Length,
+    Contains(Box<Finder<'static>>),
+    StartsWith(Box<[u8]>),
+    EndsWith(Box<[u8]>),
+}
+
+impl Kernel {
+    fn new(kind: KernelKind, constants: &[Option<&Term>], budget: &dyn Budget) -> Result<Option<Kernel>, Error> {
+        // With a language in the second argument, the result depends on the language of the first.
+        let part = match constants.get(1) {
+            None => &[][..],
+            Some(Some(Term::Literal(part))) if part.datatype() == xsd::STRING => part.value().as_bytes(),
+            Some(_) => return Ok(None),
+        };
+        budget.reserve(part.len())?;
+        budget.work(part.len() * texts::SEARCH_STEPS)?;
+        Ok(Some(Kernel(match kind {
+            KernelKind::Length => Test::Length,
+            KernelKind::Contains => {
+                budget.reserve(size_of::<Finder<'_>>())?;
+                Test::Contains(Box::new(Finder::new(part).into_owned()))
+            }
+            KernelKind::StartsWith => Test::StartsWith(part.into()),
+            KernelKind::EndsWith => Test::EndsWith(part.into()),
+        })))
+    }
+
+    /// The result for a first argument that is a string, with or without a language. `lexical` is its text in UTF-8.
+    #[inline]
+    pub fn evaluate(&self, lexical: &[u8], budget: &dyn Budget) -> Result<Cell<'static>, Error> {
+        Ok(match &self.0 {
+            Test::Length => {
+                budget.work(lexical.len())?;
+                Cell::Integer(texts::count_characters(lexical) as i64)
+            }
+            Test::Contains(part) => texts::search(lexical, part, budget)?.is_some().into(),
+            Test::StartsWith(part) => {
+                budget.work(part.len())?;
+                lexical.starts_with(part).into()
+            }
+            Test::EndsWith(part) => {
+                budget.work(part.len())?;
+                lexical.ends_with(part).into()
+            }
+        })
+    }
+}
+
+impl Name {
+    /// The keyword, or the IRI without angle brackets.
+    pub const fn as_str(&self) -> &'static str {
+        let (Name::Keyword(name) | Name::Iri(name)) = self;
+        name
+    }
+}
+
+/// As SPARQL writes it.
+impl fmt::Display for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Name::Keyword(keyword) => f.write_str(keyword),
+            Name::Iri(iri) => write!(f, "<{iri}>"),
+        }
+    }
+}
+
+impl fmt::Debug for Function {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.name)
+    }
+}
+
+impl PartialEq for Function {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+impl Eq for Function {}
+
+impl Hash for Function {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.name.hash(state);
+    }
+}

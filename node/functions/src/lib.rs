@@ -1,0 +1,26 @@
+//! The functions, operators and aggregates of SPARQL, and the values that they compute with.
+//!
+//! A function is one entry in a table ([`by_keyword`], [`by_iri`], [`all`]): its name, its arity, a line for the manual, and its
+//! implementation. A query [prepares](Function::prepare) each use of it once, and [evaluates](Call::evaluate) that for each row.
+//!
+//! Every computation asks a [`Budget`] before it allocates and before it works, so a query can be stopped in the middle of any function.
+//! No computed term is larger than [`TERM_BYTES_MAX`].
+//!
+//! An operation that has no result, such as `1 / 0` or `"a" < 1`, is [`Error::Type`]: the variable stays unbound, and a FILTER drops the
+//! row. All other errors fail the query.
+//!
+//! Nothing here reads a clock, draws a random number, or knows of rows and variables.
+
+mod budget;
+mod function;
+mod library;
+mod table;
+mod values;
+
+pub use budget::{Budget, Context, Error, Stopped, TERM_BYTES_MAX, TRIPLE_DEPTH_MAX, Unlimited};
+pub use function::{Arguments, Call, Function, Kernel, Name, Volatility};
+pub use table::{all, by_iri, by_keyword, manual};
+pub use values::{
+    Accumulator, Aggregate, Cell, List, Number, Operand, Operator, Value, append_sort_key, binary, minus, plus,
+    sort_key,
+};

@@ -1,0 +1,181 @@
+//! SUM, AVG, MIN, MAX and GROUP_CONCAT. COUNT and SAMPLE need no terms, and are left to the engine.
+//!
+//! An expression that fails for one solution, because a variable is unbound for example, leaves the whole aggregate unbound (SPARQL 1.1,
+//! 18.5.1): the caller sees to that.
+
+use super::cell::{Cell, term_bytes};
+use super::compare::append_sort_key;
+use super::number::Number;
+use super::operator::{Operator, arithmetic};
+use super::value::Value;
+use crate::budget::{Budget, Error, make_room};
+use oxrdf::{BaseDirection, Literal, Term};
+use std::cmp::Ordering;
+
+/// An aggregate function.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Aggregate {
+    Sum,
+    Avg,
+    Min,
+    Max,
+    /// With this separator.
+    GroupConcat(String),
+}
+
+impl Aggregate {
+    /// Starts a group.
+    pub fn start(&self) -> Accumulator {
+        Accumulator(match self {
+            Aggregate::Sum => State::Sum(Sum::default()),
+            Aggregate::Avg => State::Average(Sum::default()),
+            Aggregate::Min => State::Extreme(Extreme { order: Ordering::Less, best: None }),
+            Aggregate::Max => State::Extreme(Extreme { order: Ordering::Greater, best: None }),
+            Aggregate::GroupConcat(separator) => {
+                State::Concat(Concat { separator: separator.clone(), text: String::new(), language: None })
+            }
+        })
+    }
+}
+
+/// The aggregate of one group.
+pub struct Accumulator(State);
+
+enum State {
+    Sum(Sum),
+    Average(Sum),
+    Extreme(Extreme),
+    Concat(Concat),
+    /// An element was of the wrong type, or the result has been taken.
+    Unbound,
+}
+
+impl Accumulator {
+    /// Adds an element. One of the wrong type is no error here: it leaves the result unbound. After an error, nothing has been added.
+    pub fn accumulate(&mut self, element: Term, budget: &dyn Budget) -> Result<(), Error> {
+        budget.work(Cell::Borrowed(element.as_ref()).steps())?;
+        let added = match &mut self.0 {
+            State::Sum(sum) | State::Average(sum) => sum.add(&element, budget),
+            State::Extreme(extreme) => extreme.add(element, budget),
+            State::Concat(concat) => concat.add(&element, budget),
+            State::Unbound => Ok(()),
+        };
+        if added == Err(Error::Type) {
+            self.0 = State::Unbound;
+            return Ok(());
+        }
+        added
+    }
+
+    /// Takes the result. `None` if it is unbound.
+    pub fn finish(&mut self) -> Option<Term> {
+        let zero = || Value::Number(Number::integer(0));
+        match std::mem::replace(&mut self.0, State::Unbound) {
+            State::Sum(Sum { total, .. }) | State::Average(Sum { total: total @ None, .. }) => {
+                Some(total.unwrap_or_else(zero).to_term())
+            }
+            State::Average(Sum { total: Some(total), count }) => {
+                Some(arithmetic(Operator::Divide, &total, &Value::Number(Number::integer(count)))?.to_term())
+            }
+            State::Extreme(extreme) => extreme.best.map(|(_, term)| term),
+            State::Concat(concat) => Some(concat.finish().into()),
+            State::Unbound => None,
+        }
+    }
+
+    /// The memory that it holds between calls, besides its own size.
+    pub fn heap_bytes(&self) -> usize {
+        match &self.0 {
+            State::Sum(sum) | State::Average(sum) => sum.total.as_ref().map_or(0, Value::digits),
+            State::Extreme(Extreme { best: Some((key, term)), .. }) => key.capacity() + term_bytes(term.as_ref()),
+            State::Concat(Concat { separator, text, language }) => {
+                separator.len() + text.capacity() + language.iter().flatten().map(|(tag, _)| tag.len()).sum::<usize>()
+            }
+            State::Extreme(_) | State::Unbound => 0,
+        }
+    }
+}
+
+/// The sum of numbers or of durations.
+#[derive(Default)]
+struct Sum {
+    total: Option<Value>,
+    count: u64,
+}
+
+impl Sum {
+    fn add(&mut self, element: &Term, budget: &dyn Budget) -> Result<(), Error> {
+        let Some(value @ (Value::Number(_) | Value::Duration(_))) = Value::of(element) else { return Err(Error::Type) };
+        self.total = Some(match &self.total {
+            None => value,
+            Some(total) => {
+                budget.work(total.steps())?;
+                arithmetic(Operator::Add, total, &value).ok_or(Error::Type)?
+            }
+        });
+        self.count += 1;
+        Ok(())
+    }
+}
+
+/// MIN or MAX.
+struct Extreme {
+    /// How a better element compares with the best so far.
+    order: Ordering,
+    /// The best element so far, after its sort key.
+    best: Option<(Vec<u8>, Term)>,
+}
+
+impl Extreme {
+    fn add(&mut self, element: Term, budget: &dyn Budget) -> Result<(), Error> {
+        /// What a key has besides the texts of its term, at most.
+        const MARKS_BYTES: usize = 16;
+        let bytes = term_bytes(element.as_ref()) + MARKS_BYTES;
+        budget.reserve(bytes)?;
+        let mut key = Vec::with_capacity(bytes);
+        append_sort_key(element.as_ref(), &mut key);
+        if self.best.as_ref().is_none_or(|(best, _)| key.cmp(best) == self.order) {
+            self.best = Some((key, element));
+        }
+        Ok(())
+    }
+}
+
+type Language = Option<(String, Option<BaseDirection>)>;
+
+struct Concat {
+    separator: String,
+    text: String,
+    /// The language that all texts so far have, if there are any.
+    language: Option<Language>,
+}
+
+impl Concat {
+    fn add(&mut self, element: &Term, budget: &dyn Budget) -> Result<(), Error> {
+        let (text, language) = match element {
+            Term::Literal(literal) => (literal.value(), literal.language().map(|tag| (tag, literal.direction()))),
+            Term::NamedNode(iri) => (iri.as_str(), None),
+            _ => return Err(Error::Type),
+        };
+        let separator = if self.language.is_some() { self.separator.as_str() } else { "" };
+        budget.work(separator.len())?;
+        make_room(&mut self.text, separator.len() + text.len(), budget)?;
+        self.text.extend([separator, text]);
+        match &self.language {
+            None => self.language = Some(language.map(|(tag, direction)| (tag.to_owned(), direction))),
+            Some(Some((tag, direction))) if language != Some((tag, *direction)) => self.language = Some(None),
+            Some(_) => {}
+        }
+        Ok(())
+    }
+
+    fn finish(self) -> Literal {
+        match self.language.flatten() {
+            None => Literal::from(self.text),
+            Some((tag, None)) => Literal::new_language_tagged_literal_unchecked(self.text, tag),
+            Some((tag, Some(direction))) => {
+                Literal::new_directional_language_tagged_literal_unchecked(self.text, tag, direction)
+            }
+        }
+    }
+}
