@@ -1,7 +1,9 @@
 //! An entry of the table, and one use of it in a query.
 
 use crate::budget::{Budget, Context, Error};
+use crate::library::patterns::{PatternCall, Purpose};
 use crate::library::{casts, texts};
+use crate::regex::Regex;
 use crate::values::Cell;
 use memchr::memmem::Finder;
 use oxrdf::Term;
@@ -10,6 +12,7 @@ use smallvec::SmallVec;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 /// The steps of a call, besides those that depend on the size of its arguments.
 const CALL_STEPS: usize = 50;
@@ -58,8 +61,7 @@ pub(crate) enum Implementation {
     Plain(Evaluate),
     /// To the datatype that names the function.
     Cast,
-    Matches,
-    Replace,
+    Pattern(Purpose),
 }
 
 /// Which [`Kernel`] a function has.
@@ -105,15 +107,17 @@ impl Function {
             return Err(Error::Refused(format!("{} does not take {} arguments", self.name, constants.len())));
         }
         let prepared = match self.implementation {
-            Implementation::Engine | Implementation::Matches | Implementation::Replace => {
+            Implementation::Engine => {
                 return Err(Error::Refused(format!("{} can't be called with the values of its arguments", self.name)));
             }
             Implementation::Plain(evaluate) => Prepared::Plain(evaluate),
             Implementation::Cast => Prepared::Cast(self.name.as_str()),
+            Implementation::Pattern(purpose) => Prepared::Pattern(PatternCall::new(purpose, constants, cx)?),
         };
-        let kernel = match self.kernel {
-            Some(kind) => Kernel::new(kind, constants, cx)?,
-            None => None,
+        let kernel = match (&prepared, self.kernel) {
+            (Prepared::Pattern(call), _) => call.constant_test().map(|regex| Kernel(Test::Matches(regex))),
+            (_, Some(kind)) => Kernel::new(kind, constants, cx)?,
+            (_, None) => None,
         };
         Ok(Call { arguments: constants.len(), prepared, kernel })
     }
@@ -130,6 +134,7 @@ pub struct Call {
 enum Prepared {
     Plain(Evaluate),
     Cast(&'static str),
+    Pattern(PatternCall),
 }
 
 impl Call {
@@ -140,6 +145,7 @@ impl Call {
         match &self.prepared {
             Prepared::Plain(evaluate) => evaluate(&arguments, cx),
             Prepared::Cast(datatype) => casts::cast(&arguments[0], datatype, cx),
+            Prepared::Pattern(call) => call.evaluate(&arguments, cx),
         }
     }
 
@@ -157,6 +163,7 @@ enum Test {
     Contains(Box<Finder<'static>>),
     StartsWith(Box<[u8]>),
     EndsWith(Box<[u8]>),
+    Matches(Arc<Regex>),
 }
 
 impl Kernel {
@@ -188,6 +195,7 @@ impl Kernel {
                 budget.work(lexical.len())?;
                 Cell::Integer(texts::count_characters(lexical) as i64)
             }
+            Test::Matches(regex) => regex.is_match(lexical, budget)?.into(),
             Test::Contains(part) => texts::search(lexical, part, budget)?.is_some().into(),
             Test::StartsWith(part) => {
                 budget.work(part.len())?;

@@ -14,11 +14,14 @@
 mod budget;
 mod function;
 mod library;
+mod regex;
 mod table;
 mod values;
 
 pub use budget::{Budget, Context, Error, Stopped, TERM_BYTES_MAX, TRIPLE_DEPTH_MAX, Unlimited};
 pub use function::{Arguments, Call, Function, Kernel, Name, Volatility};
+#[cfg(feature = "fuzzing")]
+pub use regex::compare_matchers;
 pub use table::{all, by_iri, by_keyword, manual};
 pub use values::{
     Accumulator, Aggregate, Cell, List, Number, Operand, Operator, Value, append_sort_key, binary, minus, plus,

@@ -23,21 +23,26 @@ pub mod casts;
 mod conditions;
 mod hashes;
 mod numbers;
+pub mod patterns;
 mod rewrite;
 mod terms;
 pub mod texts;
 mod times;
+
+pub use rewrite::XML_SPACES;
+pub use terms::{XML_NAME_REST, XML_NAME_START};
 
 use crate::Name;
 use crate::function::{Evaluate, Function, Implementation};
 use std::ops::RangeInclusive;
 
 /// The groups of the manual, with their titles.
-pub static GROUPS: [(&str, &[Function]); 8] = [
+pub static GROUPS: [(&str, &[Function]); 9] = [
     ("conditions", conditions::FUNCTIONS),
     ("terms", terms::FUNCTIONS),
     ("texts", texts::FUNCTIONS),
     ("changed texts", rewrite::FUNCTIONS),
+    ("regular expressions", patterns::FUNCTIONS),
     ("numbers", numbers::FUNCTIONS),
     ("dates and times", times::FUNCTIONS),
     ("hashes", hashes::FUNCTIONS),

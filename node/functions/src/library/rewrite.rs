@@ -7,6 +7,7 @@ use crate::budget::{Budget, Context, Error, append, chunks, make_room};
 use crate::function::Function;
 use crate::values::Cell;
 use foldhash::HashMap;
+use std::collections::hash_map::Entry;
 use unicode_normalization::UnicodeNormalization;
 use unicode_normalization::char::{canonical_combining_class, decompose_compatible};
 
@@ -183,9 +184,9 @@ fn translate<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a>, E
     for chunk in chunks(text(&arguments[1])?.value(), LOOKUP_STEPS, cx) {
         for c in chunk?.1.chars() {
             let counterpart = counterparts.next();
-            if !map.contains_key(&c) {
+            if let Entry::Vacant(entry) = map.entry(c) {
                 cx.reserve(ENTRY_BYTES)?;
-                map.insert(c, counterpart);
+                entry.insert(counterpart);
             }
         }
     }

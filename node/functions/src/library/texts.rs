@@ -3,7 +3,7 @@
 use super::{casts, plain};
 use crate::Name::Keyword;
 use crate::budget::{Budget, Context, Error, OrTypeError, Stopped, append, chunks, make_room, reserve_term};
-use crate::function::{Function, Implementation, KernelKind};
+use crate::function::{Function, KernelKind};
 use crate::values::{Cell, Number};
 use memchr::memmem::Finder;
 use oxrdf::{Literal, LiteralRef};
@@ -37,10 +37,6 @@ pub static FUNCTIONS: &[Function] = &[
         "whether a language tag is in a range, such as `\"en\"` or `\"*\"`",
         |a, _| Ok(language_matches(simple(&a[0])?.as_bytes(), simple(&a[1])?.as_bytes()).into()),
     ),
-    Function::new(Keyword("REGEX"), 2..=3, "", Implementation::Matches),
-    Function::new(iri!(fn: "matches"), 2..=3, "", Implementation::Matches),
-    Function::new(Keyword("REPLACE"), 3..=4, "", Implementation::Replace),
-    Function::new(iri!(fn: "replace"), 3..=4, "", Implementation::Replace),
 ];
 
 const LENGTH: &str = "the number of characters";
@@ -234,10 +230,11 @@ pub fn slice<'a>(cell: &Cell<'a>, bytes: std::ops::Range<usize>, budget: &dyn Bu
 }
 
 /// A new text in the language of another.
-pub fn like<'a>(model: LiteralRef<'_>, text: String, budget: &dyn Budget) -> Result<Cell<'a>, Error> {
+pub fn like<'a>(model: LiteralRef<'_>, mut text: String, budget: &dyn Budget) -> Result<Cell<'a>, Error> {
     let Some(tag) = model.language() else { return Ok(text.into()) };
     crate::budget::check_term(text.len() + tag.len())?;
     budget.reserve(tag.len())?;
+    text.shrink_to_fit();
     let literal = match model.direction() {
         Some(direction) => Literal::new_directional_language_tagged_literal_unchecked(text, tag, direction),
         None => Literal::new_language_tagged_literal_unchecked(text, tag),
