@@ -27,7 +27,7 @@ pub struct Answer {
     ready: VecDeque<Row>,
     reads: Reads,
     summary: Option<Summary>,
-    /// Keeps the connections open.
+    /// Keeps the connections open, and the request known.
     _client: Option<Client>,
 }
 
@@ -140,9 +140,12 @@ impl Answer {
     /// [`ClientError::BrokenOff`] if the stream was interrupted. The rows so far are correct, but not complete.
     pub async fn next(&mut self) -> Result<Option<Row>, ClientError> {
         while self.ready.is_empty() && self.summary.is_none() {
+            let too_late =
+                || CallError::elsewhere(Code::Deadline, "the time limit was exceeded before the result was complete");
             let filled = match self.env.clone().timeout_at(self.deadline, self.fill()).await {
+                Ok(Err(error)) if error.code == Code::Deadline => Err(CallError { retry: error.retry, ..too_late() }),
                 Ok(filled) => filled,
-                Err(_) => Err(CallError::elsewhere(Code::Deadline, "timed out before the result was complete")),
+                Err(_) => Err(too_late()),
             };
             filled.map_err(|error| ClientError::BrokenOff { node: self.node.clone(), error })?;
         }

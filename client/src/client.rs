@@ -3,8 +3,11 @@
 use crate::error::{ClientError, ConfigError};
 use crate::nodes::ApiNodes;
 use crate::pace::Pace;
+use crate::request::{Request, Requests};
 use beam_certs::{CertError, Credentials};
 use beam_wire::env::{Env, Task};
+use beam_wire::message::Kind;
+use beam_wire::message::contain::ClientClaim;
 use beam_wire::message::hello::Hello;
 use beam_wire::quic::{
     Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, NodeAddress, Peers, Service, Tls,
@@ -79,6 +82,8 @@ pub struct Client {
     timeout: Duration,
     /// The deadline of the call that the calls of this clone belong to.
     ends: Option<Instant>,
+    /// The query or update that the calls of this clone belong to.
+    request: Option<Arc<Request>>,
 }
 
 pub(crate) struct Inner {
@@ -90,6 +95,7 @@ pub(crate) struct Inner {
     pub(crate) directory: Directory,
     pub(crate) nodes: Mutex<ApiNodes>,
     pub(crate) pace: Mutex<Pace>,
+    requests: Arc<Requests>,
     /// The newest known version, and when it was received.
     newest: Mutex<Option<(Version, Instant)>>,
     /// Watches the certificate. Ends with the client.
@@ -121,7 +127,9 @@ impl Client {
         directory.ready(&env, DISCOVERY_TIMEOUT.min(options.timeout)).await?;
         let bind = options.bind.unwrap_or_else(|| any_address(&directory.nodes_everywhere(Role::Api)));
         let endpoint = Endpoint::open(&env, bind, options.tls.clone(), endpoint_options(&env))?;
-        let service = Arc::new(NoService { hello: Hello::of(&options.tls.identity, env.random_u64()) });
+        let requests = Arc::<Requests>::default();
+        let hello = Hello::of(&options.tls.identity, env.random_u64());
+        let service = Arc::new(Claims { hello, requests: requests.clone() });
         let peers = Peers::start(env.clone(), endpoint.clone(), service);
         let (began, timeout) = (env.now(), options.timeout);
         let (nodes, pace, newest) = (Mutex::new(ApiNodes::new(began)), Mutex::new(Pace::new()), Mutex::default());
@@ -134,10 +142,11 @@ impl Client {
             directory,
             nodes,
             pace,
+            requests,
             newest,
             certificate: Mutex::default(),
         };
-        Ok(Client { inner: Arc::new(inner), timeout, ends: None })
+        Ok(Client { inner: Arc::new(inner), timeout, ends: None, request: None })
     }
 
     /// The same client with another timeout per call, which includes all retries. It shares the connections.
@@ -152,12 +161,22 @@ impl Client {
     /// # }
     /// ```
     pub fn within(&self, timeout: Duration) -> Client {
-        Client { inner: self.inner.clone(), timeout, ends: self.ends }
+        Client { timeout, ..self.clone() }
     }
 
     /// A clone for a call that consists of several requests, which share one timeout.
     pub(crate) fn for_one_call(&self) -> Client {
         self.ending(self.deadline())
+    }
+
+    /// A clone for the calls that send one query or update. They share a limit to the nodes that its text may reach.
+    pub(crate) fn for_one_request(&self) -> Client {
+        let request = self.request.clone().unwrap_or_else(|| Arc::new(self.inner.requests.begin(self.env())));
+        Client { request: Some(request), ..self.clone() }
+    }
+
+    pub(crate) fn request(&self) -> Option<&Request> {
+        self.request.as_deref()
     }
 
     /// A clone whose calls end at this deadline, if not before.
@@ -277,18 +296,26 @@ fn any_address(nodes: &[NodeAddress]) -> SocketAddr {
     }
 }
 
-/// Clients serve no calls.
-struct NoService {
+/// Serves the one call that api nodes make to clients.
+struct Claims {
     hello: Hello,
+    requests: Arc<Requests>,
 }
 
-impl Service for NoService {
+impl Service for Claims {
     fn hello(&self) -> Hello {
         self.hello.clone()
     }
 
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
-        let message = format!("clients do not serve calls, but received {:?}", call.kind);
-        Box::pin(std::future::ready(Err(CallError::never(Code::UnknownKind, message))))
+        let requests = self.requests.clone();
+        Box::pin(async move {
+            if call.kind != Kind::ClientClaim {
+                return Err(CallError::never(Code::UnknownKind, format!("clients do not serve {:?}", call.kind)));
+            }
+            let mut call = call.open::<ClientClaim>()?;
+            let reply = requests.claim(&call.peer.hello.name, &call.request);
+            call.reply(&reply).await
+        })
     }
 }

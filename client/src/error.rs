@@ -78,7 +78,8 @@ pub enum ClientError {
         /// The reason.
         error: CallError,
     },
-    /// No api node answered within the timeout. Nothing was committed.
+    /// There was no answer within the timeout: no api node answered, or the query was too slow
+    /// ([`ClientError::is_time_limit`]). Nothing was committed.
     #[error("{}", unavailable(.after, .last))]
     Unavailable {
         /// The timeout.
@@ -153,8 +154,21 @@ fn unavailable(after: &Duration, last: &Option<Box<(Name, CallError)>>) -> Strin
         Some((node, error)) if error.code == Code::NoQuorum => {
             format!("the cluster could not answer within {after} s; {node}: {error}")
         }
+        Some((node, error)) if is_time_limit(error) => format!("{node}: {error}"),
         _ => format!("no api node answered within {after} s{}", last_error(last)),
     }
+}
+
+/// The error of a request that an api node was still evaluating when its time was up.
+pub(crate) fn time_limit(what: &str, limit: Duration) -> CallError {
+    let limit = limit.as_secs_f64();
+    let advice = "make it cheaper, or allow it a longer timeout";
+    CallError::never(Code::Deadline, format!("the {what} exceeded its time limit of {limit} s: {advice}"))
+}
+
+/// Other missed deadlines are the fault of a node, so they may be retried on another one.
+fn is_time_limit(error: &CallError) -> bool {
+    error.code == Code::Deadline && !error.is_retryable()
 }
 
 fn last_error(last: &Option<Box<(Name, CallError)>>) -> String {
@@ -180,6 +194,18 @@ impl ClientError {
             // Only after an upgrade.
             ClientError::NodeTooOld { .. } => false,
             ClientError::TooLarge(_) | ClientError::Over => false,
+        }
+    }
+
+    /// Whether the cluster was working on the query or update, which needs more time than the timeout allows. False if it is not
+    /// known why there was no answer.
+    pub fn is_time_limit(&self) -> bool {
+        match self {
+            ClientError::Unavailable { last, .. } | ClientError::OutcomeUnknown { last, .. } => {
+                last.as_ref().is_some_and(|last| is_time_limit(&last.1))
+            }
+            ClientError::Refused { error, .. } | ClientError::BrokenOff { error, .. } => is_time_limit(error),
+            _ => false,
         }
     }
 

@@ -3,15 +3,17 @@
 use crate::answer::{Answer, QueryResult, Replies};
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::exposure::End;
 use crate::reach::Changes;
 use crate::statement::Statement;
 use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, ApiStatusReply};
+use beam_wire::message::contain::{ApiQuarantine, Suspect};
 use beam_wire::message::metrics::{ApiMetrics, ApiMetricsReply};
 use beam_wire::message::query::{ApiExplain, QueryPlan};
 use beam_wire::message::scope::ApiQueryScoped;
 use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{CallOptions, Caller, Peer};
-use beam_wire::{Name, Position, Term};
+use beam_wire::{Code, Name, Position, Term};
 use futures::future::BoxFuture;
 
 /// How often a query is sent whose result stream is interrupted before the caller has received any row.
@@ -33,9 +35,9 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`ClientError::Refused`] if the query is invalid, exceeds a limit, or reads a version that is not available;
-    /// [`ClientError::EpochChanged`] if that version was lost in a recovery; [`ClientError::Unavailable`] if no api node answers
-    /// within the timeout.
+    /// [`ClientError::Refused`] if the query is invalid or quarantined, exceeds a limit, reads a version that is not available, or
+    /// if two nodes were lost while they ran it; [`ClientError::EpochChanged`] if that version was lost in a recovery;
+    /// [`ClientError::Unavailable`] if there is no answer within the timeout.
     pub async fn query(&self, sparql: &str, position: Position) -> Result<Answer, ClientError> {
         self.query_statement(&Statement::new(sparql), position).await
     }
@@ -69,7 +71,8 @@ impl Client {
         position: Position,
         replies: fn(Caller<C>) -> Replies,
     ) -> Result<Answer, ClientError> {
-        let answer = self
+        let client = self.for_one_request();
+        let answer = client
             .anywhere(C::KIND, Changes::Nothing, |peer, deadline| {
                 let env = self.env().clone();
                 Box::pin(async move {
@@ -80,7 +83,7 @@ impl Client {
             })
             .await?;
         self.observe_read(position, answer.version());
-        Ok(answer.of(self))
+        Ok(answer.of(&client))
     }
 
     /// As [`Client::query`], and returns the whole result: for results that fit into memory.
@@ -88,23 +91,29 @@ impl Client {
     /// # Errors
     /// As [`Client::query`]; [`ClientError::BrokenOff`] if the result stream was interrupted 3 times.
     pub async fn query_all(&self, sparql: &str, position: Position) -> Result<QueryResult, ClientError> {
-        let client = self.for_one_call();
-        client.until_complete(|| async { client.query(sparql, position).await?.all().await }).await
+        let query = |client: Client| async move { client.query(sparql, position).await?.all().await };
+        self.for_one_call().until_complete(query).await
     }
 
     /// Runs a query again if its result stream is interrupted. Only for results of which the caller has not received any row.
+    /// `query` must use the client that it is given, so that all runs count as one request.
     pub(crate) async fn until_complete<T, F: Future<Output = Result<T, ClientError>>>(
         &self,
-        query: impl Fn() -> F,
+        query: impl Fn(Client) -> F,
     ) -> Result<T, ClientError> {
+        let client = self.for_one_request();
         for _ in 1..ATTEMPTS_MAX {
-            match query().await {
-                Err(error @ ClientError::BrokenOff { .. })
-                    if error.is_retryable() && self.env().now() < self.deadline() => {}
+            match query(client.clone()).await {
+                Err(ClientError::BrokenOff { node, error })
+                    if error.is_retryable() && self.env().now() < self.deadline() =>
+                {
+                    let end = if error.code == Code::Disconnected { End::Lost } else { End::Refused };
+                    client.request().inspect(|request| request.exposure().end(&node, end));
+                }
                 outcome => return outcome,
             }
         }
-        query().await
+        query(client).await
     }
 
     /// The plan of a query, with estimates. The query is not run.
@@ -125,10 +134,11 @@ impl Client {
 
     async fn plan(&self, sparql: &str, position: Position, analyze: bool) -> Result<QueryPlan, ClientError> {
         let request = &ApiExplain { query: ApiQuery { sparql: sparql.into(), base_iri: None, position }, analyze };
-        self.anywhere(Kind::ApiExplain, Changes::Nothing, |peer, deadline| {
-            Box::pin(async move { peer.ask(request, deadline).await })
-        })
-        .await
+        self.for_one_request()
+            .anywhere(Kind::ApiExplain, Changes::Nothing, |peer, deadline| {
+                Box::pin(async move { peer.ask(request, deadline).await })
+            })
+            .await
     }
 
     /// The status of all nodes, as the answering api node sees it.
@@ -138,6 +148,18 @@ impl Client {
     pub async fn status(&self) -> Result<ApiStatusReply, ClientError> {
         self.anywhere(Kind::ApiStatus, Changes::Nothing, |peer, deadline| {
             Box::pin(async move { peer.ask(&ApiStatus, deadline).await })
+        })
+        .await
+    }
+
+    /// The queries that the cluster refuses, because nodes have ended or hung twice while they ran them. Only an admin gets their
+    /// texts.
+    ///
+    /// # Errors
+    /// As [`Client::api_load`].
+    pub async fn quarantined(&self) -> Result<Vec<Suspect>, ClientError> {
+        self.anywhere(Kind::ApiQuarantine, Changes::Nothing, |peer, deadline| {
+            Box::pin(async move { Ok(peer.ask(&ApiQuarantine, deadline).await?.suspects) })
         })
         .await
     }

@@ -4,18 +4,25 @@
 //! sent to the next node, and the first response counts. That is safe, because reads change nothing, and writes have an idempotency
 //! key. A node that does not support the call is skipped, and comes last for a while. After all nodes were tried, those that failed
 //! are retried after a pause, until the deadline.
+//!
+//! The text of a query or an update goes to a further node only while [`crate::exposure`] has room for it.
 
 use crate::client::{Client, Inner, lock};
-use crate::error::ClientError;
+use crate::error::{ClientError, time_limit};
+use crate::exposure::End;
 use crate::pace::Extra;
+use crate::request::Request;
 use beam_wire::error::Retry;
 use beam_wire::message::Kind;
+use beam_wire::message::contain::{ApiProgress, ApiRetry, nodes_lost};
 use beam_wire::quic::{Lane, NodeAddress, Peer};
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Name, Role, TransactionId};
 use futures::future::{BoxFuture, FutureExt};
 use std::collections::{BTreeMap, VecDeque};
+use std::convert::Infallible;
 use std::future::poll_fn;
+use std::sync::Mutex;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -28,6 +35,12 @@ const PROBE_HEDGE_DELAY: Duration = Duration::from_millis(60);
 
 /// The pause between two rounds over all api nodes.
 const BETWEEN_ROUNDS: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
+
+/// The pause before the next look at a request that may go to no further node for now.
+const WHILE_EXPOSED: Duration = Duration::from_millis(250);
+
+/// How long before its deadline an api node is asked why a request has no answer yet: a round trip to it, and one from it to a view.
+const PROGRESS_BEFORE: Duration = Duration::from_secs(1);
 
 /// What a call may have changed if its response is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +98,8 @@ impl Client {
         let deadline = self.deadline();
         let mut failures = Failures::none(changes);
         let mut pause = BETWEEN_ROUNDS;
+        // The api node that was evaluating the request shortly before the deadline.
+        let evaluating = Mutex::new(None);
         let mut running = Vec::new();
         let mut nodes: VecDeque<NodeAddress> = self.order(kind).into();
         // The nodes with a request in flight, in the order in which they were tried.
@@ -92,6 +107,9 @@ impl Client {
         let (mut started, mut wake) = (0, env.now());
         lock(pace).called();
         while env.now() < deadline {
+            if env.now() >= wake && self.request().is_some_and(|request| request.exposure().must_wait()) {
+                wake = env.now() + WHILE_EXPOSED;
+            }
             if env.now() >= wake {
                 // The budget is only used if there is a node to try. Otherwise, other calls would lose that retry.
                 match nodes.pop_front() {
@@ -100,7 +118,7 @@ impl Client {
                             started += 1;
                             wake = env.now() + self.hedge_delay(&address.node, changes);
                             asked.push_back(address.node.clone());
-                            running.push(Box::pin(self.attempt(address, deadline, &call)));
+                            running.push(Box::pin(self.attempt(address, deadline, &evaluating, &call)));
                         }
                         Err(later) => {
                             nodes.push_front(address);
@@ -137,6 +155,7 @@ impl Client {
             }
             let error = match outcome {
                 Ok(answer) => {
+                    self.request().inspect(|request| request.exposure().answered(&node));
                     lock(pace).answered(changes.any(), took);
                     let mut known = lock(known);
                     known.answered(&node, kind, env.now());
@@ -176,6 +195,10 @@ impl Client {
             }
         }
         failures.unknown |= !running.is_empty();
+        if let Some(node) = lock(&evaluating).take() {
+            let what = if changes.any() { "update" } else { "query" };
+            failures.last = Some(Box::new((node, time_limit(what, self.timeout()))));
+        }
         match changes {
             Changes::Same(id) | Changes::Planned(id) if failures.unknown => {
                 Err(ClientError::OutcomeUnknown { id, last: failures.last })
@@ -213,17 +236,47 @@ impl Client {
         &self,
         address: NodeAddress,
         deadline: Instant,
+        evaluating: &Mutex<Option<Name>>,
         call: &(impl Fn(Peer, Instant) -> BoxFuture<'a, Result<T, CallError>> + Send + Sync),
     ) -> Attempt<T> {
         let env = &self.inner().env;
         let began = env.now();
         let node = address.node.clone();
         let timed_out = |_| Err(CallError::later(Code::Deadline, 0, "no answer before the deadline"));
-        let (sent, outcome) = match self.dial(&address, deadline).await {
-            Ok(peer) => (true, env.timeout_at(deadline, call(peer, deadline)).await.unwrap_or_else(timed_out)),
-            Err(error) => (false, Err(error)),
+        let send = async |peer| env.timeout_at(deadline, call(peer, deadline)).await.unwrap_or_else(timed_out);
+        let (sent, outcome) = match (self.dial(&address, deadline).await, self.request()) {
+            (Err(error), _) => (false, Err(error)),
+            (Ok(peer), None) => (true, send(peer).await),
+            (Ok(peer), Some(request)) => {
+                let sending = async {
+                    if let Err(error) = expose(request, &peer, &node, deadline).await {
+                        return (false, Err(error));
+                    }
+                    let outcome = tokio::select! {
+                        biased;
+                        outcome = send(peer.clone()) => outcome,
+                        never = self.note_progress(&peer, deadline, evaluating) => match never {},
+                    };
+                    if let Err(error) = &outcome {
+                        request.exposure().end(&node, if peer.is_closed() { End::Lost } else { End::Refused });
+                        lock(evaluating).take_if(|slow| *slow == node && error.code != Code::Deadline);
+                    }
+                    (true, outcome)
+                };
+                request.trace.scope(sending).await
+            }
         };
         Attempt { node, sent, outcome, took: env.now() - began }
+    }
+
+    /// Shortly before the deadline, finds out whether the node is evaluating the request: a slow query is not a failed cluster.
+    async fn note_progress(&self, peer: &Peer, deadline: Instant, evaluating: &Mutex<Option<Name>>) -> Infallible {
+        let left = deadline.saturating_duration_since(self.env().now());
+        self.env().sleep_until(deadline - PROGRESS_BEFORE.min(left / 2)).await;
+        if Box::pin(peer.ask(&ApiProgress, deadline)).await.is_ok_and(|progress| progress.is_evaluating) {
+            *lock(evaluating) = Some(peer.info().hello.name.clone());
+        }
+        std::future::pending().await
     }
 
     async fn dial(&self, address: &NodeAddress, deadline: Instant) -> Result<Peer, CallError> {
@@ -255,6 +308,36 @@ impl Client {
             _ => ClientError::Refused { node, error },
         }
     }
+}
+
+/// Counts an api node as one that has the text of a request; or returns why it may not get it.
+///
+/// If other nodes count already, this one must first show that it is alive. Otherwise a node that was dead before would use up the
+/// last place.
+async fn expose(request: &Request, peer: &Peer, node: &Name, deadline: Instant) -> Result<(), CallError> {
+    if !request.exposure().is_empty() {
+        let retry = ApiRetry { nodes: request.exposure().to_check() };
+        match Box::pin(peer.ask(&retry, deadline)).await {
+            Ok(reply) => request.exposure().checked(&retry.nodes, &reply),
+            Err(error) if matches!(error.code, Code::Disconnected | Code::Deadline | Code::Overloaded) => {
+                return Err(error);
+            }
+            // The node is alive, and too old to check others.
+            Err(_) => request.exposure().assume_lost(),
+        }
+    }
+    let mut exposure = request.exposure();
+    if exposure.begin(node) {
+        return Ok(());
+    }
+    Err(match exposure.too_many_lost().filter(|_| !exposure.must_wait()) {
+        Some(lost) => nodes_lost(&lost),
+        // As with overload, the node has done nothing and is not at fault.
+        None => {
+            let message = "two other nodes may still be running the request";
+            CallError::later(Code::Overloaded, WHILE_EXPOSED.as_millis() as u32, message)
+        }
+    })
 }
 
 /// Removes an attempt that has ended. Mostly only one is running, for which `FuturesUnordered` would wake its task twice.

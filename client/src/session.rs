@@ -96,8 +96,12 @@ impl Session {
     /// As [`Client::query`]; [`ClientError::EpochChanged`] if a recovery or restore has lost such a version. The error persists
     /// until [`Session::forget`].
     pub async fn query(&self, sparql: &str) -> Result<Answer, ClientError> {
+        self.query_with(&self.client, sparql).await
+    }
+
+    async fn query_with(&self, client: &Client, sparql: &str) -> Result<Answer, ClientError> {
         self.check().await?;
-        let answer = self.client.query(sparql, self.position()).await?;
+        let answer = client.query(sparql, self.position()).await?;
         self.observe_read(answer.version());
         Ok(answer)
     }
@@ -107,8 +111,8 @@ impl Session {
     /// # Errors
     /// As [`Session::query`].
     pub async fn query_all(&self, sparql: &str) -> Result<QueryResult, ClientError> {
-        let client = self.client.for_one_call();
-        client.until_complete(|| async { self.query(sparql).await?.all().await }).await
+        let query = |client: Client| async move { self.query_with(&client, sparql).await?.all().await };
+        self.client.for_one_call().until_complete(query).await
     }
 
     /// As [`Client::update`]. Its conditions read a version that is at least as new as all that the session has read or written.

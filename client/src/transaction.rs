@@ -293,11 +293,10 @@ impl Transaction {
     }
 
     async fn read(&self, sparql: &str, position: Position) -> Result<(QueryResult, Reads), ClientError> {
-        self.inner.client.until_complete(|| self.read_once(sparql, position)).await
+        self.inner.client.until_complete(|client| Self::read_once(client, sparql, position)).await
     }
 
-    async fn read_once(&self, sparql: &str, position: Position) -> Result<(QueryResult, Reads), ClientError> {
-        let client = &self.inner.client;
+    async fn read_once(client: Client, sparql: &str, position: Position) -> Result<(QueryResult, Reads), ClientError> {
         let request = ApiRead { sparql: sparql.to_owned(), base_iri: None, position };
         let answer = client
             .anywhere(Kind::ApiRead, Changes::Nothing, |peer, deadline| {

@@ -57,6 +57,13 @@ groups:
         annotations:
           summary: "{{ $labels.node }} does not respond. Check its machine and its log."
 
+      - alert: BeamQueryQuarantined
+        expr: max by (cluster) (beam_cluster_quarantined_queries) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: A query is refused, because nodes ended or hung under it. Run `beam status`.
+
       - alert: BeamGatewayDown
         expr: group by (instance) (up{job="beam"} == 0 or beam_cluster_up == 0)
         for: 2m

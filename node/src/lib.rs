@@ -20,6 +20,7 @@ pub mod log;
 pub mod node;
 pub mod partitions;
 mod private;
+pub mod quarantine;
 pub mod query;
 pub mod rdf;
 pub mod recovery;

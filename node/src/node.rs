@@ -12,6 +12,7 @@ use crate::log::consensus::timers::TimerSettings;
 use crate::log::types::LogNode;
 use crate::log::{LogOptions, LogRole};
 use crate::private;
+use crate::quarantine::{self, HUNG_AFTER, WatchOptions};
 use crate::remote::log::RemoteLog;
 use crate::truncation::TruncateOptions;
 use crate::trust::{self, Trust};
@@ -53,8 +54,10 @@ pub struct NodeOptions {
     pub view_store: StoreOptions,
     /// The directory that is watched for a renewed certificate; `None` if there won't be one.
     pub certs: Option<PathBuf>,
-    /// The directory for revocations that come from other nodes; `None` to forget them at the next start.
+    /// The directory for revocations and quarantined queries that come from other nodes; `None` to forget them at the next start.
     pub data: Option<PathBuf>,
+    /// How it finds queries that end it or hang; `None` if it runs none, and in a simulation.
+    pub watch: Option<WatchOptions>,
     /// QUIC's stateless reset key, kept over restarts, so that peers notice at once that their old connections are gone.
     pub reset_key: [u8; 64],
 }
@@ -82,7 +85,15 @@ impl NodeOptions {
         };
         let mut credentials = Credentials::load(certs, name.as_str())?;
         trust::remember(env, &mut credentials, directory)?;
+        let runs_queries = node.has_role(Role::View) || node.has_role(Role::Api);
+        let watch = runs_queries.then(|| WatchOptions {
+            directory: directory.to_owned(),
+            hung_after: HUNG_AFTER,
+            may_exit: false,
+            is_voter: node.has_role(Role::Log),
+        });
         Ok(NodeOptions {
+            watch,
             format: FORMAT,
             listen: node.bind(),
             log_disk,
@@ -152,11 +163,14 @@ impl Node {
         let endpoint_options = EndpointOptions::wan(options.reset_key).at(options.listen);
         let endpoint = Endpoint::open(&env, options.listen, tls, endpoint_options)
             .with_context(|| format!("node {} can't listen on {}", node.name, options.listen))?;
+        let guard = quarantine::start(&env, &node.name, options.data.as_deref(), options.watch).await;
         let trust = Trust::start(&env, endpoint.clone(), options.credentials, options.certs, options.data);
-        let roles = Arc::new(Roles::new(&env, &topology, node, options.format, trust.clone()));
+        let roles = Arc::new(Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone()));
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
         env.tasks().serve("trust.spread", trust.spread(peers.clone())).detach();
+        let spreading = guard.quarantine.clone().spread(env.clone(), node.name.clone(), peers.clone());
+        env.tasks().serve("quarantine.spread", spreading).detach();
         let datacenters = topology.datacenters.clone();
         // Api nodes collect the metrics of one another.
         let known: &[Role] =
@@ -175,6 +189,7 @@ impl Node {
         if node.has_role(Role::View) {
             let mut view_options = view_options(&topology, node, options.view_directory, options.view_store);
             view_options.format = options.format;
+            view_options.guard = guard.clone();
             let cluster = ClusterContext {
                 node: node.name.clone(),
                 datacenter: node.datacenter.clone(),
@@ -186,8 +201,8 @@ impl Node {
             roles.start(|running| running.view = Some(role));
         }
         if node.has_role(Role::Api) {
-            let (name, datacenter) = (node.name.clone(), node.datacenter.clone());
-            let api = ApiRole::start(&env, api_options(&topology), name, datacenter, peers, directory, log);
+            let names = (node.name.clone(), node.datacenter.clone());
+            let api = ApiRole::start(&env, api_options(&topology), names, guard, peers, directory, log);
             roles.start(|running| running.api = Some(api));
         }
         Ok(Node { env, endpoint, roles })
@@ -221,6 +236,7 @@ impl Node {
 
     /// Aborts everything that the node does, as if its power were cut.
     pub fn kill(&self) {
+        self.roles.guard.running.close();
         self.env.tasks().kill();
     }
 
@@ -234,6 +250,7 @@ impl Node {
 
     /// Stops gracefully: refuses new calls, saves the view's progress, closes connections.
     pub async fn stop(self) {
+        self.roles.guard.running.close();
         self.env.scope(self.roles.stop()).await;
         self.endpoint.close("the node stops").await;
         self.kill();

@@ -28,6 +28,19 @@ tests:
           - exp_labels: { severity: warning, instance: g2 }
             exp_annotations: { summary: "g2 cannot be scraped, or reaches no api node. Check its log and the token." }
 
+  - name: a query is quarantined, and allowed again
+    interval: 1m
+    input_series:
+      - { series: 'beam_cluster_quarantined_queries{cluster="c",instance="g1"}', values: 0 1x4 0x4 }
+      - { series: 'beam_cluster_quarantined_queries{cluster="c",instance="g2"}', values: 0 1x4 0x4 }
+    alert_rule_test:
+      - alertname: BeamQueryQuarantined
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c }
+            exp_annotations: { summary: "A query is refused, because nodes ended or hung under it. Run `beam status`." }
+      - { alertname: BeamQueryQuarantined, eval_time: 8m, exp_alerts: [] }
+
   - name: nothing is scraped
     interval: 1m
     alert_rule_test:

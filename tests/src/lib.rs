@@ -173,6 +173,7 @@ impl SimCluster {
             credentials,
             certs,
             data: None,
+            watch: None,
             format: self.formats.get(name).copied().unwrap_or(FORMAT),
             listen: node.address,
             log_disk: self.disks.get(name).map(|disk| disk.clone() as Arc<dyn beam_node::disk::Disk>),

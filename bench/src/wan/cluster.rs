@@ -153,8 +153,14 @@ impl Cluster {
         // An api node probes ejected views only while it has queries.
         site.client.query_all("ASK {}", beam_client::Position::Recent).await?;
         let (status, (node, load)) = tokio::try_join!(site.client.status(), site.client.api_load())?;
-        let reports =
-            Reports { status: &status, load: Some((&node, &load)), log: &[], expiring: &[], topology: &self.topology };
+        let reports = Reports {
+            status: &status,
+            load: Some((&node, &load)),
+            log: &[],
+            expiring: &[],
+            quarantined: &[],
+            topology: &self.topology,
+        };
         if let Some(finding) = diagnose(&reports).findings.first() {
             bail!("{finding}");
         }

@@ -175,6 +175,35 @@ fn the_target_of_a_hedged_request_is_not_blamed() {
     });
 }
 
+/// A text that makes nodes hang, or ends them, would do the same to all others.
+#[test]
+fn a_request_under_which_two_nodes_are_lost_goes_to_no_third() {
+    play_with(&["va", "or", "ie"], |stage| async move {
+        let env = stage.client.env().clone();
+        stage.will("api-va", &[Hangs]);
+        stage.will("api-or", &[Hangs]);
+        let crashes = async {
+            env.sleep(Duration::from_secs(5)).await;
+            ["api-va", "api-or"].into_iter().for_each(|node| stage.world.kill(node));
+        };
+        let error = futures::join!(stage.query(), crashes).0.unwrap_err();
+        assert_eq!(stage.asked(), "api-va api-or");
+        assert!(error.to_string().contains("not sent to another node") && !error.is_retryable(), "{error}");
+    });
+}
+
+#[test]
+fn nodes_that_were_dead_before_a_request_do_not_end_it() {
+    play_with(&["va", "or", "ie"], |stage| async move {
+        // The client has connections to both, and does not know yet that they are gone.
+        stage.will("api-va", &[Fails(Code::Overloaded)]);
+        stage.query().await.unwrap();
+        ["api-va", "api-or"].into_iter().for_each(|node| stage.world.kill(node));
+        stage.query().await.unwrap();
+        assert_eq!(stage.asked(), "api-va api-or api-ie");
+    });
+}
+
 /// A call that consists of several requests has one timeout.
 #[test]
 fn the_timeout_includes_all_requests_of_a_call() {

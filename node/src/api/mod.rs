@@ -1,6 +1,6 @@
 //! Answers clients: appends their writes to the log, and answers their queries with facts from views.
 //!
-//! An api node keeps no state on disk. It learns from DNS which log nodes and views there are, and from the views what they serve and
+//! An api node holds no data. It learns from DNS which log nodes and views there are, and from the views what they serve and
 //! how far they have applied the log. A query reads one version ([`version`]). A view runs it, or it becomes questions: pieces, facts and terms
 //! ([`lookup`]), and each question is asked of the views that serve its points ([`fanout`]): of another replica when one fails or is slow.
 //! A write becomes one entry of the log ([`transact`], [`update`]), or several if it is large ([`bulk`]), and any view can say whether it
@@ -11,14 +11,16 @@
 //! - an answer is complete and of one version, which it names. When a part fails on all views, the whole query fails;
 //! - a write is acknowledged when it is in the log and every view will commit it, and not before;
 //! - slow views are hidden by hedges, which add 5 % to the requests at most, and the slower request is cancelled at once;
+//! - a request under which two nodes were lost goes to no third ([`exposure`]), and a [quarantined](crate::quarantine) one to none;
 //! - work beyond its capacity is refused at once with `Overloaded` ([`admit`]), and so are writes that the views could not follow
 //!   ([`version`]).
 //!
 //! Api nodes also truncate the log, as far as [`crate::truncation`] allows ([`truncate`]).
 //!
-//! What it never does: it has no disk, it does not decide the order of writes, and it knows of a view's state only what that reports.
+//! What it never does: it needs no disk, it does not decide the order of writes, and it knows of a view's state only what that reports.
 
 pub mod admit;
+pub mod exposure;
 pub mod fanout;
 pub mod lookup;
 
@@ -35,6 +37,7 @@ mod update;
 mod version;
 mod watch;
 
+use crate::quarantine::Guard;
 use crate::query::Limits;
 use crate::remote::log::{Appender, RemoteLog};
 use crate::remote::view::RemoteViews;
@@ -89,13 +92,17 @@ pub struct ApiRole {
     graph_readers: Limit,
     log_searches: Limit,
     status_calls: Limit,
+    inquiries: Limit,
     metrics: metrics::Collector,
     appender: Appender,
     views: RemoteViews,
     fanout: Fanout<RemoteViews>,
     terms: TermCache,
     estimates: lookup::Estimates,
+    harmless: lookup::HarmlessPieces,
     queries: query::Registry,
+    requests: Arc<exposure::Requests>,
+    guard: Guard,
     admission: Admission,
     progress: Progress,
     /// Whether the command format in force has large transactions. It is never undone.
@@ -110,8 +117,8 @@ impl ApiRole {
     pub fn start(
         env: &Env,
         options: ApiOptions,
-        node: Name,
-        datacenter: Name,
+        (node, datacenter): (Name, Name),
+        guard: Guard,
         peers: Peers,
         directory: Directory,
         log: RemoteLog,
@@ -123,6 +130,8 @@ impl ApiRole {
             _truncation: env.tasks().serve("api.truncate", truncation),
             env: env.clone(),
             datacenter,
+            requests: exposure::Requests::new(env, peers.clone(), directory.clone()),
+            guard,
             peers,
             directory,
             graph_readers: graph::limit(),
@@ -131,6 +140,7 @@ impl ApiRole {
             watchers: watch::limit(),
             log_searches: committed::limit(),
             status_calls: status::limit(),
+            inquiries: exposure::limit(),
             latest: Latest::new(env, find_tail(env.clone(), log.clone())),
             log,
             fanout: Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()),
@@ -138,6 +148,7 @@ impl ApiRole {
             views,
             terms: TermCache::new(options.term_cache_bytes),
             estimates: lookup::Estimates::default(),
+            harmless: lookup::HarmlessPieces::default(),
             queries: query::Registry::new(env),
             admission: Admission::new(env, options.admit.clone()),
             progress: Progress::default(),

@@ -1,16 +1,18 @@
 //! Reads requests, calls what answers them, and writes the replies.
 
 use crate::api::ApiRole;
+use crate::api::exposure::Origin;
 use crate::api::query::UNRESTRICTED;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{
     ApiCommitted, ApiLoad, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch,
     CountedOutcome,
 };
+use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
 use beam_wire::message::metrics::ApiMetrics;
 use beam_wire::message::scope::{ApiQueryScoped, ApiUpdateScoped};
 use beam_wire::quic::Incoming;
-use beam_wire::{CallError, Code};
+use beam_wire::{CallError, ClientRole, Code, Identity};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,24 +26,25 @@ impl ApiRole {
         let api = self.clone();
         let deadline = call.deadline.unwrap_or_else(|| api.env.now() + DEFAULT_TIMEOUT);
         Box::pin(async move {
+            let (origin, trace) = (Origin::of(&call, deadline), call.trace.trace);
             match call.kind {
                 // Overload is checked first, because a refusal must cost next to nothing: the future of the call itself is large, and is
                 // boxed after it. The slot is taken once the version is known.
                 Kind::ApiQuery => {
                     api.admission.check(deadline)?;
-                    Box::pin(api.query(call.open::<ApiQuery>()?, deadline)).await
+                    Box::pin(api.query(call.open::<ApiQuery>()?, origin)).await
                 }
                 Kind::ApiRead => {
                     api.admission.check(deadline)?;
-                    Box::pin(api.query(call.open::<ApiRead>()?, deadline)).await
+                    Box::pin(api.query(call.open::<ApiRead>()?, origin)).await
                 }
                 Kind::ApiQueryScoped => {
                     api.admission.check(deadline)?;
-                    Box::pin(api.query(call.open::<ApiQueryScoped>()?, deadline)).await
+                    Box::pin(api.query(call.open::<ApiQueryScoped>()?, origin)).await
                 }
                 Kind::ApiExplain => {
                     api.admission.check(deadline)?;
-                    Box::pin(api.explain(call.open()?, deadline)).await
+                    Box::pin(api.explain(call.open()?, origin)).await
                 }
                 Kind::ApiQueries => Box::pin(api.list_queries(call.open()?)).await,
                 Kind::ApiGraph => Box::pin(api.graph(call.open()?, deadline)).await,
@@ -57,14 +60,14 @@ impl ApiRole {
                     let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiUpdate>()?;
                     let CountedOutcome { outcome, .. } =
-                        Box::pin(api.update(&call.request, &UNRESTRICTED, false, deadline)).await?;
+                        Box::pin(api.update(&call.request, &UNRESTRICTED, false, origin)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiUpdateCounted => {
                     api.admission.check(deadline)?;
                     let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiUpdateCounted>()?;
-                    let outcome = Box::pin(api.update(&call.request.update, &UNRESTRICTED, true, deadline)).await?;
+                    let outcome = Box::pin(api.update(&call.request.update, &UNRESTRICTED, true, origin)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiUpdateScoped => {
@@ -72,7 +75,7 @@ impl ApiRole {
                     let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiUpdateScoped>()?;
                     let ApiUpdateScoped { update, counted, scope } = &call.request;
-                    let outcome = Box::pin(api.update(update, scope, *counted, deadline)).await?;
+                    let outcome = Box::pin(api.update(update, scope, *counted, origin)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiTransact => {
@@ -80,6 +83,27 @@ impl ApiRole {
                     let mut call = call.open::<ApiTransact>()?;
                     let reply = Box::pin(api.transact(call.request.clone(), deadline)).await?;
                     call.reply(&reply).await
+                }
+                Kind::ApiRetry => {
+                    let mut call = call.open::<ApiRetry>()?;
+                    // Only a check of other nodes costs anything.
+                    let _admitted = (!call.request.nodes.is_empty()).then(|| api.inquiries.enter()).transpose()?;
+                    let reply = Box::pin(api.retry(trace, &call.request.nodes)).await?;
+                    call.reply(&reply).await
+                }
+                Kind::ApiProgress => {
+                    let _admitted = api.inquiries.enter()?;
+                    let mut call = call.open::<ApiProgress>()?;
+                    let is_evaluating = Box::pin(api.is_evaluating(trace, deadline)).await;
+                    call.reply(&ApiProgressReply { is_evaluating }).await
+                }
+                Kind::ApiQuarantine => {
+                    let mut call = call.open::<ApiQuarantine>()?;
+                    let mut suspects = api.guard.quarantine.quarantined();
+                    if !matches!(call.peer.identity, Identity::Client { role: ClientRole::Admin, .. }) {
+                        suspects.iter_mut().for_each(|suspect| suspect.query.beginning.clear());
+                    }
+                    call.reply(&NodeSuspects { suspects }).await
                 }
                 Kind::ApiLoad => {
                     let _admitted = api.status_calls.enter()?;

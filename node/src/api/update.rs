@@ -8,6 +8,8 @@
 
 use crate::api::ApiRole;
 use crate::api::bulk::ENTRY_FACTS_MAX;
+use crate::api::exposure::{Exposure, Origin};
+use crate::api::lookup::Lookups;
 use crate::api::transact::{Terms, judge, too_large};
 use crate::query::{Large, Limits, Update, effect_of, parse_update, plan_update};
 use crate::rdf::read::Quad;
@@ -27,6 +29,16 @@ const AFTER_CONFLICT: Backoff = Backoff::new(Duration::from_millis(10), Duration
 /// The pause after a change of epoch: the views need that long to learn of it.
 const EPOCH_PAUSE: Duration = Duration::from_millis(500);
 
+/// An update as it was asked.
+#[derive(Clone, Copy)]
+struct Asked<'a> {
+    request: &'a ApiUpdate,
+    scope: &'a Scope,
+    counted: bool,
+    exposure: &'a Exposure,
+    deadline: Instant,
+}
+
 impl ApiRole {
     /// Makes the change, if there is anything to change.
     /// With `counted`, it also finds out how many facts that changes, which takes a few look-ups.
@@ -35,17 +47,34 @@ impl ApiRole {
         request: &ApiUpdate,
         scope: &Scope,
         counted: bool,
-        deadline: Instant,
+        origin: Origin,
     ) -> Result<CountedOutcome, CallError> {
+        let deadline = origin.deadline;
+        let exposure = &*self.expose(origin, &request.sparql).await?;
+        let work = self.work(exposure);
+        match work.polling(Box::pin(self.change(Asked { request, scope, counted, exposure, deadline }))).await {
+            Ok(outcome) => {
+                work.completed();
+                self.completed(exposure);
+                Ok(outcome)
+            }
+            Err(error) => Err(exposure.failed(error).await),
+        }
+    }
+
+    async fn change(&self, asked: Asked<'_>) -> Result<CountedOutcome, CallError> {
+        let Asked { request, scope, counted, exposure, deadline } = asked;
+        exposure.set_evaluating(true);
         let mut update = parse_update(&request.sparql, request.base_iri.as_deref())?;
         if let Some(dataset) = &scope.dataset {
             update.set_dataset(dataset, &request.sparql)?;
         }
+        exposure.set_evaluating(false);
         self.hold_back().await?;
         let mut pause = AFTER_CONFLICT;
         for attempts in 1.. {
             let read = self.readable(&update, counted, request.at_least, deadline).await?;
-            match self.attempt(&update, request, scope, counted, read, deadline).await {
+            match self.attempt(&update, asked, read).await {
                 Ok(Some((version, effect))) => {
                     return Ok(CountedOutcome { outcome: Outcome { version, attempts }, effect });
                 }
@@ -94,13 +123,13 @@ impl ApiRole {
     async fn attempt(
         &self,
         update: &Update,
-        request: &ApiUpdate,
-        scope: &Scope,
-        counted: bool,
+        asked: Asked<'_>,
         read: Version,
-        deadline: Instant,
     ) -> Result<Option<(Version, Option<Effect>)>, CallError> {
-        match self.plan(update, request, scope, counted, read, deadline).await? {
+        let Asked { request, counted, exposure, deadline, .. } = asked;
+        let planned = self.plan(update, asked, read).await?;
+        exposure.set_evaluating(false);
+        match planned {
             Planned::Nothing => Ok(None),
             Planned::Entry(terms, body, effect) => match self.commit(terms, body, false, deadline).await? {
                 // What an earlier request has changed is unknown.
@@ -115,18 +144,12 @@ impl ApiRole {
     }
 
     /// What makes the update's changes at a version. The update holds a slot only here, and not while it waits for the log.
-    async fn plan(
-        &self,
-        update: &Update,
-        request: &ApiUpdate,
-        scope: &Scope,
-        counted: bool,
-        read: Version,
-        deadline: Instant,
-    ) -> Result<Planned, CallError> {
+    async fn plan(&self, update: &Update, asked: Asked<'_>, read: Version) -> Result<Planned, CallError> {
+        let Asked { request, scope, counted, exposure, deadline } = asked;
         let entry_facts_max = self.takes_bulks().await.then_some(ENTRY_FACTS_MAX);
         let _admitted = self.admit(read, deadline).await?;
-        let source = self.source(read, deadline);
+        exposure.set_evaluating(true);
+        let source = Lookups { exposure: Some(exposure), ..self.source(read, deadline) };
         let limits = Limits { entry_facts_max, ..self.limits(scope, deadline)? };
         let changes = plan_update(update, &source, limits, &self.env).await?;
         if let Some(large) = changes.large {

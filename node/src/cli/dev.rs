@@ -4,7 +4,8 @@ use super::connect::topology_at;
 use super::local::{LocalGateway, serve};
 use super::logging::note;
 use super::signals::StopSignals;
-use super::{runtime, with_port_hint};
+use super::threads::Process;
+use super::with_port_hint;
 use crate::local::Local;
 use crate::local::wan::{Lab, Wan};
 use anyhow::{Result, bail};
@@ -26,7 +27,7 @@ pub struct Args {
 }
 
 pub fn run(args: Args) -> Result<()> {
-    runtime()?.block_on(async {
+    Process::Command.serve(async {
         let topology = topology_at(&args.topology)?;
         let Some(dns) = topology.dns.servers.first().copied() else {
             bail!(

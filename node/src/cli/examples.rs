@@ -36,6 +36,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("shell", "beam shell\nbeam shell < script.rq\necho 'ASK {}' | beam shell --format json"),
     ("status", "beam status\nbeam status --output json\nbeam status --queries"),
     ("cancel", "beam cancel 5f0c9a1e7b3d2c48"),
+    ("allow", "beam allow 9b1d6e0c44a7f352"),
     ("backup", "beam backup /backup/db"),
     ("verify-backup", "beam verify-backup /backup/db"),
     ("restore", "beam restore /backup/db --node log-va --data /var/lib/beam --to 123456"),

@@ -3,6 +3,7 @@
 //! Data goes to stdout, everything else to stderr. Exit codes: 0 success, 1 failure, 2 usage error, 3 unhealthy cluster or damaged
 //! data, 4 unavailable or timed out, 5 permission denied.
 
+mod allow;
 mod backup;
 mod cert;
 mod closed_pipe;
@@ -94,6 +95,8 @@ enum Command {
     Status(status::Args),
     /// End a running query
     Cancel(queries::CancelArgs),
+    /// Allow a query again that was quarantined because nodes ended under it
+    Allow(allow::Args),
     /// Back up the database into a directory, or bring that backup up to date
     Backup(restoring::BackupArgs),
     /// Check every file of a database backup
@@ -141,6 +144,7 @@ pub fn run() -> ExitCode {
         Command::Export(args) => export::run(args),
         Command::Status(args) => status::run(args),
         Command::Cancel(args) => queries::cancel(args),
+        Command::Allow(args) => allow::run(args),
         Command::Backup(args) => backup::backup(args),
         Command::VerifyBackup(args) => backup::verify_backup(args),
         Command::Restore(args) => backup::restore(args),

@@ -8,6 +8,7 @@ use super::{service, with_port_hint};
 use crate::http::scrape;
 use crate::http::server::Server;
 use crate::node::{Ending, Node, NodeOptions};
+use crate::quarantine::HUNG_AFTER;
 use crate::telemetry::metrics;
 use crate::telemetry::prometheus::Exposition;
 use anyhow::{Context, Result, bail};
@@ -19,6 +20,7 @@ use futures::FutureExt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -37,6 +39,10 @@ pub struct Args {
     /// Serve the metrics of this node at http://ADDRESS/metrics, without a token
     #[arg(long, env = "BEAM_METRICS", value_name = "ADDRESS", value_parser = super::http::address)]
     metrics: Option<SocketAddr>,
+    /// The processor time after which a query that does not stop counts as hung; the process then ends, unless it is a voter's
+    #[arg(long, env = "BEAM_HUNG_AFTER", value_name = "SECONDS", default_value_t = HUNG_AFTER.as_secs(),
+          value_parser = clap::value_parser!(u64).range(1..))]
+    hung_after: u64,
 }
 
 pub fn run(args: Args) -> Result<()> {
@@ -48,7 +54,7 @@ pub fn run(args: Args) -> Result<()> {
     if let Some(warning) = topology.unreachable_from(node) {
         note(format_args!("beam: warning: {warning}"));
     }
-    Process::Node(&node.roles).runtime()?.block_on(async {
+    Process::Node(&node.roles).serve(async {
         let resolver = resolver(&topology)?;
         let mut signals = StopSignals::listen()?;
         let process = Env::real(resolver.clone());
@@ -57,7 +63,12 @@ pub fn run(args: Args) -> Result<()> {
         loop {
             let env = Env::real(resolver.clone()).child(args.name.as_str());
             let (name, topology) = (args.name.clone(), topology.clone());
-            let options = NodeOptions::in_directory(&env, topology, name, &args.certs, &args.data)?;
+            let mut options = NodeOptions::in_directory(&env, topology, name, &args.certs, &args.data)?;
+            if let Some(watch) = &mut options.watch {
+                watch.may_exit = true;
+                watch.hung_after = Duration::from_secs(args.hung_after);
+                watch.directory = service::runtime_directory(&args.name).unwrap_or_else(|| args.data.clone());
+            }
             let listen = options.listen;
             let node = Node::start(env, options).await.map_err(|error| {
                 let hint =

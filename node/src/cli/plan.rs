@@ -1,7 +1,7 @@
 //! Prints the plan of a query.
 
 use super::plural::count;
-use super::queries::one_line;
+use crate::health::one_line;
 use crate::rdf::prefixes::Prefixes;
 use beam_client::{Operator, QueryPlan, Traffic};
 use indicatif::{HumanBytes, HumanCount};

@@ -2,6 +2,7 @@
 
 use super::connect::Connection;
 use super::{Output, runtime};
+use crate::health::excerpt;
 use anyhow::{Context, Result, ensure};
 use beam_wire::message::query::{ApiQueries, QueryRecord};
 use beam_wire::quic::{CallOptions, Lane, NodeAddress};
@@ -43,30 +44,20 @@ pub fn list(connection: &Connection, output: Output) -> Result<()> {
         documents.push(
             json!({ "id": id, "state": state, "time_ms": time_ms, "node": node, "client": client, "query": sparql }),
         );
-        table.add_row([id, state, format!("{time:.1?}"), node.to_string(), client.to_string(), beginning(&sparql)]);
+        table.add_row([
+            id,
+            state,
+            format!("{time:.1?}"),
+            node.to_string(),
+            client.to_string(),
+            excerpt(&sparql, TEXT_MAX),
+        ]);
     }
     match output {
         Output::Json => println!("{:#}", json!({ "queries": documents })),
         Output::Table => println!("{table}"),
     }
     Ok(())
-}
-
-/// Without line breaks, and without what a terminal would obey.
-pub fn one_line(text: &str) -> String {
-    text.split(|c: char| c.is_control() || c == ' ').filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
-}
-
-/// What follows the prefixes of a query.
-fn beginning(sparql: &str) -> String {
-    let text = one_line(sparql);
-    let mut rest = text.as_str();
-    while rest.get(..7).is_some_and(|word| word.eq_ignore_ascii_case("prefix "))
-        && let Some((_, after)) = rest.split_once('>')
-    {
-        rest = after.trim_start();
-    }
-    rest.chars().take(TEXT_MAX).collect()
 }
 
 /// Asks all api nodes.

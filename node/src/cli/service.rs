@@ -1,8 +1,10 @@
 //! A process as a service: what it tells systemd, and its limits. Without systemd, nothing is sent.
 
+use beam_wire::Name;
 use beam_wire::env::{Env, Task};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sd_notify::NotifyState;
+use std::path::PathBuf;
 
 /// Reports that the process serves.
 pub fn ready() {
@@ -24,6 +26,12 @@ pub fn watchdog(env: &Env) -> Option<Task> {
             clock.sleep(limit / 3).await;
         }
     }))
+}
+
+/// The directory in memory that systemd keeps for a node across its restarts. Writing there never waits for a disk.
+pub fn runtime_directory(node: &Name) -> Option<PathBuf> {
+    // Another one was inherited from a service that may run several nodes.
+    std::env::var_os("RUNTIME_DIRECTORY").map(PathBuf::from).filter(|directory| directory.ends_with(node.as_str()))
 }
 
 fn notify(state: NotifyState<'_>) {

@@ -8,7 +8,7 @@ use crate::expiry::{Expiring, survey};
 use crate::health::{Cause, Health, Reports, Severity, diagnose, document};
 use crate::partitions::describe;
 use anyhow::Result;
-use beam_client::{Client, ClientError};
+use beam_client::{Client, ClientError, Suspect};
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
 use beam_wire::message::log::{LogInfoReply, LogStatusReply};
 use beam_wire::message::view::{ViewState, ViewStatusReply};
@@ -38,10 +38,10 @@ pub fn run(args: Args) -> Result<()> {
     if args.queries {
         return super::queries::list(&args.connection, args.output);
     }
-    let (status, load, topology, (log, expiring)) = runtime()?.block_on(async {
+    let (status, load, quarantined, topology, (log, expiring)) = runtime()?.block_on(async {
         let (client, topology) = args.connection.open().await?;
-        let (status, load) = tokio::join!(client.status(), load(&client));
-        anyhow::Ok((status?, load?, topology, node_reports(&args.connection).await?))
+        let (status, load, quarantined) = tokio::join!(client.status(), load(&client), quarantined(&client));
+        anyhow::Ok((status?, load?, quarantined?, topology, node_reports(&args.connection).await?))
     })?;
     let reported_load = load.as_ref().map(|(node, load)| (node, load));
     let health = diagnose(&Reports {
@@ -49,6 +49,7 @@ pub fn run(args: Args) -> Result<()> {
         load: reported_load,
         log: &log,
         expiring: &expiring,
+        quarantined: &quarantined,
         topology: &topology,
     });
     match args.output {
@@ -72,6 +73,14 @@ async fn load(client: &Client) -> Result<Option<(Name, ApiLoadReply)>> {
             Ok(None)
         }
         Err(error) => Err(error.into()),
+    }
+}
+
+/// The queries that nodes refuse; none if all api nodes are too old to refuse any.
+async fn quarantined(client: &Client) -> Result<Vec<Suspect>> {
+    match client.quarantined().await {
+        Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
+        found => Ok(found?),
     }
 }
 

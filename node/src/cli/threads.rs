@@ -2,7 +2,11 @@
 
 use beam_wire::Role;
 use std::num::NonZero;
+use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
+
+/// How long a process whose nodes have stopped waits for its threads. One that runs a hung query never ends.
+const THREADS_END_WITHIN: Duration = Duration::from_secs(5);
 
 /// What a process does.
 #[derive(Clone, Copy)]
@@ -19,6 +23,14 @@ impl Process<'_> {
             builder.worker_threads(self.workers(std::thread::available_parallelism().map_or(1, NonZero::get)));
         }
         Ok(builder.enable_all().thread_stack_size(crate::query::STACK_BYTES).build()?)
+    }
+
+    /// Runs nodes until they have stopped.
+    pub fn serve(self, nodes: impl Future<Output = anyhow::Result<()>>) -> anyhow::Result<()> {
+        let runtime = self.runtime()?;
+        let outcome = runtime.block_on(nodes);
+        runtime.shutdown_timeout(THREADS_END_WITHIN);
+        outcome
     }
 
     fn workers(self, cores: usize) -> usize {

@@ -7,6 +7,7 @@ use crate::partitions::{differ, topology_lines};
 use crate::truncation::{self, TruncateOptions, Truncation};
 use beam_wire::Name;
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
+use beam_wire::message::contain::Suspect;
 use beam_wire::message::log::{LogInfoReply, LogStatusReply};
 use beam_wire::message::view::{Served, ViewState, ViewStatusReply};
 use beam_wire::topology::Topology;
@@ -24,6 +25,8 @@ pub struct Reports<'a> {
     pub log: &'a [LogStatusReply],
     /// Nodes whose certificates expire before long.
     pub expiring: &'a [Expiring],
+    /// The queries that nodes refuse.
+    pub quarantined: &'a [Suspect],
     /// What the cluster should be.
     pub topology: &'a Topology,
 }
@@ -52,7 +55,7 @@ impl Health {
 
 /// Finds what is wrong, what may fail next, and what helps.
 pub fn diagnose(reports: &Reports<'_>) -> Health {
-    let Reports { status, load, log, expiring, topology } = *reports;
+    let Reports { status, load, log, expiring, quarantined, topology } = *reports;
     let responding = status.views.iter().filter_map(|view| {
         let status = view.status.as_ref().ok()?;
         Some(ViewReport { node: &view.node, datacenter: &view.datacenter, status })
@@ -76,6 +79,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     findings.extend(in_topology.iter().filter_map(|planned| outdated_topology(planned, &views)));
     findings.extend(log_nodes(log));
     findings.extend(certificates(expiring));
+    findings.extend(quarantined.iter().map(quarantined_query));
     if let Some(truncation) = truncation.as_ref().filter(|truncation| truncation.needs_attention(&options)) {
         let cause = Cause::LogRetention { truncation: truncation.clone(), options: options.clone() };
         findings.push(degraded(cause, None));
@@ -181,6 +185,10 @@ fn certificates(expiring: &[Expiring]) -> Option<Finding> {
     let days = expiring.iter().map(|expiring| expiring.days).min()?;
     let nodes = expiring.iter().map(|expiring| expiring.node.clone()).collect();
     Some(degraded(Cause::CertificatesExpire { nodes, days }, Some(Remedy::RenewCertificates)))
+}
+
+fn quarantined_query(suspect: &Suspect) -> Finding {
+    degraded(Cause::QueryQuarantined(suspect.clone()), Some(Remedy::AllowQuery(suspect.query.fingerprint)))
 }
 
 fn log_nodes(log: &[LogStatusReply]) -> Vec<Finding> {

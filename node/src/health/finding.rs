@@ -3,6 +3,7 @@
 use crate::coverage::{self, Gap};
 use crate::truncation::{TruncateOptions, Truncation};
 use beam_wire::Name;
+use beam_wire::message::contain::Suspect;
 use beam_wire::message::view::Served;
 
 /// Something that an operator should know.
@@ -112,6 +113,8 @@ pub enum Cause {
         /// Whole days until the first one expires.
         days: u64,
     },
+    /// Nodes refuse a query that was running when nodes ended or hung, twice. Its text is empty unless an administrator asks.
+    QueryQuarantined(Suspect),
     /// The log grows because it cannot be truncated, or is truncated although some nodes need the entries.
     LogRetention {
         /// What may be truncated, and what prevents more.
@@ -170,4 +173,6 @@ pub enum Remedy {
     ReturnDatacenter(Name),
     /// Renew certificates, and copy them to their nodes.
     RenewCertificates,
+    /// Allow the query with this fingerprint again, once it is known to be harmless.
+    AllowQuery(u64),
 }

@@ -4,6 +4,7 @@ use super::finding::{Cause, Finding, Quorum, Remedy};
 use crate::coverage::{self, Gap};
 use crate::partitions::{describe, range_name};
 use beam_wire::Name;
+use beam_wire::message::contain::{Incident, Suspect};
 use serde_json::{Value, json};
 
 impl Finding {
@@ -69,12 +70,21 @@ fn cause_fields(cause: &Cause) -> Value {
         Cause::CertificatesExpire { nodes, days } => {
             json!({ "kind": "certificates_expire", "nodes": names(nodes), "days": days })
         }
+        Cause::QueryQuarantined(Suspect { query, incidents, .. }) => json!({
+            "kind": "query_quarantined", "id": format!("{:016x}", query.fingerprint),
+            "query": Some(&query.beginning).filter(|text| !text.is_empty()),
+            "incidents": incidents.iter().map(incident_fields).collect::<Vec<_>>(),
+        }),
         Cause::LogRetention { truncation, options } => {
             let mut document = truncation.document(options);
             document["kind"] = json!("log_retention");
             document
         }
     }
+}
+
+fn incident_fields(Incident { node, at, is_hang, .. }: &Incident) -> Value {
+    json!({ "node": node.as_str(), "unix_time": at.as_secs(), "kind": if *is_hang { "hang" } else { "crash" } })
 }
 
 fn remedy_fields(remedy: &Remedy) -> Value {
@@ -99,6 +109,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
             json!({ "kind": "update_topology", "node": node.as_str(), "topology": lines.lines().collect::<Vec<_>>() })
         }
         Remedy::RenewCertificates => json!({ "kind": "renew_certificates" }),
+        Remedy::AllowQuery(id) => json!({ "kind": "allow_query", "id": format!("{id:016x}") }),
         Remedy::FreeDisk(node) => json!({ "kind": "free_disk", "node": node.as_str() }),
         Remedy::ReturnDatacenter(datacenter) => {
             json!({ "kind": "return_datacenter", "datacenter": datacenter.as_str() })

@@ -8,6 +8,7 @@
 
 mod diagnose;
 mod document;
+mod excerpt;
 mod finding;
 mod json;
 #[cfg(test)]
@@ -16,5 +17,6 @@ mod text;
 
 pub use diagnose::{Health, Reports, diagnose};
 pub use document::{document, load_document};
+pub use excerpt::{excerpt, one_line};
 pub use finding::{Cause, Finding, Quorum, Remedy, Severity};
 pub use text::silent;

@@ -4,12 +4,14 @@ use super::{Reports, Severity, diagnose};
 use crate::coverage::testing::{State, name, run_stories, serves, status};
 use crate::expiry::Expiring;
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, NodeStatus};
+use beam_wire::message::contain::{Incident, QueryText, Suspect};
 use beam_wire::message::log::{LogInfoReply, LogStatusReply, Member};
 use beam_wire::message::view::ViewStatusReply;
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{Epoch, LogIndex, Name, Role};
 use std::error::Error;
 use std::fmt::Write;
+use std::time::Duration;
 
 /// The verdict window of every view, and the newest committed entry unless a story says otherwise.
 const WINDOW: u64 = 1_000_000;
@@ -55,6 +57,13 @@ enum Command {
     Drain(String),
     /// The certificate of a node expires in some days, and was not renewed.
     Expire { node: String, days: u64 },
+    /// A query is quarantined after crashes of these nodes. Without a text, the caller is no administrator.
+    Quarantine {
+        first: String,
+        second: String,
+        #[arg(optional)]
+        text: String,
+    },
     /// The size of the log in GiB.
     LogGib(u64),
     /// Shows the findings.
@@ -94,6 +103,7 @@ struct Cluster {
     warnings: Vec<(Name, String)>,
     drained: Vec<Name>,
     expiring: Vec<Expiring>,
+    quarantined: Vec<Suspect>,
     log_gib: u64,
 }
 
@@ -113,6 +123,7 @@ impl Cluster {
             warnings: vec![],
             drained: vec![],
             expiring: vec![],
+            quarantined: vec![],
             log_gib: 1,
         }
     }
@@ -191,8 +202,14 @@ impl Cluster {
         let up = (0..self.log.len()).filter(|i| self.log[*i].2 == Reachable::Up);
         let log: Vec<LogStatusReply> = up.map(|i| self.log_status(i)).collect();
         let load = Some((&status.node, &load));
-        let health =
-            diagnose(&Reports { status: &status, load, log: &log, expiring: &self.expiring, topology: &self.topology });
+        let health = diagnose(&Reports {
+            status: &status,
+            load,
+            log: &log,
+            expiring: &self.expiring,
+            quarantined: &self.quarantined,
+            topology: &self.topology,
+        });
         let mut out = String::new();
         if json {
             for finding in &health.findings {
@@ -248,6 +265,16 @@ impl goldenscript::Runner for Cluster {
             Command::Warn { node, warning } => self.warnings.push((name(node), warning.clone())),
             Command::Drain(datacenter) => self.drained.push(name(datacenter)),
             Command::Expire { node, days } => self.expiring.push(Expiring { node: name(node), days: *days }),
+            Command::Quarantine { first, second, text } => {
+                let incident =
+                    |node: &String| Incident { id: 1, node: name(node), at: Duration::from_secs(7), is_hang: false };
+                self.quarantined = vec![Suspect {
+                    query: QueryText { fingerprint: 0xbad, beginning: text.clone() },
+                    incidents: vec![incident(first), incident(second)],
+                    allowed_at: Duration::ZERO,
+                    completed_at: Duration::ZERO,
+                }];
+            }
             Command::LogGib(gib) => self.log_gib = *gib,
             Command::Health => return self.findings(false),
             Command::Json => return self.findings(true),

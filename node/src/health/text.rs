@@ -1,11 +1,16 @@
 //! Findings as sentences for operators.
 
+use super::excerpt::excerpt;
 use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
 use crate::coverage::text::{list, start_commands};
 use crate::partitions::describe;
+use crate::quarantine::suspects::nodes_of;
 use beam_wire::Name;
 use indicatif::HumanBytes;
 use std::fmt;
+
+/// The characters of a query that a finding shows after its prefixes. The JSON document has more.
+const QUERY_CHARS_MAX: usize = 500;
 
 impl fmt::Display for Severity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -107,6 +112,14 @@ impl fmt::Display for Cause {
                     in_days(*days)
                 ),
             },
+            Cause::QueryQuarantined(suspect) => {
+                let (id, nodes) = (suspect.query.fingerprint, nodes_of(suspect));
+                write!(f, "query {id:016x} is refused, because it was running when nodes ended or hung ({nodes})")?;
+                match suspect.query.beginning.as_str() {
+                    "" => write!(f, "; `beam status` shows its text to administrators"),
+                    text => write!(f, ": {}", excerpt(text, QUERY_CHARS_MAX)),
+                }
+            }
             Cause::LogRetention { truncation, options } => f.write_str(&truncation.sentence(options)),
         }
     }
@@ -157,6 +170,12 @@ impl fmt::Display for Remedy {
             Remedy::ReturnDatacenter(datacenter) => {
                 write!(f, "when maintenance is over: beam log return {datacenter}")
             }
+            Remedy::AllowQuery(id) => {
+                write!(
+                    f,
+                    "if the query was not the cause, or Beam has been fixed, allow it again: beam allow {id:016x}"
+                )
+            }
             Remedy::RenewCertificates => write!(
                 f,
                 "where ca.key is: beam cert renew; then copy the files to the nodes, which use them without a restart"
@@ -181,6 +200,7 @@ impl Remedy {
             Remedy::ReturnDatacenter(datacenter) => vec![format!("beam log return {datacenter}")],
             Remedy::FreeDisk(_) => vec!["beam log truncate INDEX".to_owned()],
             Remedy::AwaitElection => vec!["beam log members".to_owned()],
+            Remedy::AllowQuery(id) => vec![format!("beam allow {id:016x}")],
             Remedy::RenewCertificates => vec!["beam cert renew".to_owned()],
             Remedy::Replicas(Replicas::Wait(_) | Replicas::Add(_) | Replicas::Restore)
             | Remedy::AwaitView(_)

@@ -9,7 +9,7 @@ use crate::expiry::Expiring;
 use crate::health::{Health, Reports, diagnose};
 use crate::telemetry::prometheus::{Exposition, MEDIA_TYPE};
 use crate::telemetry::{activity, metrics};
-use beam_client::{ApiLoadReply, ApiStatusReply, Client};
+use beam_client::{ApiLoadReply, ApiStatusReply, Client, ClientError, Suspect};
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::message::api::NodeStatus;
@@ -31,7 +31,7 @@ pub struct Monitor {
     client: Client,
     metrics_client: Client,
     pub topology: Topology,
-    status: Latest<(ApiStatusReply, (Name, ApiLoadReply))>,
+    status: Latest<(ApiStatusReply, (Name, ApiLoadReply), Vec<Suspect>)>,
     /// With the Unix time at which they were read.
     metrics: Latest<(Duration, ApiMetricsReply)>,
     /// The gateway's own responses, by route and status.
@@ -106,9 +106,15 @@ impl Monitor {
     }
 
     async fn health<T>(&self, then: impl FnOnce(&Reports<'_>, Health) -> T) -> Result<T, Problem> {
-        let asking = async { Ok(futures::try_join!(self.client.status(), self.client.api_load())?) };
+        let quarantined = async {
+            match self.client.quarantined().await {
+                Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
+                found => found,
+            }
+        };
+        let asking = async { Ok(futures::try_join!(self.client.status(), self.client.api_load(), quarantined)?) };
         let (status, metrics) = futures::join!(self.status.get(self.client.env(), asking), self.metrics());
-        let (status, (node, load)) = &*status?;
+        let (status, (node, load), quarantined) = &*status?;
         // Api nodes of earlier releases have no metrics. Findings about disks and certificates are missing then.
         let nodes = metrics.iter().flat_map(|metrics| &metrics.1.nodes);
         let nodes = nodes.filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
@@ -116,8 +122,14 @@ impl Monitor {
         let now = self.client.env().unix_time();
         let expiring: Vec<_> =
             nodes.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
-        let reports =
-            Reports { status, load: Some((node, load)), log: &log, expiring: &expiring, topology: &self.topology };
+        let reports = Reports {
+            status,
+            load: Some((node, load)),
+            log: &log,
+            expiring: &expiring,
+            quarantined,
+            topology: &self.topology,
+        };
         Ok(then(&reports, diagnose(&reports)))
     }
 }

@@ -2,11 +2,13 @@
 
 use crate::api::ApiRole;
 use crate::log::LogRole;
+use crate::quarantine::Guard;
 use crate::telemetry::calls::Calls;
 use crate::trust::Trust;
 use crate::view::ViewRole;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
+use beam_wire::message::contain::NodeRequest;
 use beam_wire::message::hello::Hello;
 use beam_wire::message::metrics::{NodeMetrics, NodeMetricsReply};
 use beam_wire::quic::{Incoming, Peers, Service};
@@ -28,6 +30,7 @@ pub struct Roles {
     calls: Arc<Calls>,
     hello: Hello,
     trust: Arc<Trust>,
+    pub guard: Guard,
     running: RwLock<Running>,
 }
 
@@ -41,7 +44,14 @@ pub struct Running {
 }
 
 impl Roles {
-    pub fn new(env: &Env, topology: &Topology, node: &topology::Node, format: u16, trust: Arc<Trust>) -> Roles {
+    pub fn new(
+        env: &Env,
+        topology: &Topology,
+        node: &topology::Node,
+        format: u16,
+        trust: Arc<Trust>,
+        guard: Guard,
+    ) -> Roles {
         let hello = Hello {
             cluster: topology.cluster.clone(),
             epoch: None,
@@ -54,7 +64,7 @@ impl Roles {
             boot: env.random_u64(),
         };
         let calls = Calls::new(env, node.name.clone(), node.datacenter.clone());
-        Roles { env: env.clone(), started: env.unix_time(), calls, hello, trust, running: RwLock::default() }
+        Roles { env: env.clone(), started: env.unix_time(), calls, hello, trust, guard, running: RwLock::default() }
     }
 
     pub fn running(&self) -> RwLockReadGuard<'_, Running> {
@@ -142,10 +152,22 @@ impl Service for Roles {
         };
         use Kind::*;
         let served = match call.kind {
-            Hello => None,
+            Hello | ClientClaim => None,
             NodeRevocations => {
                 let trust = self.trust.clone();
                 return async move { trust.serve(call).await }.boxed();
+            }
+            NodeSuspects => {
+                let (env, quarantine) = (self.env.clone(), self.guard.quarantine.clone());
+                return async move { quarantine.serve(&env, call).await }.boxed();
+            }
+            Kind::NodeRequest => {
+                let running = self.guard.running.clone();
+                let serving = async move {
+                    let mut call = call.open::<self::NodeRequest>()?;
+                    call.reply(&running.involvement(call.request.trace)).await
+                };
+                return serving.boxed();
             }
             Kind::NodeMetrics => {
                 let metrics = self.metrics();
@@ -157,11 +179,12 @@ impl Service for Roles {
             }
             ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
             | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop
-            | ViewVerify | ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse => {
+            | ViewVerify | ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse | ViewPieceOf => {
                 self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call)))
             }
             ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus
-            | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics | ApiExplain | ApiQueries => {
+            | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics | ApiExplain | ApiQueries
+            | ApiRetry | ApiProgress | ApiQuarantine => {
                 self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call)))
             }
         };

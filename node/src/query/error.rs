@@ -28,7 +28,7 @@ pub enum QueryError {
     #[error("permission denied: the update may not write {0}. Nothing was changed")]
     Denied(String),
     /// It exceeded its deadline.
-    #[error("the query exceeded its deadline")]
+    #[error("the query exceeded its time limit")]
     Deadline,
     /// The facts could not be fetched.
     #[error(transparent)]

@@ -29,9 +29,13 @@ fn name(kind: Kind) -> Option<&'static str> {
         Kind::ApiUpdate | Kind::ApiUpdateCounted | Kind::ApiUpdateScoped => "update",
         Kind::ApiTransact => "transact",
         Kind::ApiGraph => "graph",
-        Kind::ViewLookup | Kind::ViewQuery | Kind::ViewNext | Kind::ViewPiece | Kind::ViewScan | Kind::ViewTraverse => {
-            "lookup"
-        }
+        Kind::ViewLookup
+        | Kind::ViewQuery
+        | Kind::ViewNext
+        | Kind::ViewPiece
+        | Kind::ViewPieceOf
+        | Kind::ViewScan
+        | Kind::ViewTraverse => "lookup",
         Kind::ViewTerms => "terms",
         Kind::ViewCount | Kind::ViewEstimate => "count",
         Kind::ViewVerdict => "verdict",

@@ -1,7 +1,7 @@
 //! The name and the meaning of each metric. Names and labels are promises: only add.
 
 use super::prometheus::{Exposition, Labels};
-use crate::health::{Health, Severity};
+use crate::health::{Cause, Health, Severity};
 use crate::partitions::describe;
 use beam_wire::message::api::{ApiLoadReply, NodeStatus};
 use beam_wire::message::log::LogStatusReply;
@@ -18,6 +18,13 @@ pub fn of_cluster(to: &mut Exposition, health: Option<&Health>) {
         let count = health.findings.iter().filter(|finding| finding.severity == severity).count();
         to.add("cluster_findings", "Findings of beam status.", &[("severity", &severity.to_string())], count);
     }
+    let quarantined = health.findings.iter().filter(|finding| matches!(finding.cause, Cause::QueryQuarantined(_)));
+    to.add(
+        "cluster_quarantined_queries",
+        "Queries that are refused because nodes ended under them.",
+        &[],
+        quarantined.count(),
+    );
     for (datacenter, ranges) in &health.replicas {
         let fewest = ranges.iter().map(|range| range.serving.len()).min().unwrap_or(0);
         to.add(

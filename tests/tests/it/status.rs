@@ -13,8 +13,15 @@ const PATIENCE: Duration = Duration::from_secs(60);
 
 async fn findings(cluster: &SimCluster, client: &Client) -> Result<Vec<Finding>> {
     let status = client.status().await?;
-    Ok(diagnose(&Reports { status: &status, load: None, log: &[], expiring: &[], topology: &cluster.topology })
-        .findings)
+    Ok(diagnose(&Reports {
+        status: &status,
+        load: None,
+        log: &[],
+        expiring: &[],
+        quarantined: &[],
+        topology: &cluster.topology,
+    })
+    .findings)
 }
 
 fn is_led(findings: &[Finding]) -> bool {

@@ -132,6 +132,14 @@ impl Tasks {
         handle
     }
 
+    /// Starts a thread, for work that must go on while all tasks hang. It cannot be aborted, and does not run in simulated time.
+    ///
+    /// # Errors
+    /// That of the operating system.
+    pub fn thread(&self, name: &str, work: impl FnOnce() + Send + 'static) -> std::io::Result<()> {
+        thread(name, work)
+    }
+
     fn start(&self, task: impl Future<Output = ()> + Send + 'static) -> Task {
         Task { handle: Some(self.spawn_raw(task).abort_handle()) }
     }

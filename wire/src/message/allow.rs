@@ -27,6 +27,12 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
             (&[Api], Some(ClientRole::Admin))
         }
         ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse => (&[Api], Some(ClientRole::Admin)),
+        ViewPieceOf | NodeRequest => (&[Api], Some(ClientRole::Admin)),
+        // Every node keeps the list, so that it outlives any of them. Operators allow queries again with it.
+        NodeSuspects => (&[Log, View, Api], Some(ClientRole::Admin)),
+        // The only call that clients serve.
+        ClientClaim => (&[Api], None),
+        ApiRetry | ApiProgress | ApiQuarantine => (&[], Some(ClientRole::Reader)),
         // It shows and ends the queries of other clients.
         ApiQueries => (&[], Some(ClientRole::Admin)),
         // Only operators change which ranges a node holds.
@@ -102,18 +108,25 @@ mod tests {
         ApiUpdateCounted - - - - w a
         NodeRevocations L V A - - a
         NodeMetrics    - - A  - - a
+        NodeRequest    - - A  - - a
+        NodeSuspects   L V A  - - a
         ApiQueryScoped - - -  r w a
         ApiUpdateScoped - - - - w a
         ApiGraph       - - -  r w a
         ApiMetrics     - - -  r w a
         ApiExplain     - - -  r w a
         ApiQueries     - - -  - - a
+        ApiRetry       - - -  r w a
+        ApiProgress    - - -  r w a
+        ApiQuarantine  - - -  r w a
         ViewQuery      - - A  - - a
         ViewNext       - - A  - - a
         ViewPiece      - - A  - - a
         ViewEstimate   - - A  - - a
         ViewScan       - - A  - - a
         ViewTraverse   - - A  - - a
+        ViewPieceOf    - - A  - - a
+        ClientClaim    - - A  - - -
     ";
 
     fn identity(uri: &str) -> Identity {

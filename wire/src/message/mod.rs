@@ -6,6 +6,7 @@
 
 pub mod allow;
 pub mod api;
+pub mod contain;
 pub mod hello;
 pub mod log;
 pub mod metrics;
@@ -63,23 +64,30 @@ pub enum Kind {
     ApiUpdateCounted = 76,
     NodeRevocations = 80,
     NodeMetrics = 81,
+    NodeRequest = 82,
+    NodeSuspects = 83,
     ApiQueryScoped = 96,
     ApiUpdateScoped = 97,
     ApiGraph = 98,
     ApiMetrics = 99,
     ApiExplain = 100,
     ApiQueries = 101,
+    ApiRetry = 105,
+    ApiProgress = 106,
+    ApiQuarantine = 107,
     ViewQuery = 112,
     ViewNext = 113,
     ViewPiece = 114,
     ViewEstimate = 115,
     ViewScan = 116,
     ViewTraverse = 117,
+    ViewPieceOf = 120,
+    ClientClaim = 128,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 53] = [
+    pub const ALL: [Kind; 60] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -121,18 +129,25 @@ impl Kind {
         Kind::ApiUpdateCounted,
         Kind::NodeRevocations,
         Kind::NodeMetrics,
+        Kind::NodeRequest,
+        Kind::NodeSuspects,
         Kind::ApiQueryScoped,
         Kind::ApiUpdateScoped,
         Kind::ApiGraph,
         Kind::ApiMetrics,
         Kind::ApiExplain,
         Kind::ApiQueries,
+        Kind::ApiRetry,
+        Kind::ApiProgress,
+        Kind::ApiQuarantine,
         Kind::ViewQuery,
         Kind::ViewNext,
         Kind::ViewPiece,
         Kind::ViewEstimate,
         Kind::ViewScan,
         Kind::ViewTraverse,
+        Kind::ViewPieceOf,
+        Kind::ClientClaim,
     ];
 
     /// The kind with this number, if it exists.

@@ -4,7 +4,6 @@ use super::Lane;
 use super::call::{CallOptions, Caller};
 use super::frame::{FrameError, TraceContext, reason};
 use super::peers::Lifetime;
-use super::serve::current_trace;
 use super::stream::{Input, Output};
 use crate::env::Env;
 use crate::error::{CallError, Code};
@@ -88,7 +87,7 @@ impl Peer {
         options: CallOptions,
     ) -> impl Future<Output = Result<Caller<C>, CallError>> {
         let new = || TraceContext { trace: self.env.random_u128(), span: 0 };
-        let trace = current_trace().unwrap_or_else(new);
+        let trace = TraceContext::current().unwrap_or_else(new);
         Caller::open(&self.env, streams, trace, request, options)
     }
 

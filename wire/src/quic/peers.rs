@@ -168,6 +168,11 @@ impl Peers {
         self.inner.state().connections.values().map(|peer| peer.info().clone()).collect()
     }
 
+    /// The connection on which a call has arrived, to call back; none if it is gone. `caller` is [`Incoming::peer`](super::Incoming::peer).
+    pub fn connection_of(&self, caller: &Arc<PeerInfo>) -> Option<Peer> {
+        self.inner.state().connections.values().find(|peer| Arc::ptr_eq(peer.shared_info(), caller)).cloned()
+    }
+
     /// The newest open connection to each node, for calls.
     pub fn nodes(&self) -> Vec<Peer> {
         let state = self.inner.state();

@@ -285,11 +285,11 @@ impl TraceContext {
     pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
         TRACE.scope(self, work)
     }
-}
 
-/// The trace context of the running handler, which its own calls propagate.
-pub(super) fn current_trace() -> Option<TraceContext> {
-    TRACE.try_get().ok()
+    /// The context of the running handler or [scope](TraceContext::scope), which its own calls propagate.
+    pub fn current() -> Option<TraceContext> {
+        TRACE.try_get().ok()
+    }
 }
 
 struct Opened {

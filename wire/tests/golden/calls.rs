@@ -4,6 +4,7 @@ use super::values::*;
 use super::{Samples, type_name};
 use beam_wire::command::Verdict;
 use beam_wire::message::api::*;
+use beam_wire::message::contain::*;
 use beam_wire::message::hello::*;
 use beam_wire::message::log::*;
 use beam_wire::message::metrics::*;
@@ -271,18 +272,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ViewNext>(kind)
         }
         Kind::ViewPiece => {
-            let piece = Piece {
-                sparql: "SELECT * { ?s ?p ?o }".into(),
-                default_graphs: vec![TermId::DEFAULT_GRAPH],
-                named_graphs: None,
-                share: [1, 300],
-                given: vec!["s".into()],
-                numbers: vec![7],
-                keys: vec![1; 17].into(),
-                returned: vec!["o".into()],
-                counted: true,
-            };
-            samples.add("one", ViewPiece { at: version(), range: Range::ALL, piece });
+            samples.add("one", piece());
             let ids = vec![1; 17].into();
             samples.add("one", PieceRows { ids, keys: vec![7], columns: vec![vec![0]], counts: vec![300] });
             names::<ViewPiece>(kind)
@@ -329,6 +319,46 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples
                 .add("one", QueryRecord { id: 300, client: name("reader"), sparql, time, outcome: Some("ok".into()) });
             names::<ApiQueries>(kind)
+        }
+        Kind::ViewPieceOf => {
+            samples.add("one", ViewPieceOf { piece: piece(), query: query_text() });
+            names::<ViewPieceOf>(kind)
+        }
+        Kind::ClientClaim => {
+            samples.add("one", ClientClaim { trace: 300, span: 7, running: vec![name("a")], lost: vec![name("b")] });
+            samples.add("granted", ClaimReply::Granted);
+            samples.add("wait", ClaimReply::Wait);
+            samples.add("stop", ClaimReply::Stop(vec![name("a"), name("b")]));
+            names::<ClientClaim>(kind)
+        }
+        Kind::ApiRetry => {
+            samples.add("one", ApiRetry { nodes: vec![name("a")] });
+            samples.add("one", ApiRetryReply { nodes: vec![Involvement::Silent], is_datacenter_lost: true });
+            names::<ApiRetry>(kind)
+        }
+        Kind::NodeRequest => {
+            samples.add("one", NodeRequest { trace: 300 });
+            samples.add("idle", Involvement::Idle);
+            samples.add("running", Involvement::Running);
+            samples.add("ended", Involvement::Ended);
+            samples.add("silent", Involvement::Silent);
+            names::<NodeRequest>(kind)
+        }
+        Kind::ApiProgress => {
+            samples.add("one", ApiProgress);
+            samples.add("one", ApiProgressReply { is_evaluating: true });
+            names::<ApiProgress>(kind)
+        }
+        Kind::NodeSuspects => {
+            let [completed_at, allowed_at, at] = [1, 2, 300].map(Duration::from_secs);
+            let incidents = vec![Incident { id: 7, node: name("a"), at, is_hang: true }];
+            let suspect = Suspect { query: query_text(), incidents, allowed_at, completed_at };
+            samples.add("one", NodeSuspects { suspects: vec![suspect] });
+            names::<NodeSuspects>(kind)
+        }
+        Kind::ApiQuarantine => {
+            samples.add("one", ApiQuarantine);
+            names::<ApiQuarantine>(kind)
         }
         Kind::ViewRules => {
             samples.add("one", ViewRules);
@@ -475,4 +505,23 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ApiLoad>(kind)
         }
     }
+}
+
+fn piece() -> ViewPiece {
+    let piece = Piece {
+        sparql: "SELECT * { ?s ?p ?o }".into(),
+        default_graphs: vec![TermId::DEFAULT_GRAPH],
+        named_graphs: None,
+        share: [1, 300],
+        given: vec!["s".into()],
+        numbers: vec![7],
+        keys: vec![1; 17].into(),
+        returned: vec!["o".into()],
+        counted: true,
+    };
+    ViewPiece { at: version(), range: Range::ALL, piece }
+}
+
+fn query_text() -> QueryText {
+    QueryText { fingerprint: 300, beginning: "ASK {}".into() }
 }

@@ -127,6 +127,11 @@ impl Hedge {
         Hedge { within: true, rounds_left: 0, ..Hedge::new(deadline) }
     }
 
+    /// Whether it decides for a part of the question itself, and not for one of an attempt that was split.
+    pub fn is_whole(&self) -> bool {
+        !self.within
+    }
+
     /// Do not ask this view: it has failed already, or another attempt asks it for the same.
     pub fn avoid(&mut self, view: Name) {
         self.failed.insert(view);

@@ -20,6 +20,7 @@ pub use cover::ranges_of;
 pub use part::is_final;
 pub use tally::Tally;
 
+use crate::api::exposure::Exposure;
 use crate::remote::view::{Asking, View, Views};
 use beam_wire::env::Env;
 use beam_wire::message::Call;
@@ -53,6 +54,14 @@ pub trait Question: Send + Sync {
     /// Whether a view that serves the points can answer it.
     fn accepts(&self, _view: &View) -> bool {
         true
+    }
+    /// The request whose text the views run, if they do. They need one of its places then.
+    fn exposure(&self) -> Option<&Exposure> {
+        None
+    }
+    /// Whether that text may go to the views of all parts at once.
+    fn is_harmless(&self) -> bool {
+        false
     }
 
     /// Lets a result note which view has sent it.

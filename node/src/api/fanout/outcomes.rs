@@ -33,6 +33,10 @@ impl Sent {
         Sent { part, at, heard: false }
     }
 
+    pub(super) fn part(&self) -> Option<&Part> {
+        self.part.as_ref()
+    }
+
     pub(super) fn is_one_view(&self) -> bool {
         self.part.is_some()
     }

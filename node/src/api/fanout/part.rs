@@ -122,9 +122,13 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
         loop {
             let mut uncovered = None;
             let next = {
+                // A hedge that would only wait for a place is not worth its budget.
+                let is_full =
+                    hedge.running().next().is_some() && self.q.exposure().is_some_and(|exposure| !exposure.has_room());
                 let health = &mut *self.fanout.health();
                 let mut find = |avoid: &BTreeSet<Name>| match chosen.take() {
                     Some(part) => Some(attempt(vec![part])),
+                    None if is_full => None,
                     None => {
                         let assigned = self.assign(wanted, avoid, &health.ejector);
                         assigned.map(attempt).map_err(|error| uncovered = Some(error)).ok()
@@ -167,10 +171,16 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
                     let losers = hedge.running().filter(|other| *other < number && hedge.is_slow(*other, now));
                     losers.for_each(|loser| self.record(&sent[loser], Outcome::Failed));
                     self.blame_incomplete(&incomplete, number, &found, &sent);
+                    if let Some(part) = sent[number].part().filter(|_| self.q.exposure().is_some()) {
+                        self.probe(part);
+                    }
                     return Ok(std::mem::take(&mut found[number]));
                 }
                 Some((_, Event::Failed(failed))) if is_final(&failed.error) => return Err(failed),
                 Some((number, Event::Failed(failed))) => {
+                    if let Some(exposure) = self.q.exposure() {
+                        exposure.check_losses().map_err(|error| Failed::new(None, error))?;
+                    }
                     if let Some(outcome) = is_blamed(&failed.error).filter(|_| !failed.incomplete) {
                         self.record(&sent[number], outcome);
                     }
@@ -252,7 +262,7 @@ fn attempt(parts: Vec<Part>) -> Attempt<Part> {
 pub fn is_final(error: &CallError) -> bool {
     use Code::*;
     match error.code {
-        Invalid | Unsupported | TooLarge | WrongEpoch | QueryTooLarge | OutcomeUnknown => true,
+        Invalid | Unsupported | TooLarge | WrongEpoch | QueryTooLarge | OutcomeUnknown | Rejected => true,
         // A retryable one is about this view alone: others may keep the version.
         TooOld => !error.is_retryable(),
         _ => false,

@@ -5,6 +5,7 @@ use super::cover::{Part, within};
 use super::hedge::Hedge;
 use super::part::{Asked, Event, Events, Failed};
 use crate::remote::view::{Asking, Views};
+use async_fn_stream::fn_stream;
 use beam_wire::{CallError, Code, Name, Range, codec};
 use futures::future::{BoxFuture, try_join_all};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
@@ -23,10 +24,12 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
         if let [part] = &parts[..] {
             self.tally.add(1, is_hedge);
             self.fanout.total.add(1, is_hedge);
-            if !is_hedge {
+            // A text is probed with once it has been answered.
+            if !is_hedge && self.q.exposure().is_none() {
                 self.probe(part);
             }
-            return self.request(part.clone(), is_hedge).map(move |event| (attempt, event)).boxed();
+            let is_first = attempt == 0 && hedge.is_whole();
+            return self.exposed_request(part.clone(), is_hedge, is_first).map(move |event| (attempt, event)).boxed();
         }
         // No single view serves the whole part. Several are asked, and each of their parts has a hedge of its own, which counts its
         // requests.
@@ -50,6 +53,25 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
             stream::iter(events.into_iter().map(move |event| (attempt, event)))
         })
         .boxed()
+    }
+
+    /// One request to one view, which waits for a place if it carries the text of a query.
+    fn exposed_request(&self, part: Part, is_hedge: bool, is_first: bool) -> BoxStream<'_, Event<Q::Found>> {
+        let Some(exposure) = self.q.exposure() else { return self.request(part, is_hedge) };
+        Box::pin(fn_stream(move |out| async move {
+            let pass = match exposure.enter(&part.view, || is_first && self.q.is_harmless()).await {
+                Ok(pass) => pass,
+                Err(error) => return out.emit(Event::Failed(Failed::new(Some(part.view), error))).await,
+            };
+            let mut events = self.request(part, is_hedge);
+            while let Some(event) = events.next().await {
+                if let Event::Failed(failed) = &event {
+                    pass.failed(&failed.error);
+                    return out.emit(event).await;
+                }
+                out.emit(event).await;
+            }
+        }))
     }
 
     /// One request to one view.

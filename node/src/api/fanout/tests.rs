@@ -1,7 +1,7 @@
 //! Questions to views in memory, which answer, are slow or fail as a test says, and record what was asked of them.
 
 use super::*;
-use crate::api::lookup::{Estimates, Lookups, TermCache};
+use crate::api::lookup::{Estimates, HarmlessPieces, Lookups, TermCache};
 use crate::query::Source;
 use crate::remote::view::tests::view;
 use crate::remote::view::{Record, View, Waiting};
@@ -213,12 +213,19 @@ struct Asker {
     fanout: Fanout<FakeViews>,
     terms: TermCache,
     estimates: Estimates,
+    harmless: HarmlessPieces,
 }
 
 impl Asker {
     fn new(views: &FakeViews) -> Asker {
         let fanout = Fanout::new(views.env.clone(), views.clone(), true);
-        Asker { views: views.clone(), fanout, estimates: Estimates::default(), terms: TermCache::new(1 << 20) }
+        Asker {
+            views: views.clone(),
+            fanout,
+            estimates: Estimates::default(),
+            harmless: HarmlessPieces::default(),
+            terms: TermCache::new(1 << 20),
+        }
     }
 
     fn source(&self) -> Lookups<'_, FakeViews> {
@@ -231,6 +238,8 @@ impl Asker {
             runs_pieces: false,
             deadline,
             tally: Tally::default(),
+            exposure: None,
+            harmless: &self.harmless,
         }
     }
 

@@ -7,9 +7,10 @@ mod term_cache;
 mod terms;
 mod traversals;
 
-pub use pieces::Estimates;
+pub use pieces::{Estimates, HarmlessPieces};
 pub use term_cache::{TermCache, text_bytes};
 
+use crate::api::exposure::Exposure;
 use crate::api::fanout::{Fanout, Tally};
 use crate::query::{FactPages, Found, Pieces, Source};
 use crate::remote::view::Views;
@@ -36,6 +37,10 @@ pub struct Lookups<'a, V> {
     pub deadline: Instant,
     /// Its requests to views.
     pub tally: Tally,
+    /// The query or update; none if no text of a client is evaluated.
+    pub exposure: Option<&'a Exposure>,
+    /// Pieces that have run without harm, for any query.
+    pub harmless: &'a HarmlessPieces,
 }
 
 impl<V: Views> Source for Lookups<'_, V> {

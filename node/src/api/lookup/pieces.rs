@@ -2,17 +2,21 @@
 
 use super::Lookups;
 use super::traversals::{Neighbours, traverses};
-use crate::api::fanout::{Question, ranges_of};
+use crate::api::exposure::Exposure;
+use crate::api::fanout::{Answer, Question, ranges_of};
 use crate::query::{BATCH_MAX, Pieces, Subjects};
 use crate::remote::view::{Asking, Views};
 use beam_wire::fact::Pattern;
+use beam_wire::message::contain::{QueryText, ViewPieceOf};
 use beam_wire::message::query::{
     AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal, ViewEstimate, ViewPiece,
 };
 use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
 use foldhash::HashMap;
 use futures::future::BoxFuture;
+use quick_cache::sync::Cache;
 use std::sync::{Mutex, MutexGuard};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// With so many keys for each view, all partitions are asked, and the keys are not sorted.
 const KEYS_EVERYWHERE: usize = 32;
@@ -29,6 +33,34 @@ type Known = HashMap<Pattern, (u64, Estimate)>;
 impl Estimates {
     fn known(&self) -> MutexGuard<'_, Known> {
         self.0.lock().expect("no holder panics")
+    }
+}
+
+/// The hashes of pieces with filters that views have run without harm. Others go to two views at a time.
+pub struct HarmlessPieces(Cache<u64, ()>);
+
+/// More than the different filters of an application.
+const HARMLESS_MAX: usize = 4096;
+
+impl Default for HarmlessPieces {
+    fn default() -> HarmlessPieces {
+        HarmlessPieces(Cache::new(HARMLESS_MAX))
+    }
+}
+
+impl<V: Views> Lookups<'_, V> {
+    /// Names the query to the views, if all of them understand that.
+    async fn ask_for_rows(&self, rows: Rows<'_>) -> Result<Answer<PieceRows>, CallError> {
+        let all_understand = self.fanout.views().table().iter().all(|view| view.record.names_queries());
+        let answer = match self.exposure.filter(|_| all_understand) {
+            Some(exposure) => {
+                self.fanout.ask(&RowsOf { rows: &rows, query: &exposure.query }, self.deadline, &self.tally).await?
+            }
+            None => self.fanout.ask(&rows, self.deadline, &self.tally).await?,
+        };
+        rows.has_done_no_harm();
+        self.exposure.inspect(|exposure| exposure.answered());
+        Ok(answer)
     }
 }
 
@@ -57,8 +89,10 @@ impl<V: Views> Pieces for Lookups<'_, V> {
                 && points.len() > KEYS_EVERYWHERE * served.len();
             let wanted =
                 if points.is_empty() || is_spread { vec![Range::ALL] } else { ranges_of(points.iter().copied()) };
-            let rows = Rows { at: self.at, piece, points, wanted, served, chunks_max };
-            let answer = self.fanout.ask(&rows, self.deadline, &self.tally).await?;
+            let (at, exposure, harmless) = (self.at, self.exposure, self.harmless);
+            let filtered = piece.sparql.contains("FILTER").then(|| xxh3_64(piece.sparql.as_bytes()));
+            let rows = Rows { at, piece, points, wanted, served, chunks_max, exposure, filtered, harmless };
+            let answer = self.ask_for_rows(rows).await?;
             Ok(answer.complete.then_some(answer.found))
         })
     }
@@ -123,6 +157,18 @@ struct Rows<'a> {
     wanted: Vec<Range>,
     /// The ranges of all views.
     served: Vec<Range>,
+    exposure: Option<&'a Exposure>,
+    /// The hash of the piece, unless it consists of patterns alone, which are as harmless as look-ups.
+    filtered: Option<u64>,
+    harmless: &'a HarmlessPieces,
+}
+
+impl Rows<'_> {
+    fn has_done_no_harm(&self) {
+        if let Some(hash) = self.filtered.filter(|_| !self.is_harmless()) {
+            self.harmless.0.insert(hash, ());
+        }
+    }
 }
 
 impl Question for Rows<'_> {
@@ -143,6 +189,14 @@ impl Question for Rows<'_> {
 
     fn wanted(&self) -> &[Range] {
         &self.wanted
+    }
+
+    fn exposure(&self) -> Option<&Exposure> {
+        self.exposure
+    }
+
+    fn is_harmless(&self) -> bool {
+        self.filtered.is_none_or(|hash| self.harmless.0.get(&hash).is_some())
     }
 
     fn limit(&self) -> usize {
@@ -174,9 +228,59 @@ impl Question for Rows<'_> {
             && rows.counts.len() == if self.piece.counted { count } else { 0 };
         match count {
             0 => Ok(Vec::new()),
-            _ if is_valid => Ok(vec![rows]),
+            _ if is_valid => {
+                self.has_done_no_harm();
+                Ok(vec![rows])
+            }
             _ => Err(CallError::elsewhere(Code::Internal, "the view sent rows that do not fit the piece")),
         }
+    }
+}
+
+/// The same question with the query that the piece is of, which a view holds responsible if it ends.
+struct RowsOf<'a> {
+    rows: &'a Rows<'a>,
+    query: &'a QueryText,
+}
+
+impl Question for RowsOf<'_> {
+    type Call = ViewPieceOf;
+    type Found = PieceRows;
+
+    fn asking(&self) -> Asking {
+        self.rows.asking()
+    }
+
+    fn at(&self) -> Version {
+        self.rows.at()
+    }
+
+    fn space(&self) -> Option<Space> {
+        self.rows.space()
+    }
+
+    fn wanted(&self) -> &[Range] {
+        self.rows.wanted()
+    }
+
+    fn exposure(&self) -> Option<&Exposure> {
+        self.rows.exposure()
+    }
+
+    fn is_harmless(&self) -> bool {
+        self.rows.is_harmless()
+    }
+
+    fn limit(&self) -> usize {
+        self.rows.limit()
+    }
+
+    fn request(&self, range: Range) -> ViewPieceOf {
+        ViewPieceOf { piece: self.rows.request(range), query: self.query.clone() }
+    }
+
+    fn take(&self, request: &ViewPieceOf, rows: PieceRows) -> Result<Vec<PieceRows>, CallError> {
+        self.rows.take(&request.piece, rows)
     }
 }
 

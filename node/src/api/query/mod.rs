@@ -7,8 +7,10 @@ mod whole;
 pub use registry::Registry;
 
 use crate::api::ApiRole;
+use crate::api::exposure::{Exposure, Origin};
 use crate::api::fanout::Tally;
 use crate::api::lookup::Lookups;
+use crate::quarantine::Work;
 use crate::query::engine::{Event, Options, Remote, execute};
 use crate::query::{Limits, Query, QueryError, Reads, Rights, parse_cached};
 use crate::remote::view::{RemoteViews, Views};
@@ -97,13 +99,15 @@ impl Asked {
 
 /// An event, with the version and with the requests and hedges so far.
 type Progress = (Event, Version, [u32; 2]);
+type Events<'a> = BoxStream<'a, Result<Progress, CallError>>;
 
 impl ApiRole {
     /// Answers a query: a head, rows or triples, for transactions the hashes of what was read, and a summary.
-    pub(super) async fn query<C: Answered>(&self, mut call: Handle<C>, deadline: Instant) -> Result<(), CallError> {
-        let asked = Asked::new(&call.request, Wanted::Result);
-        let (entry, mut events) =
-            (self.queries.enter(&call.peer.hello.name, &asked.sparql), self.events(asked, deadline));
+    pub(super) async fn query<C: Answered>(&self, mut call: Handle<C>, origin: Origin) -> Result<(), CallError> {
+        let (asked, deadline) = (Asked::new(&call.request, Wanted::Result), origin.deadline);
+        let exposure = self.expose(origin, &asked.sparql).await?;
+        let entry = self.queries.enter(&call.peer.hello.name, &asked.sparql);
+        let mut events = self.events(asked, &exposure, deadline);
         let answering = async {
             while let Some((event, version, [requests, hedges])) = events.try_next().await? {
                 match event {
@@ -123,10 +127,12 @@ impl ApiRole {
         entry.run(pin!(answering)).await
     }
 
-    pub(super) async fn explain(&self, mut call: Handle<ApiExplain>, deadline: Instant) -> Result<(), CallError> {
+    pub(super) async fn explain(&self, mut call: Handle<ApiExplain>, origin: Origin) -> Result<(), CallError> {
         let asked = Asked::new(&call.request.query, if call.request.analyze { Wanted::Analysis } else { Wanted::Plan });
-        let (entry, mut events) =
-            (self.queries.enter(&call.peer.hello.name, &asked.sparql), self.events(asked, deadline));
+        let deadline = origin.deadline;
+        let exposure = self.expose(origin, &asked.sparql).await?;
+        let entry = self.queries.enter(&call.peer.hello.name, &asked.sparql);
+        let mut events = self.events(asked, &exposure, deadline);
         let answering = async {
             while let Some((Event::End(summary), version, _)) = events.try_next().await? {
                 call.reply(&QueryPlan { version, operators: summary.plan }).await?;
@@ -145,19 +151,48 @@ impl ApiRole {
         Ok(())
     }
 
-    fn events(&self, asked: Asked, deadline: Instant) -> BoxStream<'_, Result<Progress, CallError>> {
+    fn events<'a>(&'a self, asked: Asked, exposure: &'a Exposure, deadline: Instant) -> Events<'a> {
+        let is_whole = !asked.reads && asked.sparql.len() <= FORWARDED_BYTES_MAX && self.has_whole_views();
+        let is_evaluated = asked.wanted != Wanted::Plan;
+        let mut events = self.evaluate(asked, is_whole, exposure, deadline);
         Box::pin(try_fn_stream(move |out| async move {
-            let is_whole = !asked.reads && asked.sparql.len() <= FORWARDED_BYTES_MAX && self.has_whole_views();
+            // A query that a view runs as a whole is not even parsed here.
+            let work = (!is_whole).then(|| self.work(exposure));
+            loop {
+                let next = match &work {
+                    Some(work) => work.polling(events.next()).await,
+                    None => events.next().await,
+                };
+                match next {
+                    Some(Ok(progress)) => {
+                        if is_evaluated && matches!(progress.0, Event::End(_)) {
+                            work.iter().for_each(Work::completed);
+                            self.completed(exposure);
+                        }
+                        out.emit(progress).await;
+                    }
+                    Some(Err(error)) => return Err(exposure.failed(error).await),
+                    None => return Ok(()),
+                }
+            }
+        }))
+    }
+
+    fn evaluate<'a>(&'a self, asked: Asked, is_whole: bool, exposure: &'a Exposure, deadline: Instant) -> Events<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            exposure.set_evaluating(true);
             let (parsed, limits) =
                 ((!is_whole).then(|| asked.parse()).transpose()?, self.limits(&asked.scope, deadline)?);
             let Asked { sparql, base_iri, position, scope, wanted, reads } = asked;
             // The version comes first: calls that wait for the log hold no slot.
+            exposure.set_evaluating(false);
             let at = self.resolve(position, deadline).await?;
             let mut admitted = self.admit(at, deadline).await?;
+            exposure.set_evaluating(true);
             // The result of a transaction's query is checked by the hashes of what it has read, so it need not be repeatable.
             let repeatable = matches!(position, Position::Exact(_)) && !reads;
             let tally = if wanted == Wanted::Analysis { Tally::detailed() } else { Tally::default() };
-            let source = Lookups { tally, ..self.source(at, deadline) };
+            let source = Lookups { tally, exposure: Some(exposure), ..self.source(at, deadline) };
             let data = Remote { source: &source, facts_max: limits.facts_max };
             let mut events = match &parsed {
                 Some(query) => {
@@ -169,6 +204,7 @@ impl ApiRole {
                     let scope = Scope { memory_bytes: Some(limits.memory_bytes_max as u64), ..scope };
                     self.in_a_view(
                         ViewQuery { at, sparql, base_iri, scope, wanted, repeatable },
+                        exposure,
                         deadline,
                         &source.tally,
                     )
@@ -189,8 +225,18 @@ impl ApiRole {
     /// The facts of one version.
     pub(super) fn source(&self, at: Version, deadline: Instant) -> Lookups<'_, RemoteViews> {
         let runs_pieces = self.views.table().iter().all(|view| view.record.runs_queries());
-        let ApiRole { fanout, terms, estimates, .. } = self;
-        Lookups { fanout, terms, estimates, at, runs_pieces, deadline, tally: Tally::default() }
+        let ApiRole { fanout, terms, estimates, harmless, .. } = self;
+        Lookups {
+            fanout,
+            terms,
+            estimates,
+            at,
+            runs_pieces,
+            deadline,
+            tally: Tally::default(),
+            exposure: None,
+            harmless,
+        }
     }
 
     /// What a query may use until its deadline.

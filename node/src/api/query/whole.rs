@@ -5,6 +5,7 @@
 
 use super::resume::Returned;
 use crate::api::ApiRole;
+use crate::api::exposure::{Exposure, Pass};
 use crate::api::fanout::{Question, Tally, is_final};
 use crate::query::engine::{Event, Memory, Summary};
 use crate::remote::view::{Asking, View, Views};
@@ -15,7 +16,7 @@ use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A view that sends nothing of a page for this long is given up. It sends heartbeats, except while it sorts.
+/// A view that sends nothing of a page for this long is given up. It sends heartbeats while it computes.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How often a query starts again without getting further.
 const RESTARTS_MAX: u32 = 3;
@@ -35,12 +36,14 @@ impl ApiRole {
     pub(super) fn in_a_view<'a>(
         &'a self,
         query: ViewQuery,
+        exposure: &'a Exposure,
         deadline: Instant,
         tally: &'a Tally,
     ) -> BoxStream<'a, Result<Event, CallError>> {
         Box::pin(try_fn_stream(move |out| async move {
             let memory = Memory::new(self.options.limits.memory_bytes_max, self.options.limits.pool.clone());
-            let (query, mut returned, mut has_head, mut restarts) = (Whole(query), Returned::new(memory), false, 0);
+            let (query, mut returned, mut has_head, mut restarts) =
+                (Whole { query, exposure }, Returned::new(memory), false, 0);
             loop {
                 let mut chunks = self.chunks(&query, deadline, tally).await?;
                 let error = loop {
@@ -65,6 +68,8 @@ impl ApiRole {
                         Err(error) => break error,
                     }
                 };
+                chunks.pass.take().into_iter().for_each(|pass| pass.failed(&error));
+                exposure.check_losses()?;
                 restarts += 1;
                 if is_final(&error) || restarts > RESTARTS_MAX {
                     return Err(error);
@@ -75,10 +80,16 @@ impl ApiRole {
         }))
     }
 
-    async fn chunks<'a>(&'a self, query: &Whole, deadline: Instant, tally: &'a Tally) -> Result<Chunks<'a>, CallError> {
+    async fn chunks<'a>(
+        &'a self,
+        query: &Whole<'a>,
+        deadline: Instant,
+        tally: &'a Tally,
+    ) -> Result<Chunks<'a>, CallError> {
         let (views, page): (Vec<_>, Vec<_>) = self.fanout.ask(query, deadline, tally).await?.found.into_iter().unzip();
         let view = views.into_iter().flatten().next().and_then(|node| self.views.find(&node));
-        Ok(Chunks { api: self, view, page: page.into_iter(), deadline, tally })
+        let pass = view.as_ref().map(|view| query.exposure.resume(&view.node));
+        Ok(Chunks { api: self, view, pass, page: page.into_iter(), deadline, tally })
     }
 }
 
@@ -86,6 +97,8 @@ impl ApiRole {
 struct Chunks<'a> {
     api: &'a ApiRole,
     view: Option<View>,
+    /// The place of that view, which has the query between pages, too.
+    pass: Option<Pass<'a>>,
     page: std::vec::IntoIter<ResultChunk>,
     deadline: Instant,
     tally: &'a Tally,
@@ -94,14 +107,13 @@ struct Chunks<'a> {
 impl Chunks<'_> {
     async fn next(&mut self) -> Result<ResultChunk, CallError> {
         let lost = || CallError::elsewhere(Code::Unavailable, "the view that runs the query does not answer");
+        let silent = |_| CallError { code: Code::Disconnected, ..lost() };
         let chunk = self.page.next().ok_or_else(lost)?;
         if let ResultChunk::More { cursor } = chunk {
             let (view, mut page) = (self.view.as_ref().ok_or_else(lost)?, Vec::new());
             let mut replies = self.api.views.call(view, Asking::Page, ViewNext { cursor, close: false }, self.deadline);
             [self.tally, &self.api.fanout.total].iter().for_each(|tally| tally.add(1, false));
-            while let Some(reply) =
-                self.api.env.timeout(SILENCE_MAX, replies.try_next()).await.map_err(|_| lost())??
-            {
+            while let Some(reply) = self.api.env.timeout(SILENCE_MAX, replies.try_next()).await.map_err(silent)?? {
                 page.push(reply);
             }
             self.page = page.into_iter();
@@ -121,9 +133,12 @@ impl Drop for Chunks<'_> {
     }
 }
 
-struct Whole(ViewQuery);
+struct Whole<'a> {
+    query: ViewQuery,
+    exposure: &'a Exposure,
+}
 
-impl Question for Whole {
+impl Question for Whole<'_> {
     type Call = ViewQuery;
     type Found = (Option<Name>, ResultChunk);
 
@@ -132,7 +147,7 @@ impl Question for Whole {
     }
 
     fn at(&self) -> Version {
-        self.0.at
+        self.query.at
     }
 
     fn space(&self) -> Option<Space> {
@@ -143,12 +158,16 @@ impl Question for Whole {
         &[Range::ALL]
     }
 
+    fn exposure(&self) -> Option<&Exposure> {
+        Some(self.exposure)
+    }
+
     fn accepts(&self, view: &View) -> bool {
         runs_whole_queries(view)
     }
 
     fn request(&self, _: Range) -> ViewQuery {
-        self.0.clone()
+        self.query.clone()
     }
 
     fn take(&self, _: &ViewQuery, chunk: ResultChunk) -> Result<Vec<Self::Found>, CallError> {

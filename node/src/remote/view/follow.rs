@@ -3,15 +3,18 @@
 use super::table::Shared;
 use beam_wire::env::Task;
 use beam_wire::message::Call;
+use beam_wire::message::contain::NodeRequest;
 use beam_wire::message::query::ViewNext;
 use beam_wire::message::view::{ViewInstances, ViewInstancesReply, ViewStatus, ViewStatusReply};
-use beam_wire::quic::{CallOptions, Lane, NodeAddress};
+use beam_wire::quic::{CallOptions, Lane, NodeAddress, Peer};
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Name, Role};
+use futures::future::try_join;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
 /// A view that reports nothing for this long is considered lost: it should report every second.
 const SILENCE_MAX: Duration = Duration::from_secs(4);
@@ -80,11 +83,13 @@ async fn listen_to<C: Call>(
     let peer = shared.peers.peer(&address.target(), Lane::Calls).await?;
     let mut reports = pin!(peer.call(&watch, CallOptions { deadline: None }).await?);
     if let Some(record) = shared.record(&address.node).filter(|_| shared.for_queries) {
-        let options = CallOptions { deadline: Some(shared.env.now() + SILENCE_MAX) };
-        record.set_runs_queries(match peer.call(&ViewNext { cursor: 0, close: true }, options).await?.next().await {
-            Err(error) if error.code == Code::UnknownKind => false,
-            closed => closed.map(|_| true)?,
-        });
+        let deadline = shared.env.now() + SILENCE_MAX;
+        let runs_queries = knows(&peer, ViewNext { cursor: 0, close: true }, deadline);
+        // That call came in the same release as pieces that name their query.
+        let names_queries = knows(&peer, NodeRequest { trace: 0 }, deadline);
+        let (runs_queries, names_queries) = try_join(runs_queries, names_queries).await?;
+        record.set_runs_queries(runs_queries);
+        record.set_names_queries(names_queries);
     }
     loop {
         let message = || format!("no status report for {} s", SILENCE_MAX.as_secs());
@@ -94,5 +99,13 @@ async fn listen_to<C: Call>(
             None => return Ok(()),
         }
         *heard = true;
+    }
+}
+
+/// Whether a node knows the kind of a call that has no effect.
+async fn knows<C: Call>(peer: &Peer, request: C, deadline: Instant) -> Result<bool, CallError> {
+    match peer.call(&request, CallOptions { deadline: Some(deadline) }).await?.next().await {
+        Err(error) if error.code == Code::UnknownKind => Ok(false),
+        answer => answer.map(|_| true),
     }
 }

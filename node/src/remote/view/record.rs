@@ -41,6 +41,7 @@ fn latency(assumed: Duration) -> Latency {
 /// What a caller has measured of a view. Latencies are those of the first chunk.
 pub struct Record {
     runs_queries: AtomicBool,
+    names_queries: AtomicBool,
     in_flight: AtomicU32,
     latencies: Mutex<[Latency; ASKINGS]>,
 }
@@ -51,6 +52,7 @@ impl Record {
         let assumed = Duration::from_millis(if home { 30 } else { 250 });
         Record {
             runs_queries: AtomicBool::new(true),
+            names_queries: AtomicBool::new(false),
             in_flight: AtomicU32::new(0),
             latencies: Mutex::new(std::array::from_fn(|_| latency(assumed))),
         }
@@ -63,6 +65,15 @@ impl Record {
 
     pub(super) fn set_runs_queries(&self, runs: bool) {
         self.runs_queries.store(runs, Ordering::Relaxed);
+    }
+
+    /// Whether a piece can name its query to this node, which older versions do not understand.
+    pub fn names_queries(&self) -> bool {
+        self.names_queries.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_names_queries(&self, names: bool) {
+        self.names_queries.store(names, Ordering::Relaxed);
     }
 
     /// Requests that it has not answered yet.

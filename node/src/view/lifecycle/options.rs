@@ -1,5 +1,6 @@
 //! The options of a view, and its access to the rest of the cluster.
 
+use crate::quarantine::Guard;
 use crate::remote::log::RemoteLog;
 use crate::remote::view::RemoteViews;
 use crate::view::apply::{CHECKPOINT_INDEXES, HISTORY};
@@ -41,6 +42,8 @@ pub struct ViewOptions {
     pub reads_inline: bool,
     /// How often it reads all of its data and compares it with what it has applied.
     pub scan_every: Option<Duration>,
+    /// The queries that its node refuses and runs.
+    pub guard: Guard,
 }
 
 /// Reading this many entries takes a few seconds, about as long as finding replicas and copying from them.
@@ -71,6 +74,7 @@ impl ViewOptions {
             calls_max: CALLS_MAX,
             reads_inline: false,
             scan_every: Some(SCAN_EVERY),
+            guard: Guard::default(),
         }
     }
 }

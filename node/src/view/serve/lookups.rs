@@ -149,7 +149,7 @@ impl<S: Send + 'static> Slices<S> {
     async fn next(&mut self, service: &ViewService) -> Result<S, CallError> {
         let mut read = self.read.take().expect("it comes back unless the call was dropped");
         let (read, slice) = service
-            .read_slice(std::mem::take(&mut self.is_brief), move || {
+            .read_slice(std::mem::take(&mut self.is_brief), move |_| {
                 let slice = read();
                 (read, slice)
             })

@@ -17,8 +17,10 @@ use super::lifecycle::instance::Instance;
 use super::refusal::Refusal;
 use super::status::{SharedStatus, WATCH_EVERY, WATCH_PAUSE};
 use super::storage::HeldRanges;
+use crate::quarantine::query_text;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
+use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
 use beam_wire::message::view::{
     Served, ViewBlock, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewRules, ViewState,
@@ -107,13 +109,14 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
 }
 
 async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<(), CallError> {
+    let trace = call.trace.trace;
     match call.kind {
         Kind::ViewQuery => {
             let call: Handle<ViewQuery> = call.open()?;
             let service = best(instances, call.request.at, |held| {
                 Space::ALL.iter().all(|space| held.covers(*space, &Range::ALL))
             })?;
-            service.counted(Box::pin(service.clone().query(call))).await
+            service.counted(Box::pin(service.clone().query(call, trace))).await
         }
         Kind::ViewNext => {
             let call: Handle<ViewNext> = call.open()?;
@@ -123,13 +126,21 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
             if call.request.close {
                 return Ok(());
             }
-            let (work, service) = parked.ok_or(Refusal::NoCursor)?;
-            service.counted(Box::pin(service.clone().page(call, queries::Slices::new(work, false), false))).await
+            let (slices, service) = parked.ok_or(Refusal::NoCursor)?;
+            service.counted(Box::pin(service.clone().page(call, slices, false))).await
         }
         Kind::ViewPiece => {
             let call: Handle<ViewPiece> = call.open()?;
             let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
-            service.counted(Box::pin(service.clone().piece(call))).await
+            // An older api node does not name the query, so the piece stands for it.
+            let (piece, query) = (call.request.clone(), query_text(&call.request.piece.sparql));
+            service.counted(Box::pin(service.clone().piece(call, ViewPieceOf { piece, query }, trace))).await
+        }
+        Kind::ViewPieceOf => {
+            let call: Handle<ViewPieceOf> = call.open()?;
+            let request = call.request.clone();
+            let service = best(instances, request.piece.at, |held| held.covers(Space::Subject, &request.piece.range))?;
+            service.counted(Box::pin(service.clone().piece(call, request, trace))).await
         }
         Kind::ViewTraverse => {
             let call: Handle<ViewTraverse> = call.open()?;

@@ -5,17 +5,20 @@
 
 use super::inline;
 use super::service::ViewService;
+use crate::quarantine::{self, Thread, query_text};
 use crate::query::engine::{Event, Options, execute, execute_piece};
 use crate::query::{Limits, MEMORY_BYTES, QueryError, Rights, parse_cached};
 use crate::view::query::ViewData;
 use crate::view::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
 use beam_wire::message::Call;
+use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::query::{Estimate, PieceRows, ResultChunk, ViewEstimate, ViewPiece, ViewQuery};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Range, Space, Version};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
@@ -29,6 +32,8 @@ const FIRST_BYTES: usize = 16 << 10;
 
 /// How often a view shows that it is computing, and how long rows wait for more.
 const HEARTBEAT: Duration = Duration::from_millis(50);
+/// How often it shows that within one long step. That is rarer than the hedge delay, because the step may be waiting for a failed disk.
+const HEARTBEAT_IN_A_STEP: Duration = Duration::from_secs(1);
 /// A page ends with the slice in which it reaches this size. The first one ends with its first rows.
 const PAGE_BYTES: usize = 1 << 20;
 /// A query that is parked for longer, or that is the oldest of so many, is dropped. Its api node starts it again.
@@ -36,7 +41,7 @@ const PARKED_MAX: Duration = Duration::from_secs(60);
 const CURSORS_MAX: usize = 1024;
 
 type Work<T> = BoxStream<'static, Result<T, QueryError>>;
-type Parked = BTreeMap<u64, (Instant, Work<ResultChunk>)>;
+type Parked = BTreeMap<u64, (Instant, Slices<ResultChunk>)>;
 
 /// The parked queries of a view; none once it is closed. Clones share them.
 #[derive(Clone)]
@@ -59,18 +64,18 @@ impl Cursors {
         *self.parked() = None;
     }
 
-    pub(super) fn take(&self, cursor: u64) -> Option<Work<ResultChunk>> {
-        self.parked().as_mut()?.remove(&cursor).map(|(_, work)| work)
+    pub(super) fn take(&self, cursor: u64) -> Option<Slices<ResultChunk>> {
+        self.parked().as_mut()?.remove(&cursor).map(|(_, slices)| slices)
     }
 
-    fn park(&self, cursor: u64, now: Instant, work: Work<ResultChunk>) {
+    fn park(&self, cursor: u64, now: Instant, slices: Slices<ResultChunk>) {
         let Some(parked) = &mut *self.parked() else { return };
         if parked.len() >= CURSORS_MAX
             && let Some((_, oldest)) = parked.iter().map(|(cursor, (since, _))| (*since, *cursor)).min()
         {
             parked.remove(&oldest);
         }
-        parked.insert(cursor, (now, work));
+        parked.insert(cursor, (now, slices));
     }
 
     fn parked(&self) -> MutexGuard<'_, Option<Parked>> {
@@ -79,19 +84,27 @@ impl Cursors {
 }
 
 impl ViewService {
-    pub(super) async fn query(self, call: Handle<ViewQuery>) -> Result<(), CallError> {
+    pub(super) async fn query(self, mut call: Handle<ViewQuery>, trace: u128) -> Result<(), CallError> {
         let ViewQuery { at, sparql, base_iri, scope, wanted, repeatable } = call.request.clone();
         Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
+        let text = query_text(&sparql);
+        self.guard.quarantine.check(text.fingerprint).await?;
+        let running = self.guard.running.begin(trace, text, None);
         self.wait_for(at, call.deadline).await?;
         let memory_bytes_max = scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
         let limits = Limits { memory_bytes_max, rights: Rights::of(&scope)?, ..Limits::default() };
         let (service, options) =
             (self.detached(), Options { wanted, repeatable, version: Some(at), ..self.options(limits) });
         let is_small = sparql.len() <= inline::TEXT_BYTES_MAX;
-        let parse = move || parse_cached(&sparql, base_iri.as_deref(), scope.dataset.as_ref());
+        let steps = running.steps().clone();
+        let parse =
+            move |thread| steps.run(thread, || parse_cached(&sparql, base_iri.as_deref(), scope.dataset.as_ref()));
         // Calls that have arrived with this one are counted only once they have begun.
         tokio::task::yield_now().await;
-        let query = if is_small { parse()? } else { Box::pin(self.read(parse)).await? };
+        let query = match is_small {
+            true => parse(Thread::Network)?,
+            false => Box::pin(self.with_heartbeats(&mut call, self.read(move || parse(Thread::Blocking)))).await??,
+        };
         self.next_stage().await;
         let work = try_fn_stream(move |out| async move {
             let data = ViewData::whole(service, at)?;
@@ -106,7 +119,7 @@ impl ViewService {
             }
             Ok(())
         });
-        self.page(call, Slices::new(work.boxed(), is_small), true).await
+        self.page(call, Slices::new(work.boxed(), is_small, Some(running)), true).await
     }
 
     /// Replies with the next page of a result.
@@ -117,7 +130,7 @@ impl ViewService {
         is_first: bool,
     ) -> Result<(), CallError> {
         let (mut bytes, began) = (0, self.env.now());
-        while let Some(chunks) = slices.next(&self).await? {
+        while let Some(chunks) = slices.next(&self, &mut call).await? {
             if is_first {
                 self.next_stage().await;
             }
@@ -130,18 +143,26 @@ impl ViewService {
                 }
             }
             let is_due = bytes >= PAGE_BYTES || bytes > 0 && (is_first || self.env.now() - began >= HEARTBEAT);
-            if let Some(work) = slices.work.take_if(|_| is_due) {
+            if is_due && slices.work.is_some() {
                 let cursor = self.env.random_u64();
-                self.cursors.park(cursor, self.env.now(), work);
+                self.cursors.park(cursor, self.env.now(), Slices { is_small: false, returned_at: None, ..slices });
                 call.queue(&ResultChunk::More { cursor })?;
+                return call.flush().await;
             }
             call.flush().await?;
         }
         Ok(())
     }
 
-    pub(super) async fn piece(self, mut call: Handle<ViewPiece>) -> Result<(), CallError> {
-        let ViewPiece { at, range, piece } = call.request.clone();
+    pub(super) async fn piece<C: Call<Reply = PieceRows>>(
+        self,
+        mut call: Handle<C>,
+        request: ViewPieceOf,
+        trace: u128,
+    ) -> Result<(), CallError> {
+        let ViewPieceOf { piece: ViewPiece { at, range, piece }, query } = request;
+        self.guard.quarantine.check(query.fingerprint).await?;
+        let running = self.guard.running.begin(trace, query, Some(&piece.sparql));
         let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
         self.check_held(Space::Subject, &range)?;
         self.wait_for(at, call.deadline).await?;
@@ -154,7 +175,7 @@ impl ViewService {
             }
             Ok(())
         }));
-        self.send_all(&mut call, Slices::new(work, is_small)).await
+        self.send_all(&mut call, Slices::new(work, is_small, Some(running))).await
     }
 
     /// Replies with all items of some work.
@@ -163,11 +184,27 @@ impl ViewService {
         call: &mut Handle<C>,
         mut slices: Slices<C::Reply>,
     ) -> Result<(), CallError> {
-        while let Some(chunks) = slices.next(self).await? {
+        while let Some(chunks) = slices.next(self, call).await? {
             chunks.iter().try_for_each(|chunk| call.queue(chunk))?;
             call.flush().await?;
         }
         Ok(())
+    }
+
+    /// Waits for a step on another thread, and meanwhile shows the caller that the view is computing.
+    async fn with_heartbeats<C: Call<Reply: Item>, T>(
+        &self,
+        call: &mut Handle<C>,
+        step: impl Future<Output = T>,
+    ) -> Result<T, CallError> {
+        let mut step = pin!(step);
+        loop {
+            tokio::select! {
+                biased;
+                outcome = &mut step => return Ok(outcome),
+                () = self.env.sleep(HEARTBEAT_IN_A_STEP) => call.reply(&C::Reply::heartbeat()).await?,
+            }
+        }
     }
 
     pub(super) async fn estimate(self, mut call: Handle<ViewEstimate>) -> Result<(), CallError> {
@@ -220,6 +257,11 @@ pub(super) trait Item: Send + 'static {
     fn heartbeat() -> Self;
 
     fn bytes(&self) -> usize;
+
+    /// Whether it says that the work is complete.
+    fn is_last(&self) -> bool {
+        false
+    }
 }
 
 impl Item for ResultChunk {
@@ -229,6 +271,10 @@ impl Item for ResultChunk {
 
     fn bytes(&self) -> usize {
         if let ResultChunk::Rows(rows) = self { rows.len() } else { 0 }
+    }
+
+    fn is_last(&self) -> bool {
+        matches!(self, ResultChunk::End { .. })
     }
 }
 
@@ -247,15 +293,21 @@ pub(super) struct Slices<T> {
     is_small: bool,
     work: Option<Work<T>>,
     returned_at: Option<Instant>,
+    /// The query that each slice is a step of; none for work without a text.
+    running: Option<quarantine::Work>,
 }
 
 impl<T: Item> Slices<T> {
-    pub(super) fn new(work: Work<T>, is_small: bool) -> Slices<T> {
-        Slices { is_small, work: Some(work), returned_at: None }
+    pub(super) fn new(work: Work<T>, is_small: bool, running: Option<quarantine::Work>) -> Slices<T> {
+        Slices { is_small, work: Some(work), returned_at: None, running }
     }
 
     /// The items of one slice, or a heartbeat if one is due. None after the end.
-    async fn next(&mut self, service: &ViewService) -> Result<Option<Vec<T>>, QueryError> {
+    async fn next<C: Call<Reply = T>>(
+        &mut self,
+        service: &ViewService,
+        call: &mut Handle<C>,
+    ) -> Result<Option<Vec<T>>, CallError> {
         let Some(mut work) = self.work.take() else { return Ok(None) };
         let is_first = self.returned_at.is_none();
         let slice = move || {
@@ -273,7 +325,19 @@ impl<T: Item> Slices<T> {
             }
             Ok::<_, QueryError>((Some(work), items))
         };
-        let ((work, mut items), now) = (service.read_slice(is_first && self.is_small, slice).await?, service.env.now());
+        let steps = self.running.as_ref().map(|running| running.steps().clone());
+        let step = move |thread| match steps {
+            Some(steps) => steps.run(thread, slice),
+            None => slice(),
+        };
+        let (work, mut items) =
+            service.with_heartbeats(call, service.read_slice(is_first && self.is_small, step)).await??;
+        if let Some(running) =
+            self.running.as_ref().filter(|_| work.is_none() || items.last().is_some_and(Item::is_last))
+        {
+            running.completed();
+        }
+        let now = service.env.now();
         if work.is_some() && self.returned_at.is_none_or(|at| now - at >= HEARTBEAT) {
             self.returned_at = Some(now);
             items.extend(items.is_empty().then(T::heartbeat));

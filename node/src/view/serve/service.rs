@@ -3,6 +3,7 @@
 use super::image::Leases;
 use super::inline::Inline;
 use super::queries::Cursors;
+use crate::quarantine::{Guard, Thread};
 use crate::query::engine::Pool;
 use crate::view::ViewOptions;
 use crate::view::bootstrap::shared_scan::SharedScan;
@@ -60,7 +61,9 @@ pub struct Parts {
     pub statistics: Statistics,
     /// Allows one scan of all data at a time.
     pub scanning: Arc<Semaphore>,
-    slices: Semaphore,
+    /// The queries that its node refuses and runs.
+    pub guard: Guard,
+    slices: Arc<Semaphore>,
     inline: Inline,
     calls_max: u32,
     closed: Watched<bool>,
@@ -88,7 +91,8 @@ impl ViewService {
             pool: Pool::default(),
             statistics: Statistics::default(),
             scanning: Arc::new(Semaphore::new(1)),
-            slices: Semaphore::new(SLICES_MAX),
+            guard: options.guard.clone(),
+            slices: Arc::new(Semaphore::new(SLICES_MAX)),
             inline: Inline::new(options.reads_inline),
             calls_max: options.calls_max,
             closed: Watched::default(),
@@ -124,18 +128,29 @@ impl ViewService {
 
     /// Runs `read` on a thread that may block.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce() -> T + Send + 'static) -> T {
-        let _permit = self.slices.acquire().await.expect("it is never closed");
-        self.env.blocking(read).await
+        let permit = self.slices.clone().acquire_owned().await.expect("it is never closed");
+        // The thread holds the permit, because it runs on if the call is dropped.
+        self.env
+            .blocking(move || {
+                let _permit = permit;
+                read()
+            })
+            .await
     }
 
-    /// As [`ViewService::read`]. The first slice of a small request is [expected to be brief](super::inline).
-    pub async fn read_slice<T: Send + 'static>(&self, is_brief: bool, read: impl FnOnce() -> T + Send + 'static) -> T {
+    /// As [`ViewService::read`]. The first slice of a small request is [expected to be brief](super::inline). `read` learns where it runs.
+    pub async fn read_slice<T: Send + 'static>(
+        &self,
+        is_brief: bool,
+        read: impl FnOnce(Thread) -> T + Send + 'static,
+    ) -> T {
+        let thread = if is_brief && self.inline.is_on() { Thread::Network } else { Thread::Blocking };
         let env = self.env.clone();
         let timed = move || {
             let began = env.now();
-            (read(), env.now() - began)
+            (read(thread), env.now() - began)
         };
-        let (slice, took) = if is_brief && self.inline.is_on() { timed() } else { Box::pin(self.read(timed)).await };
+        let (slice, took) = if thread == Thread::Network { timed() } else { Box::pin(self.read(timed)).await };
         if is_brief {
             self.inline.record(took);
         }

@@ -35,7 +35,7 @@ impl ViewService {
             let data = ViewData::whole(service.clone(), at)?;
             execute_traversal(&traversal, &data, holds, service.options(Limits::default())).await
         });
-        self.send_all(&mut call, Slices::new(work.boxed(), is_small)).await?;
+        self.send_all(&mut call, Slices::new(work.boxed(), is_small, None)).await?;
         self.env.busy_poll(NEXT_STEP_WITHIN);
         Ok(())
     }
