@@ -90,6 +90,7 @@ on workstation sh -c 'dpkg -i beam_*.deb'
 
 follow "1. Install the package"
 follow "2. Describe the cluster"
+prints '^$' operator 'beam topology check 2>&1 >/dev/null'
 follow "3. Make certificates"
 follow "4. Start the nodes"
 eventually is_healthy
@@ -105,10 +106,10 @@ for unit in beam-node@or-1 beam-http; do
     eventually prints 'Watchdog timeout.*Started' on or journalctl -u $unit
     on or systemd-analyze security --threshold 20 $unit | tail -n 1
 done
-for unit in beam-node@ie-{1,2} beam-http; do prints '^0$' on ie systemctl show -P NRestarts "$unit"; done
+for unit in beam-node@ie-{log,1,2} beam-http; do prints '^0$' on ie systemctl show -P NRestarts "$unit"; done
 eventually is_healthy
 
-operator 'beam log lead va-1'
+operator 'beam log lead va-log'
 power_off va
 follow "6. Lose a machine"
 has_both_writes ie
@@ -128,5 +129,5 @@ prints 'beam_node_up[^ ]*"va-1"} 1' on workstation curl -sSf http://192.0.2.1:91
 echo "== A purge stops the services, and keeps the data"
 on ie dpkg --purge beam
 prints '^$' on ie systemctl list-units --no-legend --state active,failed 'beam-*'
-on ie test -d /var/lib/beam/ie-1/log
+on ie test -d /var/lib/beam/ie-log/log
 echo "All commands work as written."

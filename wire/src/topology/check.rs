@@ -8,6 +8,7 @@ use crate::space::{Space, overlay};
 pub(super) fn warnings(topology: &Topology) -> Vec<String> {
     let mut warnings = Vec::new();
     log_nodes(topology, &mut warnings);
+    warnings.extend(topology.nodes.iter().filter_map(voter_with_queries));
     warnings.extend(topology.nodes.iter().filter_map(|node| unreachable_from(topology, node)));
     for datacenter in &topology.datacenters {
         if topology.nodes_in(datacenter).next().is_none() {
@@ -62,6 +63,22 @@ fn log_nodes(topology: &Topology, warnings: &mut Vec<String>) {
             ));
         }
     }
+}
+
+/// A query that meets a bug may end two processes. If these are voters, the log loses its quorum.
+fn voter_with_queries(node: &Node) -> Option<String> {
+    let roles = match (node.has_role(Role::View), node.has_role(Role::Api)) {
+        _ if !node.has_role(Role::Log) => return None,
+        (true, true) => "the roles view and api",
+        (true, false) => "the role view",
+        (false, true) => "the role api",
+        (false, false) => return None,
+    };
+    Some(format!(
+        "log node {} shares its process with queries: one that ends the process also ends a voter. \
+         Leave it roles = [\"log\"], and give {roles} to another node (deploy.md, \"Split a node\")",
+        node.name
+    ))
 }
 
 /// Each partition should have at least two replicas in each datacenter.

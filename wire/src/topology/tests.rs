@@ -280,6 +280,11 @@ fn a_topology_that_does_not_tolerate_failures_has_warnings() {
     let topology = Topology::parse(&small(""), "t.toml").unwrap();
     let all = Range::ALL;
     let mut expected = vec!["there is only 1 log node: if its disk fails, the log is lost".to_string()];
+    expected.push(
+        "log node one shares its process with queries: one that ends the process also ends a voter. Leave it roles = [\"log\"], \
+         and give the roles view and api to another node (deploy.md, \"Split a node\")"
+            .into(),
+    );
     for space in ["subject", "object", "term"] {
         expected.push(format!(
             "datacenter va has only 1 replica of {all} of space {space}, on one: with 2 or more, queries continue if one fails"
