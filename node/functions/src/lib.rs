@@ -25,5 +25,5 @@ pub use regex::compare_matchers;
 pub use table::{all, by_iri, by_keyword, manual};
 pub use values::{
     Accumulator, Aggregate, Cell, List, Number, Operand, Operator, Value, append_sort_key, binary, minus, plus,
-    sort_key,
+    sort_key, term_bytes,
 };

@@ -1,0 +1,233 @@
+//! Groups in braces, and what begins with a keyword in them.
+
+use super::Parser;
+use super::triples::Template;
+use crate::algebra::{Element, Expression, Name, Pattern, Values};
+use crate::error::{Fault, Read};
+use crate::place;
+use crate::tokens::{Kind, Token};
+use crate::words::{self, MODIFIERS, PATTERNS};
+use oxrdf::{Term, Variable};
+use std::collections::HashSet;
+use std::mem::take;
+
+impl<'t> Parser<'t> {
+    /// Reads `{ … }`. Its variables come into scope. `after` is the keyword before it.
+    pub(super) fn group(&mut self, after: &str) -> Read<Pattern> {
+        let (pattern, conditions) = self.group_and_filters(after)?;
+        Ok(pattern.filtered(conditions))
+    }
+
+    /// As [`Parser::group`], for MINUS and EXISTS, whose variables stay inside.
+    pub(super) fn hidden_group(&mut self, after: &str) -> Read<Pattern> {
+        let outer = self.scope.enter();
+        let pattern = self.group(after)?;
+        self.scope.clear();
+        self.scope.leave(outer);
+        Ok(pattern)
+    }
+
+    /// Reads a group, and returns its own filters apart from the rest.
+    fn group_and_filters(&mut self, after: &str) -> Read<(Pattern, Vec<Expression>)> {
+        let open = self.open_brace(after)?;
+        self.end_triples();
+        let outer_elements = take(&mut self.elements);
+        let outer_clause = take(&mut self.clause);
+        let outer_scope = self.scope.enter();
+        self.labels.owner = self.end;
+        let group = if self.is_word("SELECT") { (self.select(false)?.0, Vec::new()) } else { self.elements(open)? };
+        self.close(open, "}")?;
+        self.labels.owner = self.end;
+        self.scope.leave(outer_scope);
+        self.clause = outer_clause;
+        self.elements = outer_elements;
+        Ok(group)
+    }
+
+    /// Reads up to the end of a group. Filters apply to all of it, wherever they stand.
+    fn elements(&mut self, open: Token<'t>) -> Read<(Pattern, Vec<Expression>)> {
+        let mut conditions = Vec::new();
+        while self.next.kind != Kind::End && !self.is("}") {
+            if self.take_word("FILTER")? {
+                conditions.push(self.filter()?);
+            } else if self.is("{") || self.next.kind == Kind::Word && !self.begins_literal() {
+                self.end_triples();
+                let element = self.element(open)?;
+                self.elements.push(element);
+            } else if self.is_one_of(&[".", ";", ","]) {
+                return Err(self.wrong(format!("this `{}` ends nothing: remove it", self.next.text)));
+            } else if self.is_one_of(&[")", "]"]) {
+                return Err(self.wrong(format!("this `{}` closes nothing: remove it", self.next.text)));
+            } else {
+                self.same_subject()?;
+                self.dot()?;
+                continue;
+            }
+            self.take(".")?;
+        }
+        self.end_triples();
+        self.elements.shrink_to_fit();
+        Ok((Pattern::sequence(take(&mut self.elements)), conditions))
+    }
+
+    /// Reads a part of a group that is neither triples nor a filter.
+    fn element(&mut self, open: Token<'t>) -> Read<Element> {
+        if self.is("{") {
+            return self.union().map(Element::Join);
+        }
+        let Some(keyword) = self.word_of(&PATTERNS) else { return Err(self.no_pattern(open)) };
+        let word = self.advance()?;
+        Ok(match keyword {
+            "OPTIONAL" => {
+                let (pattern, conditions) = self.group_and_filters(keyword)?;
+                Element::Optional(pattern, conditions)
+            }
+            "MINUS" => Element::Minus(self.hidden_group(keyword)?),
+            "GRAPH" => {
+                let name = self.name("the IRI or variable of GRAPH")?;
+                Element::Join(Pattern::Graph(name, Box::new(self.group(keyword)?)))
+            }
+            "SERVICE" => {
+                let is_silent = self.take_word("SILENT")?;
+                let name = match self.next.kind {
+                    Kind::Variable => Name::Variable(self.variable()?),
+                    _ => Name::Iri(self.iri("the IRI or variable of SERVICE")?),
+                };
+                Element::Join(Pattern::Service(name, Box::new(self.group(keyword)?), is_silent))
+            }
+            "BIND" => self.bind()?,
+            "VALUES" => Element::Join(Pattern::Values(self.values()?)),
+            "UNION" => return Err(word.wrong("UNION stands between two groups: { … } UNION { … }")),
+            _ => return Err(word.wrong("a SELECT inside of a pattern has its own braces: { SELECT … }")),
+        })
+    }
+
+    fn union(&mut self) -> Read<Pattern> {
+        let first = self.group("UNION")?;
+        if !self.is_word("UNION") {
+            return Ok(first);
+        }
+        let mut branches = vec![first];
+        while self.take_word("UNION")? {
+            branches.push(self.group("UNION")?);
+        }
+        Ok(Pattern::Union(branches))
+    }
+
+    /// A word that begins no pattern.
+    fn no_pattern(&self, open: Token<'t>) -> Fault {
+        let word = self.next.text;
+        if words::is_one_of(word, &MODIFIERS) {
+            let (line, column) = place::line_column(self.text, open.at);
+            let word = word.to_uppercase();
+            let opened = format!("the `{{` of line {line}, column {column} is still open");
+            return self.wrong(format!("{word} stands after the closing `}}` of the pattern: {opened}"));
+        }
+        if words::is_one_of(word, &["EXISTS", "NOT", "REGEX"]) {
+            return self.wrong(format!("{} is a condition: write FILTER before it", word.to_uppercase()));
+        }
+        match words::nearest(word, PATTERNS) {
+            Some(keyword) => self.wrong(format!("`{word}` is not a keyword: did you mean {keyword}?")),
+            None => self.no_term("a pattern"),
+        }
+    }
+
+    /// Reads the condition of FILTER.
+    fn filter(&mut self) -> Read<Expression> {
+        // A filter does not end a basic graph pattern, even if it has EXISTS.
+        let owner = self.labels.owner;
+        let condition = self.constraint("the condition of FILTER stands in parentheses: FILTER(?x > 1)")?;
+        self.labels.owner = owner;
+        if self.is_one_of(&["&&", "||", "=", "!=", "<", ">", "<=", ">=", "+", "-", "*", "/"]) {
+            return Err(self.wrong("the whole condition of FILTER stands in one pair of parentheses: FILTER(… && …)"));
+        }
+        Ok(condition)
+    }
+
+    fn bind(&mut self) -> Read<Element> {
+        if !self.is("(") {
+            return Err(self.wrong("BIND has parentheses: BIND(?x + 1 AS ?y)"));
+        }
+        let open = self.open()?;
+        let expression = self.expression()?;
+        if !self.take_word("AS")? {
+            return Err(self.unexpected("AS, as in BIND(?x + 1 AS ?y),"));
+        }
+        if self.next.kind != Kind::Variable {
+            return Err(self.unexpected("a variable for the result"));
+        }
+        if self.scope.contains(&self.next.text[1..]) {
+            let advice = "choose another name for the result of BIND";
+            return Err(self.wrong(format!("`{}` has a value already: {advice}", self.shown())));
+        }
+        let variable = self.bound_variable()?;
+        self.close(open, ")")?;
+        Ok(Element::Bind(variable, expression))
+    }
+
+    /// Reads what follows VALUES.
+    pub(super) fn values(&mut self) -> Read<Values> {
+        let has_rows = self.is("(");
+        let variables = match self.next.kind {
+            Kind::Variable => vec![self.bound_variable()?],
+            _ if has_rows => self.variables_of_values()?,
+            _ => return Err(self.wrong("VALUES has variables and rows: VALUES (?x ?y) { (1 2) (3 4) }")),
+        };
+        let mut values = Values { variables, ..Values::default() };
+        let open = self.open_brace("VALUES and its variables")?;
+        self.template = Some(Template::VALUES);
+        while self.next.kind != Kind::End && !self.is("}") {
+            match has_rows {
+                true => self.row(&mut values)?,
+                false => values.cells.push(self.value()?),
+            }
+            values.rows += 1;
+        }
+        self.template = None;
+        self.close(open, "}")?;
+        Ok(values)
+    }
+
+    fn variables_of_values(&mut self) -> Read<Vec<Variable>> {
+        let open = self.open()?;
+        let mut variables = Vec::new();
+        let mut names = HashSet::new();
+        while self.next.kind == Kind::Variable {
+            if !names.insert(&self.next.text[1..]) {
+                return Err(self.wrong(format!("VALUES has `{}` twice: remove one of the two columns", self.shown())));
+            }
+            variables.push(self.bound_variable()?);
+        }
+        self.close(open, ")")?;
+        Ok(variables)
+    }
+
+    fn row(&mut self, values: &mut Values) -> Read {
+        if !self.is("(") {
+            return Err(self.wrong("with several variables, each row of VALUES stands in parentheses: (1 2)"));
+        }
+        let open = self.open()?;
+        let before = values.cells.len();
+        while self.next.kind != Kind::End && !self.is(")") {
+            values.cells.push(self.value()?);
+        }
+        self.close(open, ")")?;
+        let count = values.cells.len() - before;
+        if count != values.variables.len() {
+            let message =
+                format!("this row needs {} values, not {count}: UNDEF leaves one out", values.variables.len());
+            return Err(Fault::new(open.at..self.end, message));
+        }
+        Ok(())
+    }
+
+    fn value(&mut self) -> Read<Option<Term>> {
+        match self.next.kind {
+            Kind::Word if self.is_word("UNDEF") => self.advance().map(|_| None),
+            Kind::Sign if self.is(",") => Err(self.wrong("values are separated by spaces: remove the comma")),
+            Kind::Iri | Kind::Name => Ok(Some(self.iri("a value")?.into())),
+            _ if self.begins_literal() => Ok(Some(self.literal("a value")?.into())),
+            _ => Ok(Some(self.term("a value")?.ground().expect("the template of VALUES allows only such terms"))),
+        }
+    }
+}
