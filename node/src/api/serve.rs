@@ -3,6 +3,7 @@
 use crate::api::ApiRole;
 use crate::api::exposure::Origin;
 use crate::api::query::UNRESTRICTED;
+use crate::query::Control;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{
     ApiCommitted, ApiLoad, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch,
@@ -25,8 +26,11 @@ impl ApiRole {
     pub fn serve(self: &Arc<Self>, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
         let api = self.clone();
         let deadline = call.deadline.unwrap_or_else(|| api.env.now() + DEFAULT_TIMEOUT);
-        Box::pin(async move {
-            let (origin, trace) = (Origin::of(&call, deadline), call.trace.trace);
+        let control = Control::default();
+        let origin = Origin::of(&call, deadline, control.clone());
+        let trace = call.trace.trace;
+        let env = api.env.clone();
+        let answering = Box::pin(async move {
             match call.kind {
                 // Overload is checked first, because a refusal must cost next to nothing: the future of the call itself is large, and is
                 // boxed after it. The slot is taken once the version is known.
@@ -122,6 +126,7 @@ impl ApiRole {
                 }
                 other => Err(CallError::never(Code::UnknownKind, format!("api nodes do not serve {other:?}"))),
             }
-        })
+        });
+        Box::pin(async move { control.supervise(&env, answering).await })
     }
 }

@@ -11,7 +11,7 @@ use crate::api::bulk::ENTRY_FACTS_MAX;
 use crate::api::exposure::{Exposure, Origin};
 use crate::api::lookup::Lookups;
 use crate::api::transact::{Terms, judge, too_large};
-use crate::query::{Large, Limits, Update, effect_of, parse_update, plan_update};
+use crate::query::{Large, Limits, Text, Update, effect_of, plan_update};
 use crate::rdf::read::Quad;
 use beam_wire::command::{Builder, Verdict};
 use beam_wire::message::api::{ApiUpdate, CountedOutcome, Effect, Outcome};
@@ -65,10 +65,8 @@ impl ApiRole {
     async fn change(&self, asked: Asked<'_>) -> Result<CountedOutcome, CallError> {
         let Asked { request, scope, counted, exposure, deadline } = asked;
         exposure.set_evaluating(true);
-        let mut update = parse_update(&request.sparql, request.base_iri.as_deref())?;
-        if let Some(dataset) = &scope.dataset {
-            update.set_dataset(dataset, &request.sparql)?;
-        }
+        let text = Text { sparql: &request.sparql, base: request.base_iri.as_deref(), dataset: scope.dataset.as_ref() };
+        let update = text.update(&self.limits(scope, exposure, deadline)?, &self.env).await?;
         exposure.set_evaluating(false);
         self.hold_back().await?;
         let mut pause = AFTER_CONFLICT;
@@ -150,7 +148,7 @@ impl ApiRole {
         let _admitted = self.admit(read, deadline).await?;
         exposure.set_evaluating(true);
         let source = Lookups { exposure: Some(exposure), ..self.source(read, deadline) };
-        let limits = Limits { entry_facts_max, ..self.limits(scope, deadline)? };
+        let limits = Limits { entry_facts_max, ..self.limits(scope, exposure, deadline)? };
         let changes = plan_update(update, &source, limits, &self.env).await?;
         if let Some(large) = changes.large {
             return Ok(Planned::Large(Box::new(large), changes.reads));

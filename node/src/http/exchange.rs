@@ -3,6 +3,7 @@
 use super::access::Caller;
 use super::parameters::Parameters;
 use super::problem::Problem;
+use crate::query::engine::Pool;
 use beam_client::Client;
 use beam_wire::Code;
 use beam_wire::env::Env;
@@ -21,6 +22,8 @@ pub struct Exchange<'g> {
     pub cluster: &'g Client,
     /// [`UPLOADS_MAX`] for all requests.
     pub parsers: &'g Semaphore,
+    /// The memory of the texts that all requests are checking.
+    pub texts: &'g Pool,
     pub head: Parts,
     pub parameters: Parameters,
     pub caller: Arc<Caller>,

@@ -11,6 +11,7 @@ use super::server::{Connection, Server};
 use super::site::{self, Site};
 use super::tokens::TokensError;
 use super::{sparql, store};
+use crate::query::engine::Pool;
 use crate::telemetry::traces::{self, Span};
 use beam_client::Client;
 use beam_wire::env::Env;
@@ -102,7 +103,15 @@ pub async fn start(upstream: Upstream, options: GatewayOptions) -> Result<Server
     let Upstream { topology, clients: [client, status, metrics] } = upstream;
     let (env, tls) = (client.env().clone(), site.tls.clone());
     let (access, monitor) = (Access::start(&env, tokens, limits)?, Monitor::new(status, metrics, topology));
-    let gateway = Arc::new(Gateway { client, site, access, monitor, controls, parsers: Semaphore::new(UPLOADS_MAX) });
+    let gateway = Arc::new(Gateway {
+        client,
+        site,
+        access,
+        monitor,
+        controls,
+        parsers: Semaphore::new(UPLOADS_MAX),
+        texts: Pool::default(),
+    });
     let handler = Arc::new(move |request, connection| gateway.clone().answer(request, connection).boxed());
     Server::start(&env, listen, tls, handler).await.map_err(|error| GatewayError::Listen(listen, error))
 }
@@ -115,6 +124,7 @@ struct Gateway {
     monitor: Monitor,
     controls: Option<Controls>,
     parsers: Semaphore,
+    texts: Pool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -183,6 +193,7 @@ impl Gateway {
         let mut exchange = Exchange {
             cluster: &self.client,
             parsers: &self.parsers,
+            texts: &self.texts,
             head,
             parameters,
             caller,

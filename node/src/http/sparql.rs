@@ -7,7 +7,7 @@ use super::exchange::Exchange;
 use super::problem::Problem;
 use super::version::{Reading, Session};
 use super::{description, results};
-use crate::query::{Request, decode, parse_query, parse_update};
+use crate::query::{Control, Limits, MEMORY_BYTES, QueryError, Request, Text, decode};
 use beam_client::{ClientError, Dataset, Scope, Statement};
 use beam_wire::{ClientRole, Code};
 use futures::TryStreamExt;
@@ -168,10 +168,25 @@ async fn explain(exchange: &Exchange<'_>, request: Request, text: &str, error: C
 }
 
 async fn parse(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<(), Problem> {
-    let (text, base) = (text.to_owned(), exchange.url("sparql"));
-    let parse = move || match request {
-        Request::Query => parse_query(&text, Some(&base)).map(drop),
-        Request::Update => parse_update(&text, Some(&base)).map(drop),
+    let sparql = text.to_owned();
+    let base = exchange.url("sparql");
+    let env = exchange.env().clone();
+    let control = Control::default();
+    let allowed = &exchange.caller.limits;
+    let limits = Limits {
+        memory_bytes_max: allowed.memory_bytes.map_or(MEMORY_BYTES, |bytes| MEMORY_BYTES.min(bytes as usize)),
+        deadline: Some(env.now() + allowed.timeout),
+        pool: exchange.texts.clone(),
+        control: control.clone(),
+        ..Limits::default()
     };
-    Ok(exchange.env().blocking(parse).await?)
+    let parsing = Box::pin(async move {
+        let text = Text { sparql: &sparql, base: Some(&base), dataset: None };
+        match request {
+            Request::Query => drop(text.query(&limits, &env).await?),
+            Request::Update => drop(text.update(&limits, &env).await?),
+        }
+        Ok::<_, QueryError>(())
+    });
+    Ok(control.supervise(exchange.env(), parsing).await?)
 }

@@ -4,11 +4,11 @@
 
 use super::journal::{self, Entry, Journal};
 use super::watchdog::ThreadClock;
+use crate::query::Control;
 use beam_wire::message::contain::{Involvement, QueryText};
 use foldhash::HashMap;
 use std::future::poll_fn;
 use std::pin::pin;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -88,7 +88,7 @@ pub(super) struct Subject {
     text: u64,
     /// The node has just completed the same text for another request.
     is_harmless: bool,
-    pub is_stopped: AtomicBool,
+    pub control: Control,
     encoded: OnceLock<Vec<u8>>,
 }
 
@@ -108,7 +108,7 @@ impl Running {
     }
 
     /// Begins work on a query for the request with this trace id. `piece` is the text that runs, if that is not the query itself.
-    pub fn begin(&self, trace: u128, mut query: QueryText, piece: Option<&str>) -> Work {
+    pub fn begin(&self, trace: u128, mut query: QueryText, piece: Option<&str>, control: Control) -> Work {
         query.beginning.truncate(beginning_bytes(&query.beginning));
         let text = piece.map_or(query.fingerprint, |piece| xxh3_64(piece.as_bytes()));
         let mut state = self.0.state();
@@ -118,8 +118,8 @@ impl Running {
             completed.text == text && completed.trace != trace && state.ticks - completed.tick < HARMLESS_TICKS
         });
         drop(state);
-        let (is_stopped, encoded) = (AtomicBool::new(false), OnceLock::new());
-        let subject = Arc::new(Subject { entry: Entry { trace, query }, text, is_harmless, is_stopped, encoded });
+        let subject =
+            Arc::new(Subject { entry: Entry { trace, query }, text, is_harmless, control, encoded: OnceLock::new() });
         Work(Steps { running: self.clone(), subject })
     }
 
@@ -168,10 +168,11 @@ impl Work {
         &self.0
     }
 
-    /// Runs a future of which each poll is a step on a thread that serves the network.
+    /// Runs a future of which each poll is a step. It may [move](Control::supervise) to a thread of its own.
     pub async fn polling<F: Future>(&self, future: F) -> F::Output {
         let mut future = pin!(future);
-        poll_fn(|cx| self.0.run(Thread::Network, || future.as_mut().poll(cx))).await
+        let thread = || if self.0.subject.control.is_on_network() { Thread::Network } else { Thread::Blocking };
+        poll_fn(|cx| self.0.run(thread(), || future.as_mut().poll(cx))).await
     }
 
     /// The work has run to its end.
@@ -186,7 +187,7 @@ impl Work {
 impl Drop for Work {
     fn drop(&mut self) {
         let Steps { running, subject } = &self.0;
-        subject.is_stopped.store(true, Ordering::Relaxed);
+        subject.control.stop();
         let (requests, trace) = (&mut running.0.state().requests, subject.entry.trace);
         if let Some(count) = requests.remove(&trace).filter(|count| *count > 1) {
             requests.insert(trace, count - 1);
@@ -198,6 +199,7 @@ impl Steps {
     /// Computes one step on the current thread, which is of this kind.
     pub fn run<T>(&self, thread: Thread, compute: impl FnOnce() -> T) -> T {
         let shared = &*self.running.0;
+        self.subject.control.set_on_network(thread == Thread::Network);
         let is_in_journal = !self.subject.is_harmless;
         let (work, clock) = (self.subject.clone(), ThreadClock::current());
         let slot = {
@@ -260,7 +262,8 @@ mod tests {
     #[test]
     fn only_queries_in_a_step_are_suspects() {
         with_journal(|running, suspects| {
-            let [a, b, _waiting] = ["a", "b", "c"].map(|text| running.begin(1, query_text(text), None));
+            let [a, b, _waiting] =
+                ["a", "b", "c"].map(|text| running.begin(1, query_text(text), None, Control::default()));
             assert_eq!(a.steps().run(Thread::Blocking, || b.steps().run(Thread::Network, suspects)), ["a", "b"]);
             assert_eq!(b.steps().run(Thread::Blocking, suspects), ["b"]);
             assert!(suspects().is_empty());
@@ -273,10 +276,10 @@ mod tests {
     fn a_text_that_another_request_has_just_completed_is_no_suspect() {
         with_journal(|running, suspects| {
             let is_suspect = |trace, piece| {
-                let work = running.begin(trace, query_text("a"), piece);
+                let work = running.begin(trace, query_text("a"), piece, Control::default());
                 !work.steps().run(Thread::Network, suspects).is_empty()
             };
-            running.begin(1, query_text("a"), None).completed();
+            running.begin(1, query_text("a"), None, Control::default()).completed();
             assert_eq!([is_suspect(2, None), is_suspect(1, None), is_suspect(2, Some("b"))], [false, true, true]);
             running.0.state().ticks += HARMLESS_TICKS;
             assert!(is_suspect(2, None));
@@ -286,7 +289,7 @@ mod tests {
     #[test]
     fn a_request_runs_until_its_work_and_its_steps_have_ended() {
         with_journal(|running, _| {
-            let work = running.begin(1, query_text(&"é".repeat(9999)), None);
+            let work = running.begin(1, query_text(&"é".repeat(9999)), None, Control::default());
             let steps = work.steps().clone();
             assert_eq!(running.involvement(1), Involvement::Running);
             drop(work);

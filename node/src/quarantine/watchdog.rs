@@ -15,7 +15,6 @@ use beam_wire::message::contain::Incident;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -118,7 +117,7 @@ impl Watchdog {
         self.watched.retain(|number, _| steps.iter().flatten().any(|step| step.number == *number));
         for (slot, step) in steps.iter().enumerate().filter_map(|(slot, step)| Some((slot, step.as_ref()?))) {
             let watched = self.watched.entry(step.number).or_default();
-            let is_overdue = step.thread == Thread::Network || step.work.is_stopped.load(Ordering::Relaxed);
+            let is_overdue = step.thread == Thread::Network || step.work.control.is_stopped();
             watched.advance(step.clock.read(), is_overdue);
             if watched.is_hung {
                 continue;

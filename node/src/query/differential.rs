@@ -1,19 +1,16 @@
 //! Compares results with those of spareval over all facts: many queries over random data that is small and dense, to
 //! cover all cases of optional, negated and correlated parts.
 
-use super::algebra::{expressions_mut, parts_mut};
 use super::cluster::Cluster;
-use super::expressions::tree::children_mut;
-use super::parse::{ground, may_be_empty};
-use super::testing::{Database, Memory, Table};
-use super::{Query, generate, parse_query};
+use super::testing::{Database, Memory, Table, parse_query};
+use super::{Query, generate};
+use beam_sparql::Child;
+use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, Values};
 use beam_wire::message::api::Shape;
-use oxrdf::{BlankNode, Dataset, GraphName, Literal, NamedNode, NamedOrBlankNode, Quad, Term, Triple};
+use oxrdf::{BlankNode, Dataset, GraphName, Literal, NamedNode, NamedOrBlankNode, Quad, Term, Triple, Variable};
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
-use spargebra::algebra::{Expression, GraphPattern};
-use spargebra::term::{NamedNodePattern, TermPattern};
 
 fn iri(name: &str) -> NamedNode {
     NamedNode::new_unchecked(format!("http://example.com/{name}"))
@@ -241,6 +238,12 @@ const PATTERNS: &[&str] = &[
     "?s :p0 ?o OPTIONAL { SELECT ?o (MAX(STR(?z)) AS ?m) { ?o :p1 ?z } GROUP BY ?o }",
     "?s :p0 ?o MINUS { SELECT ?s { ?s :p1 ?z } }",
     "?s :p0 ?o FILTER EXISTS { SELECT ?o { ?o :p1 ?s } }",
+    "?s :p0 ?o FILTER EXISTS { SELECT ?s { ?s :p1 ?z } LIMIT 1 }",
+    "?s :p0 ?o FILTER NOT EXISTS { SELECT ?s { ?s ?p ?z } OFFSET 2 }",
+    "?s :p0 ?o FILTER EXISTS { ?o :p1 ?x { SELECT ?s ?x { ?s :p2 ?x } ORDER BY ?x LIMIT 1 } }",
+    "?s :p0 ?o FILTER EXISTS { SELECT DISTINCT ?s { ?x :p1 ?y FILTER(?y = ?s) } }",
+    "?s :p0 ?o OPTIONAL { ?o :p1 ?y } FILTER EXISTS { SELECT ?y { ?y ?p ?x } LIMIT 1 OFFSET 3 }",
+    "?s :p0 ?o OPTIONAL { ?x :p1 ?y FILTER EXISTS { SELECT ?o { ?o ?p ?w } LIMIT 1 } }",
     // Blank nodes in patterns
     "?s :p0 [ :p1 ?z ]",
     "[] :p0 [] ; :p1 ?z",
@@ -293,6 +296,7 @@ const QUERIES: &[&str] = &[
     "DESCRIBE ?s { ?s :p0 :n1 }",
     "DESCRIBE * { ?s :p0 ?o }",
     "DESCRIBE :nowhere",
+    "DESCRIBE :n1 ?s :n2 { ?s :p0 :nowhere }",
     "CONSTRUCT { ?s :q ?z } WHERE { ?s :p0 ?o OPTIONAL { ?o :p1 ?z } }",
     "SELECT * FROM :g1 { ?s ?p ?o }",
     "SELECT * FROM :g1 FROM :g2 { ?s ?p ?o }",
@@ -322,55 +326,45 @@ fn queries() -> Vec<String> {
 
 /// The query as the standard defines it, for an evaluator that differs in two points: a path of length zero connects a given term with
 /// itself whether or not the graph has it, and the pattern of `GRAPH ?g` is evaluated in each graph by itself.
-fn define(pattern: &mut GraphPattern, graphs: &[NamedNode]) {
-    parts_mut(pattern).into_iter().for_each(|part| define(part, graphs));
-    expressions_mut(pattern).into_iter().for_each(|e| define_exists(e, graphs));
-    match pattern {
-        GraphPattern::Path { subject, path, object } if may_be_empty(path) => {
-            let (variable, constant) = match (&*subject, &*object) {
-                (TermPattern::Variable(_), TermPattern::Variable(_)) => return,
-                (TermPattern::Variable(v), end) | (end, TermPattern::Variable(v)) => {
-                    let Some(constant) = ground(end) else { return };
-                    (v.clone(), constant)
-                }
-                (a, b) => {
-                    if a == b && ground(a).is_some() {
-                        *pattern = GraphPattern::default();
-                    }
-                    return;
-                }
-            };
-            let itself =
-                GraphPattern::Values { variables: vec![variable.clone()], bindings: vec![vec![Some(constant)]] };
-            let union = GraphPattern::Union { left: Box::new(std::mem::take(pattern)), right: Box::new(itself) };
-            let project = GraphPattern::Project { inner: Box::new(union), variables: vec![variable] };
-            *pattern = GraphPattern::Distinct { inner: Box::new(project) };
+fn define(node: Child<&mut Pattern, &mut Expression, &mut Variable>, graphs: &[NamedNode]) {
+    let pattern = match node {
+        Child::Pattern(pattern) => pattern,
+        Child::Expression(expression) => return expression.children_mut(&mut |child| define(child, graphs)),
+        Child::Variable(_) => return,
+    };
+    pattern.children_mut(&mut |child| define(child, graphs));
+    let value = |variable: &Variable, term: Term| {
+        Pattern::Values(Values { variables: vec![variable.clone()], rows: 1, cells: vec![Some(term)] })
+    };
+    // A pattern without triples has no rows in a graph that does not exist.
+    let in_graph = |graph: &NamedNode, inner: &Pattern| {
+        [Pattern::default(), inner.clone()]
+            .map(|inner| Element::Join(Pattern::Graph(Name::Iri(graph.clone()), Box::new(inner))))
+    };
+    *pattern = match &*pattern {
+        Pattern::Path(way) if way.path.may_be_empty() => match (&way.subject, &way.object) {
+            (TermPattern::Variable(variable), end) | (end, TermPattern::Variable(variable)) => {
+                let Some(constant) = end.ground() else { return };
+                let union = Pattern::Union(vec![pattern.clone(), value(variable, constant)]);
+                Pattern::Distinct(Box::new(Pattern::Project(Box::new(union), vec![variable.clone()])))
+            }
+            (a, b) if a == b && a.ground().is_some() => Pattern::default(),
+            _ => return,
+        },
+        Pattern::Graph(Name::Iri(graph), inner) => Pattern::Sequence(in_graph(graph, inner).into()),
+        Pattern::Graph(Name::Variable(variable), inner) => {
+            let branch =
+                |graph: &NamedNode| value(variable, graph.clone().into()).followed_by(in_graph(graph, inner).into());
+            Pattern::Union([Pattern::Values(Values::default())].into_iter().chain(graphs.iter().map(branch)).collect())
         }
-        GraphPattern::Graph { name: NamedNodePattern::Variable(variable), inner } => {
-            let nothing = GraphPattern::Values { variables: vec![], bindings: vec![] };
-            *pattern = graphs.iter().fold(nothing, |left, graph| {
-                let bindings = vec![vec![Some(graph.clone().into())]];
-                let values = GraphPattern::Values { variables: vec![variable.clone()], bindings };
-                let rows = GraphPattern::Graph { name: graph.clone().into(), inner: inner.clone() };
-                let right = GraphPattern::Join { left: Box::new(values), right: Box::new(rows) };
-                GraphPattern::Union { left: Box::new(left), right: Box::new(right) }
-            });
-        }
-        _ => {}
-    }
-}
-
-fn define_exists(expression: &mut Expression, graphs: &[NamedNode]) {
-    match expression {
-        Expression::Exists(pattern) => define(pattern, graphs),
-        _ => children_mut(expression).into_iter().for_each(|e| define_exists(e, graphs)),
-    }
+        _ => return,
+    };
 }
 
 /// The result over all facts. FROM graphs are merged first, as they are when they are fetched.
 fn oracle(query: &Query, dataset: &Dataset) -> Table {
     let mut merged = Dataset::new();
-    let from = query.0.dataset();
+    let from = query.algebra.dataset.as_ref();
     for quad in dataset {
         let graph = match quad.graph_name {
             oxrdf::GraphNameRef::NamedNode(n) => Some(n.into_owned()),
@@ -402,12 +396,8 @@ fn oracle(query: &Query, dataset: &Dataset) -> Table {
     };
     graphs.sort();
     graphs.dedup();
-    let mut query = query.0.clone();
-    let (spargebra::Query::Select { pattern, .. }
-    | spargebra::Query::Construct { pattern, .. }
-    | spargebra::Query::Describe { pattern, .. }
-    | spargebra::Query::Ask { pattern, .. }) = &mut query;
-    define(pattern, &graphs);
+    let mut query = query.algebra.clone();
+    define(Child::Pattern(&mut query.pattern), &graphs);
     super::oracle::evaluate(&query, &merged)
 }
 
@@ -466,6 +456,13 @@ fn compare<D: Database>(
 #[test]
 fn look_ups_give_the_results_of_the_oracle() {
     compare(&mut Memory::default(), 0..24, 3, |memory, [dataset, _], _| memory.replace(dataset));
+}
+
+#[test]
+fn joins_in_parts_give_the_results_of_the_oracle() {
+    let mut memory = Memory::default();
+    memory.join_steps_max = Some(2);
+    compare(&mut memory, 48..57, 3, |memory, [dataset, _], _| memory.replace(dataset));
 }
 
 #[test]
@@ -562,7 +559,7 @@ fn functions_give_the_results_of_the_oracle() {
         "CONTAINS STRSTARTS STRENDS STRBEFORE STRAFTER CONCAT LANGMATCHES REGEX SUBSTR STRDT STRLANG sameTerm COALESCE";
     let others = "?a=?b ?a!=?b ?a<?b ?a>=?b ?a+?b ?a-?b ?a*?b ?a/?b ?a&&?b ?a||?b ?a=:a (?a)IN(?b,1) (?a)IN('a',1) (?a)IN() IF(?a,?b,2) \
         !sameTerm(?a,?b) STRLEN(STR(?a)) CONTAINS(STR(?a),'a') STRSTARTS(?a,'a') STRENDS(?a,'ä') \
-        REGEX(?a,'^a','i') REGEX(?a,'a',?b) REPLACE(?a,'a',?b) REPLACE(?a,'x*','y') TRIPLE(?a,:p,?b) STRLANGDIR(?a,?b,'ltr')";
+        REGEX(?a,'^a','i') REGEX(?a,'a',?b) REPLACE(?a,'a',?b) REPLACE(?a,'a+','$0y') TRIPLE(?a,:p,?b) STRLANGDIR(?a,?b,'ltr')";
     let unary = unary.split(' ').map(|name| format!("{name}(?a)"));
     let all =
         unary.chain(binary.split(' ').map(|name| format!("{name}(?a, ?b)"))).chain(others.split(' ').map(Into::into));

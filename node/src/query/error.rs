@@ -13,6 +13,9 @@ pub enum QueryError {
         /// Line and column, both counted from 1, where the parser knows them.
         at: Option<(usize, usize)>,
     },
+    /// It is SPARQL, and cannot be run: for example, a constant regular expression is invalid.
+    #[error("{0}")]
+    Invalid(String),
     /// It is valid SPARQL that Beam doesn't support.
     #[error("{0}")]
     Unsupported(String),
@@ -24,21 +27,32 @@ pub enum QueryError {
         /// What the user can do.
         advice: &'static str,
     },
+    /// It exceeds a limit that no setting changes. The message says what to do.
+    #[error("the query is too large: {0}")]
+    Limit(String),
     /// It would change these graphs, which it may not.
     #[error("permission denied: the update may not write {0}. Nothing was changed")]
     Denied(String),
     /// It exceeded its deadline.
     #[error("the query exceeded its time limit")]
     Deadline,
+    /// It was [stopped](super::Control::stop).
+    #[error("the query was cancelled")]
+    Stopped,
     /// The facts could not be fetched.
     #[error(transparent)]
     Source(#[from] CallError),
-    /// The expression evaluator failed.
+    /// Something that it relies on is broken.
     #[error("the query failed: {0}")]
     Evaluation(String),
 }
 
 impl QueryError {
+    /// A triple term is nested deeper than facts and results allow.
+    pub(super) fn too_deep() -> QueryError {
+        QueryError::Invalid(format!("{}: refer to the inner triple by a reifier", beam_wire::term::TermError::Depth))
+    }
+
     /// No view has the text of a term that a fact holds.
     pub(super) fn term_missing() -> QueryError {
         QueryError::Evaluation(
@@ -51,15 +65,29 @@ fn position(at: &Option<(usize, usize)>) -> String {
     at.map(|(line, column)| format!("line {line}, column {column}: ")).unwrap_or_default()
 }
 
+impl From<beam_sparql::Error> for QueryError {
+    fn from(error: beam_sparql::Error) -> QueryError {
+        match error {
+            beam_sparql::Error::Syntax { message, line, column } => {
+                QueryError::Syntax { message, at: Some((line, column)) }
+            }
+            beam_sparql::Error::Base(_) => QueryError::Syntax { message: error.to_string(), at: None },
+            beam_sparql::Error::Expansion(_) => QueryError::Limit(format!("{error}; use shorter IRIs, or split it")),
+            beam_sparql::Error::Stopped => QueryError::Stopped,
+        }
+    }
+}
+
 impl From<QueryError> for CallError {
     fn from(e: QueryError) -> CallError {
         let message = e.to_string();
         match e {
-            QueryError::Syntax { .. } => CallError::never(Code::Invalid, message),
+            QueryError::Syntax { .. } | QueryError::Invalid(_) => CallError::never(Code::Invalid, message),
             QueryError::Unsupported(_) => CallError::never(Code::Unsupported, message),
-            QueryError::TooLarge { .. } => CallError::never(Code::QueryTooLarge, message),
+            QueryError::TooLarge { .. } | QueryError::Limit(_) => CallError::never(Code::QueryTooLarge, message),
             QueryError::Denied(_) => CallError::never(Code::Denied, message),
             QueryError::Deadline => CallError::never(Code::Deadline, message),
+            QueryError::Stopped => CallError::never(Code::Rejected, message),
             QueryError::Source(e) => e,
             QueryError::Evaluation(_) => CallError::never(Code::Internal, message),
         }

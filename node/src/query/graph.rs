@@ -1,158 +1,190 @@
 //! GRAPH as the standard defines it (SPARQL 1.1 Query, 18.6): its pattern is evaluated in each named graph by itself, and only then is the
 //! graph joined to the rows.
 //!
-//! The evaluator treats `GRAPH ?g` as one more variable of every triple pattern inside of it. That is faster, and has the same result
+//! The engine treats `GRAPH ?g` as one more variable of every triple pattern inside of it. That is faster, and has the same result
 //! once the pattern is rewritten by [`scope`], except for the patterns of [`needs_each_graph`]. These are evaluated once for each graph.
 
-use super::algebra::{binds, expression_names, expressions, expressions_mut, names, parts, parts_mut, rename};
-use super::expressions::tree::{children_mut, exists};
-use super::parse::{ground, may_be_empty};
+use super::QueryError;
+use super::meter::Meter;
+use super::variables::{certain, in_scope};
+use beam_sparql::Child;
+use beam_sparql::algebra::{Element, Expression, Name, Pattern};
 use oxrdf::Variable;
-use spargebra::algebra::{Expression, GraphPattern};
-use spargebra::term::NamedNodePattern;
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
-/// Rewrites a GRAPH pattern:
+type Result<T> = std::result::Result<T, QueryError>;
+
+/// The work of all walks of [`scope`] for one pattern, operand or variable.
+const NODE_STEPS: usize = 40;
+
+/// Rewrites a `GRAPH ?g` pattern:
 ///
-/// - `?g` is not bound inside of `GRAPH ?g { … }`. What the pattern calls `?g` becomes a variable of its own, which must equal the graph
-///   in the end, unless that makes no difference.
+/// - `?g` is not bound inside of it. What the pattern calls `?g` becomes a variable of its own, which must equal the graph in the end,
+///   unless that makes no difference.
 /// - A sub-select reads the same graph as what surrounds it: it returns the graph, too, and groups by it.
-/// - A pattern that has rows without reading a fact, like VALUES, has them in every graph that exists.
-pub fn scope(pattern: &mut GraphPattern) {
-    let GraphPattern::Graph { name, inner } = pattern else { return };
+pub fn scope(pattern: &mut Pattern, meter: &Meter<'_>) -> Result<()> {
+    let Pattern::Graph(Name::Variable(graph), inner) = pattern else { return Ok(()) };
+    meter.spend(NODE_STEPS * size(Child::Pattern(inner)))?;
     let mut own = None;
-    if let NamedNodePattern::Variable(graph) = name {
-        if !may_be_bound_before(inner, graph) {
-            let renamed = Variable::new_unchecked(format!("_:in-{}", graph.as_str()));
-            rename(inner, graph, &renamed);
-            own = Some((renamed, graph.clone()));
-        }
-        carry(inner, graph);
+    if usage(inner, graph).is_none() {
+        let renamed = Variable::new_unchecked(format!("_:in-{}", graph.as_str()));
+        inner.variables_mut(&mut |variable| {
+            if variable == graph {
+                *variable = renamed.clone();
+            }
+        });
+        own = Some(renamed);
     }
-    with_graph(inner);
-    if let Some((own, graph)) = own
-        && in_scope(inner).contains(own.as_str())
+    carry(Child::Pattern(inner), graph, meter)?;
+    if let Some(own) = own
+        && in_scope(inner, meter)?.contains(&own)
     {
-        let is_unbound = Expression::Not(Box::new(Expression::Bound(own.clone())));
-        let is_graph = Expression::SameTerm(Box::new(own.into()), Box::new(graph.into()));
-        let expr = Expression::Or(Box::new(is_unbound), Box::new(is_graph));
-        *pattern = GraphPattern::Filter { expr, inner: Box::new(std::mem::take(pattern)) };
+        let [own, graph] = [own, graph.clone()].map(Expression::Variable);
+        let is_unbound = Expression::call("BOUND", vec![own.clone()]).negated();
+        let is_graph = Expression::call("sameTerm", vec![own, graph]);
+        *pattern = std::mem::take(pattern).filtered(vec![Expression::Or(vec![is_unbound, is_graph])]);
+    }
+    Ok(())
+}
+
+/// The number of patterns, operands and variables.
+fn size(node: Child<&Pattern, &Expression, &Variable>) -> usize {
+    let mut total = 1;
+    match node {
+        Child::Pattern(Pattern::Triples(triples)) => total += 3 * triples.len(),
+        Child::Pattern(Pattern::Values(values)) => total += values.variables.len() + values.rows,
+        Child::Pattern(pattern) => pattern.children(&mut |child| total += size(child)),
+        Child::Expression(expression) => expression.children(&mut |child| total += size(child)),
+        Child::Variable(_) => {}
+    }
+    total
+}
+
+/// What a pattern does with the variable of its graph.
+#[derive(Clone, Copy, Default)]
+struct Usage {
+    is_named: bool,
+    /// In every row.
+    is_bound: bool,
+}
+
+/// None if the pattern may have another result when the variable is bound to the graph from the start.
+fn usage(pattern: &Pattern, graph: &Variable) -> Option<Usage> {
+    match pattern {
+        Pattern::Triples(_) | Pattern::Path(_) => {
+            let is_named = names(pattern, graph);
+            Some(Usage { is_named, is_bound: is_named })
+        }
+        Pattern::Values(values) => {
+            let column = values.variables.iter().position(|variable| variable == graph);
+            let is_bound = column.is_some_and(|position| values.column(position).all(Option::is_some));
+            Some(Usage { is_named: column.is_some(), is_bound })
+        }
+        Pattern::Sequence(elements) => elements.iter().try_fold(Usage::default(), |before, element| match element {
+            Element::Join(inner) => {
+                let own = usage(inner, graph)?;
+                Some(Usage { is_named: before.is_named || own.is_named, is_bound: before.is_bound || own.is_bound })
+            }
+            Element::Optional(inner, conditions) => {
+                let is_named = usage(inner, graph)?.is_named;
+                looked_at(before, is_named || conditions.iter().any(|condition| reads(condition, graph)))
+            }
+            Element::Minus(inner) => (!before.is_named && !names(inner, graph)).then_some(before),
+            Element::Bind(variable, _) if variable == graph => None,
+            Element::Bind(_, expression) => looked_at(before, reads(expression, graph)),
+        }),
+        Pattern::Union(branches) => {
+            branches.iter().try_fold(Usage { is_named: false, is_bound: true }, |all, branch| {
+                let own = usage(branch, graph)?;
+                Some(Usage { is_named: all.is_named || own.is_named, is_bound: all.is_bound && own.is_bound })
+            })
+        }
+        Pattern::Filter(inner, conditions) => {
+            looked_at(usage(inner, graph)?, conditions.iter().any(|condition| reads(condition, graph)))
+        }
+        Pattern::Distinct(inner) | Pattern::Reduced(inner) => usage(inner, graph),
+        Pattern::Project(inner, variables) if variables.contains(graph) => {
+            Some(Usage { is_named: true, ..usage(inner, graph)? })
+        }
+        _ => (!names(pattern, graph)).then_some(Usage::default()),
     }
 }
 
-/// Whether a pattern inside of `GRAPH ?g` has the same result if `?g` is bound to the graph from the start.
-fn may_be_bound_before(pattern: &GraphPattern, graph: &Variable) -> bool {
-    if !names(pattern, graph) {
-        return true;
-    }
-    let same = |p: &GraphPattern| may_be_bound_before(p, graph);
-    let looks = |e: &Expression| expression_names(e, graph);
-    match pattern {
-        GraphPattern::Bgp { .. } | GraphPattern::Path { .. } | GraphPattern::Values { .. } => true,
-        GraphPattern::Join { left, right } | GraphPattern::Union { left, right } => same(left) && same(right),
-        GraphPattern::Distinct { inner } | GraphPattern::Reduced { inner } => same(inner),
-        GraphPattern::Filter { expr, inner } => same(inner) && (binds(inner, graph) || !looks(expr)),
-        GraphPattern::Extend { inner, variable, expression } => {
-            variable != graph && same(inner) && (binds(inner, graph) || !looks(expression))
-        }
-        GraphPattern::LeftJoin { left, right, expression } => {
-            let outside = names(right, graph) || expression.as_ref().is_some_and(looks);
-            same(left) && same(right) && (binds(left, graph) || !outside)
-        }
-        GraphPattern::Project { inner, variables } => variables.contains(graph) && same(inner),
-        _ => false,
-    }
+/// What looks at the variable sees no difference only if the rows before it have bound it.
+fn looked_at(before: Usage, is_looked_at: bool) -> Option<Usage> {
+    (before.is_bound || !is_looked_at).then_some(before)
+}
+
+fn names(pattern: &Pattern, variable: &Variable) -> bool {
+    let mut is_found = false;
+    pattern.variables(&mut |own| is_found |= own == variable);
+    is_found
+}
+
+fn reads(expression: &Expression, variable: &Variable) -> bool {
+    let mut is_found = false;
+    expression.variables(&mut |own| is_found |= own == variable);
+    is_found
 }
 
 /// Makes every sub-select of a graph's pattern return the graph, and every GROUP BY group by it.
-fn carry(pattern: &mut GraphPattern, graph: &Variable) {
-    match pattern {
+fn carry(node: Child<&mut Pattern, &mut Expression, &mut Variable>, graph: &Variable, meter: &Meter<'_>) -> Result<()> {
+    let mut outcome = Ok(());
+    let mut visit = |child| {
+        if outcome.is_ok() {
+            outcome = carry(child, graph, meter);
+        }
+    };
+    match node {
         // What is inside reads another graph.
-        GraphPattern::Graph { .. } => return,
-        GraphPattern::Project { variables, .. } if !variables.contains(graph) => variables.push(graph.clone()),
-        GraphPattern::Group { variables, .. } if !variables.is_empty() && !variables.contains(graph) => {
-            variables.push(graph.clone());
+        Child::Pattern(Pattern::Graph(..)) | Child::Variable(_) => {}
+        Child::Pattern(pattern) => {
+            let is_one_group = matches!(pattern, Pattern::Group(_, keys, _) if keys.is_empty());
+            if let Pattern::Project(_, variables) | Pattern::Group(_, variables, _) = pattern
+                && !is_one_group
+                && !variables.contains(graph)
+            {
+                meter.take(size_of::<Variable>() + graph.as_str().len())?;
+                variables.push(graph.clone());
+            }
+            pattern.children_mut(&mut visit);
         }
-        _ => {}
+        Child::Expression(expression) => expression.children_mut(&mut visit),
     }
-    expressions_mut(pattern).into_iter().for_each(|e| carry_into(e, graph));
-    parts_mut(pattern).into_iter().for_each(|part| carry(part, graph));
-}
-
-fn carry_into(expression: &mut Expression, graph: &Variable) {
-    match expression {
-        Expression::Exists(pattern) => carry(pattern, graph),
-        _ => children_mut(expression).into_iter().for_each(|e| carry_into(e, graph)),
-    }
-}
-
-/// Joins a pattern inside of GRAPH with the graphs, unless each of its rows comes from a fact of one.
-fn with_graph(pattern: &mut GraphPattern) {
-    match pattern {
-        GraphPattern::Union { left, right } => {
-            with_graph(left);
-            with_graph(right);
-        }
-        GraphPattern::LeftJoin { left: inner, .. }
-        | GraphPattern::Minus { left: inner, .. }
-        | GraphPattern::Filter { inner, .. }
-        | GraphPattern::Extend { inner, .. } => with_graph(inner),
-        _ if reads_graph(pattern) => {}
-        _ => {
-            let right = Box::new(std::mem::take(pattern));
-            *pattern = GraphPattern::Join { left: Box::default(), right };
-        }
-    }
-}
-
-/// Whether every row of a pattern comes from a fact of the graph, or from the list of graphs.
-fn reads_graph(pattern: &GraphPattern) -> bool {
-    match pattern {
-        GraphPattern::Bgp { .. } | GraphPattern::Service { .. } => true,
-        // A path of length zero connects a given term with itself in every graph.
-        GraphPattern::Path { subject, path, object } => {
-            !may_be_empty(path) || ground(subject).is_none() && ground(object).is_none()
-        }
-        GraphPattern::Values { .. } | GraphPattern::Graph { .. } => false,
-        GraphPattern::Join { left, right } => reads_graph(left) || reads_graph(right),
-        GraphPattern::Union { left, right } => reads_graph(left) && reads_graph(right),
-        GraphPattern::Group { inner, variables, .. } => !variables.is_empty() && reads_graph(inner),
-        GraphPattern::LeftJoin { left: inner, .. }
-        | GraphPattern::Minus { left: inner, .. }
-        | GraphPattern::Filter { inner, .. }
-        | GraphPattern::Extend { inner, .. }
-        | GraphPattern::OrderBy { inner, .. }
-        | GraphPattern::Project { inner, .. }
-        | GraphPattern::Distinct { inner }
-        | GraphPattern::Reduced { inner }
-        | GraphPattern::Slice { inner, .. } => reads_graph(inner),
-    }
+    outcome
 }
 
 /// Whether a pattern inside of `GRAPH ?g` must be evaluated for each graph by itself: LIMIT and OFFSET count the rows of one graph,
 /// aggregates without GROUP BY have a row for a graph without solutions, and MINUS must not take the graph for a shared variable.
-pub fn needs_each_graph(pattern: &GraphPattern) -> bool {
-    let here = match pattern {
-        GraphPattern::Graph { .. } => return false,
-        GraphPattern::Slice { .. } => true,
-        GraphPattern::Group { variables, .. } => variables.is_empty(),
-        GraphPattern::Minus { left, right } => {
-            let both = |v: &String| {
-                let variable = Variable::new_unchecked(v);
-                binds(left, &variable) && binds(right, &variable)
-            };
-            !in_scope(left).intersection(&in_scope(right)).any(both)
+pub fn needs_each_graph(node: Child<&Pattern, &Expression, &Variable>, meter: &Meter<'_>) -> Result<bool> {
+    meter.spend(NODE_STEPS)?;
+    let mut outcome = Ok(false);
+    let mut visit = |child| {
+        if outcome == Ok(false) {
+            outcome = needs_each_graph(child, meter);
         }
-        _ => false,
     };
-    here || parts(pattern).into_iter().any(needs_each_graph)
-        || expressions(pattern).into_iter().flat_map(exists).any(needs_each_graph)
+    match node {
+        Child::Pattern(Pattern::Graph(..)) | Child::Variable(_) => {}
+        Child::Pattern(Pattern::Slice(..)) => return Ok(true),
+        Child::Pattern(Pattern::Group(_, keys, _)) if keys.is_empty() => return Ok(true),
+        Child::Pattern(Pattern::Sequence(elements)) if has_unrelated_minus(elements, meter)? => return Ok(true),
+        Child::Pattern(pattern) => pattern.children(&mut visit),
+        Child::Expression(expression) => expression.children(&mut visit),
+    }
+    outcome
 }
 
-fn in_scope(pattern: &GraphPattern) -> BTreeSet<String> {
-    let mut found = BTreeSet::new();
-    pattern.on_in_scope_variable(|v| {
-        found.insert(v.as_str().to_owned());
-    });
-    found
+/// Whether a MINUS may share no variable with the rows before it.
+fn has_unrelated_minus(elements: &[Element], meter: &Meter<'_>) -> Result<bool> {
+    let last = elements.iter().rposition(|element| matches!(element, Element::Minus(_)));
+    let mut bound = HashSet::new();
+    for element in &elements[..last.map_or(0, |last| last + 1)] {
+        match element {
+            Element::Join(inner) => bound.extend(certain(inner, meter)?),
+            Element::Minus(inner) if certain(inner, meter)?.is_disjoint(&bound) => return Ok(true),
+            _ => {}
+        }
+    }
+    Ok(false)
 }

@@ -1,30 +1,30 @@
 //! SPARQL. This module does not access the network itself.
 //!
-//! [`parse_query`] parses a query, and the [`engine`] runs it: in a view over its own data, or in an api node over a [`Source`].
-//! [`plan_update`] turns an update into the facts that it deletes and inserts, and the access paths that its conditions have read.
-//! [`diagnosis`] explains what is wrong with a text that isn't SPARQL.
+//! A [`Text`] is parsed by `beam-sparql` and [rewritten](rewrite). The [`engine`] runs a query: in a view over its own data, or in an api
+//! node over a [`Source`]. [`plan_update`] turns an update into the facts that it deletes and inserts, and the access paths that its
+//! conditions have read.
 //!
-//! A result is that of all facts of one version, or ends with an error. What a query holds is bounded by [`Limits`]. The only clock is
+//! A result is that of all facts of one version, or ends with an error. What a query holds, and for how long it runs, is bounded
+//! by [`Limits`], from its first token on: see [`meter`] and [`control`]. The only clock is
 //! that of the `Env`. A query cannot open connections: SERVICE and LOAD are rejected.
 
-mod algebra;
-mod aliases;
 mod answer;
 #[cfg(test)]
 mod cluster;
-mod columns;
-mod dataset;
-mod diagnosis;
+mod control;
 #[cfg(test)]
 mod differential;
 mod effect;
 pub mod engine;
 mod error;
+#[cfg(test)]
 mod expressions;
+#[cfg(test)]
+mod extremes;
 #[cfg(test)]
 mod generate;
 mod graph;
-mod guard;
+mod meter;
 #[cfg(test)]
 mod oracle;
 mod overlay;
@@ -32,37 +32,37 @@ mod parse;
 mod parsed;
 #[cfg(test)]
 mod paths;
-mod prologue;
 mod reads;
+mod rewrite;
 mod rights;
-mod scan;
 mod source;
 #[cfg(test)]
 mod stories;
-mod syntax;
 #[cfg(test)]
 mod testing;
 mod update;
+mod variables;
 #[cfg(test)]
 mod w3c;
 mod written;
 
-pub use diagnosis::{Request, words};
+pub use beam_sparql::words;
+pub use control::Control;
 pub use effect::effect_of;
 pub use engine::CHUNK_BYTES;
 pub use error::QueryError;
-pub use parse::{Query, Update};
-pub use parsed::parse_cached;
+pub use parse::{Query, Text, Update};
 pub use reads::Reads;
 pub use rights::{Rights, graph_name};
 pub use source::{BATCH_MAX, FactPages, Found, Pieces, Source, Subjects, add_traffic};
 pub use update::{Changes, FactMap, Large, plan_update};
-pub use written::{Written, decode, parse_query, parse_update};
+pub use written::{Request, Written, decode};
 
 use tokio::time::Instant;
 
-/// Stack size of evaluating threads: parser and evaluator recurse as deep as [`guard`] allows, and frames are large in debug builds.
-pub const STACK_BYTES: usize = 16 << 20;
+/// The stack of threads that run queries. The engine recurses as deep as the parser lets brackets nest, and without optimisation its
+/// frames are several times larger.
+pub const STACK_BYTES: usize = if cfg!(debug_assertions) { 64 << 20 } else { 16 << 20 };
 
 /// The memory of one query, unless it is configured.
 pub const MEMORY_BYTES: usize = 512 << 20;
@@ -82,6 +82,8 @@ pub struct Limits {
     pub rights: Rights,
     /// The memory that it shares with other queries.
     pub pool: engine::Pool,
+    /// How its caller stops it.
+    pub control: Control,
 }
 
 impl Default for Limits {
@@ -90,6 +92,7 @@ impl Default for Limits {
             facts_max: 2_000_000,
             memory_bytes_max: MEMORY_BYTES,
             pool: engine::Pool::default(),
+            control: Control::default(),
             entry_facts_max: None,
             deadline: None,
             rights: Rights::default(),

@@ -7,7 +7,7 @@ use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt, TryStreamExt};
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The changes of an update so far.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -20,12 +20,23 @@ pub struct Changes {
     pub terms: BTreeMap<TermId, Term>,
     /// Cleared graphs. Their facts are not in `deletes`.
     pub clears: Vec<GraphPattern>,
+    /// The inserted facts by their predicates, objects and graphs, once an operation reads. Without it, each of 10,000 operations would
+    /// look at all that those before it have inserted.
+    pub(super) index: Option<BTreeSet<(TermId, Fact)>>,
 }
+
+/// The memory of a changed fact in a tree, and of its entries in the index.
+pub const FACT_BYTES: usize = 3 * size_of::<Fact>() / 2;
+pub const INDEXED_BYTES: usize = 9 * size_of::<(TermId, Fact)>() / 2;
+
+/// No fact is less.
+const LEAST: Fact = Fact { subject: LEAST_ID, predicate: LEAST_ID, object: LEAST_ID, graph: LEAST_ID };
+const LEAST_ID: TermId = TermId([0; size_of::<TermId>()]);
 
 impl Changes {
     /// Deletes a fact.
     pub fn delete(&mut self, fact: Fact) {
-        self.inserts.remove(&fact);
+        self.take_back(fact);
         self.deletes.insert(fact);
     }
 
@@ -33,11 +44,54 @@ impl Changes {
     pub fn insert(&mut self, fact: Fact) {
         self.deletes.remove(&fact);
         self.inserts.insert(fact);
+        if let Some(index) = &mut self.index {
+            index.extend(entries(fact));
+        }
+    }
+
+    fn take_back(&mut self, fact: Fact) {
+        if self.inserts.remove(&fact)
+            && let Some(index) = &mut self.index
+        {
+            for entry in entries(fact) {
+                index.remove(&entry);
+            }
+        }
+    }
+
+    /// Adds inserted facts to the index, in which all are from now on.
+    pub(super) fn add_to_index(&mut self, facts: &[Fact]) {
+        self.index.get_or_insert_default().extend(facts.iter().copied().flat_map(entries));
+    }
+
+    /// The inserted facts that match a pattern.
+    pub fn inserted(&self, pattern: Pattern) -> impl Iterator<Item = Fact> {
+        let graph = match pattern.graph {
+            GraphPattern::Default => Some(TermId::DEFAULT_GRAPH),
+            GraphPattern::Named(graph) => Some(graph),
+            GraphPattern::AnyNamed | GraphPattern::Any => None,
+        };
+        let candidates: Box<dyn Iterator<Item = &Fact> + Send> =
+            match (pattern.subject, self.index.as_ref().zip(pattern.object.or(pattern.predicate).or(graph))) {
+                (Some(subject), _) => {
+                    let first = Fact { subject, predicate: pattern.predicate.unwrap_or(LEAST_ID), ..LEAST };
+                    let is_near = move |fact: &&Fact| {
+                        fact.subject == subject && pattern.predicate.is_none_or(|p| p == fact.predicate)
+                    };
+                    Box::new(self.inserts.range(first..).take_while(is_near))
+                }
+                (None, Some((index, term))) => Box::new(
+                    index.range((term, LEAST)..).take_while(move |(own, _)| *own == term).map(|(_, fact)| fact),
+                ),
+                (None, None) => Box::new(self.inserts.iter()),
+            };
+        candidates.copied().filter(move |fact| pattern.matches(fact))
     }
 
     /// Deletes all facts of some graphs.
     pub fn clear(&mut self, graphs: GraphPattern) {
-        self.inserts.retain(|fact| !graphs.matches(&fact.graph));
+        let all = Pattern { subject: None, predicate: None, object: None, graph: graphs };
+        self.inserted(all).collect::<Vec<_>>().into_iter().for_each(|fact| self.take_back(fact));
         self.deletes.retain(|fact| !graphs.matches(&fact.graph));
         self.clears.push(graphs);
     }
@@ -87,7 +141,6 @@ impl Source for Overlay<'_> {
     fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
         Box::pin(async move {
             // Deleted facts are dropped from the result: fetch that many more.
-            let asked: HashSet<Pattern> = patterns.iter().copied().collect();
             let mut enough = limit.saturating_add(self.changes.deletes.len());
             let mut found = loop {
                 let mut found = self.source.lookup(patterns.clone(), enough).await?;
@@ -98,7 +151,9 @@ impl Source for Overlay<'_> {
                 }
                 enough = enough.saturating_mul(8);
             };
-            found.facts.extend(self.changes.inserts.iter().filter(|f| matches_any(&asked, f)));
+            let inserted: BTreeSet<Fact> =
+                patterns.iter().flat_map(|pattern| self.changes.inserted(*pattern)).collect();
+            found.facts.extend(inserted);
             Ok(found)
         })
     }
@@ -106,7 +161,7 @@ impl Source for Overlay<'_> {
     fn scan(&self, pattern: Pattern) -> Option<FactPages<'_>> {
         let kept =
             self.source.scan(pattern)?.map_ok(|facts| facts.into_iter().filter(|f| !self.changes.hides(f)).collect());
-        let inserted = self.changes.inserts.iter().copied().filter(|fact| pattern.matches(fact)).collect();
+        let inserted = self.changes.inserted(pattern).collect();
         Some(kept.chain(stream::iter([Ok(inserted)])).boxed())
     }
 
@@ -125,16 +180,6 @@ impl Source for Overlay<'_> {
     }
 }
 
-/// Whether one of many patterns matches, by looking up each of the 24 patterns that a fact can match.
-fn matches_any(patterns: &HashSet<Pattern>, fact: &Fact) -> bool {
-    let own = match fact.graph {
-        TermId::DEFAULT_GRAPH => [GraphPattern::Default; 2],
-        g => [GraphPattern::Named(g), GraphPattern::AnyNamed],
-    };
-    (0..8).any(|given| {
-        let term = |bit: u8, id: TermId| (given & bit != 0).then_some(id);
-        let (subject, predicate, object) = (term(1, fact.subject), term(2, fact.predicate), term(4, fact.object));
-        let graphs = [own[0], own[1], GraphPattern::Any];
-        graphs.into_iter().any(|graph| patterns.contains(&Pattern { subject, predicate, object, graph }))
-    })
+fn entries(fact: Fact) -> [(TermId, Fact); 3] {
+    [fact.predicate, fact.object, fact.graph].map(|term| (term, fact))
 }

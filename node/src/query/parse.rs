@@ -1,368 +1,130 @@
-//! Parses queries and updates into algebra, and rejects what Beam doesn't support.
-//!
-//! Rewrites that simplify the next steps and make the evaluator follow the standard:
-//!
-//! - Blank nodes in patterns become variables that no query can name, numbered in order of appearance.
-//! - GRAPH is evaluated in each graph by itself: see [`graph`].
-//! - BNODE with an argument creates a new node in every solution, the same for the same argument: it also gets the number of the solution
-//!   ([`NEW_BLANK`]).
-//! - An alternative in a path becomes a union, and a sequence a join, except within a closure: the standard counts a solution once for each
-//!   path, the evaluator once in all.
-//! - The argument of COUNT is bound before counting. Otherwise an expression that fails for one solution would leave the count unbound.
-//!   `COUNT(DISTINCT *)` ignores variables that stand for blank nodes.
-//! - `SELECT *` returns variables in the order in which the query names them.
-//! - A pattern with a triple term that RDF does not allow, such as one with a literal as its subject, has no rows.
+//! Turns a text into what the engine runs: parses it, and [rewrites](super::rewrite) it, within the limits of its request.
 
-use super::error::QueryError;
-use super::expressions::tree::{children, children_mut};
-use super::prologue::{self, Declared};
-use super::syntax::{below, check, parsed};
-use super::{aliases, columns, graph, scan};
-use oxrdf::{BlankNode, NamedNode, Variable};
-use spargebra::algebra::{
-    AggregateExpression, AggregateFunction, Expression, Function, GraphPattern, OrderExpression,
-    PropertyPathExpression as Path,
-};
-use spargebra::term::{GroundTerm, Term, TermPattern, TriplePattern};
-use std::collections::{BTreeSet, HashMap};
+use super::engine::{Held, Memory};
+use super::meter::Meter;
+use super::rewrite::Rewrite;
+use super::{Limits, QueryError};
+use crate::rdf::convert::check_iri;
+use crate::rdf::prefixes::COMMON;
+use beam_sparql::algebra::{self, Operation};
+use beam_wire::env::Env;
+use beam_wire::message::scope::Dataset;
 
-/// A query that can be evaluated, and a hash of its text, since the parser draws random labels for blank nodes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Query(pub(super) spargebra::Query, pub(super) blake3::Hash);
-
-/// An update that can be planned: its operations, with the base IRI of each part.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Update(pub(super) Vec<spargebra::Update>);
-
-/// Parses a query. `base` is for relative IRIs.
-pub fn parse_query(sparql: &str, base: Option<&str>) -> Result<Query, QueryError> {
-    check(sparql)?;
-    let parser = Declared::new(base).parser()?;
-    let mut query = parsed(
-        sparql,
-        |text| parser.clone().parse_query(text),
-        |query| match query {
-            spargebra::Query::Select { pattern, .. }
-            | spargebra::Query::Construct { pattern, .. }
-            | spargebra::Query::Describe { pattern, .. }
-            | spargebra::Query::Ask { pattern, .. } => aliases::unwrap(pattern),
-        },
-    )?;
-    if let spargebra::Query::Select { pattern, .. } = &mut query
-        && columns::selects_all(sparql)
-    {
-        columns::order(pattern);
-    }
-    match &mut query {
-        spargebra::Query::Select { pattern, .. }
-        | spargebra::Query::Construct { pattern, .. }
-        | spargebra::Query::Describe { pattern, .. }
-        | spargebra::Query::Ask { pattern, .. } => Rewrite::default().pattern(pattern, false)?,
-    }
-    let asked = blake3::hash(format!("{}\n{sparql}", base.unwrap_or_default()).as_bytes());
-    Ok(Query(query, asked))
+/// A query that can be evaluated.
+#[derive(Debug)]
+pub struct Query {
+    pub(super) algebra: algebra::Query,
+    /// Of the text and the base. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
+    pub(super) hash: blake3::Hash,
+    pub(super) footprint: Footprint,
 }
 
-/// Parses an update. `base` is for relative IRIs.
-pub fn parse_update(sparql: &str, base: Option<&str>) -> Result<Update, QueryError> {
-    check(sparql)?;
-    let (mut declared, mut updates, mut labels) = (Declared::new(base), vec![], BTreeSet::new());
-    let starts = prologue::parts(sparql);
-    let ends = starts[1..].iter().copied().chain([sparql.len()]);
-    for (start, end) in starts.iter().copied().zip(ends) {
-        let part = &sparql[start..end];
-        let mut update = parse_part(part, &declared).map_err(|e| below(e, scan::position(sparql, start)))?;
-        let mut rewrite = Rewrite::default();
-        for operation in &mut update.operations {
-            rewrite.operation(operation)?;
-        }
-        if starts.len() > 1 {
-            declared.add(part)?;
-            let own: BTreeSet<String> =
-                update.operations.iter().flat_map(prologue::labels).map(str::to_owned).collect();
-            if let Some(label) = own.intersection(&labels).next() {
-                let message = format!("the blank node _:{label} cannot be shared by several operations");
-                return Err(QueryError::Syntax { message, at: None });
-            }
-            labels.extend(own);
-        }
-        updates.push(update);
-    }
-    Ok(Update(updates))
+/// An update that can be planned.
+#[derive(Debug)]
+pub struct Update {
+    pub(super) operations: Vec<Operation>,
+    pub(super) footprint: Footprint,
 }
 
-fn parse_part(part: &str, declared: &Declared) -> Result<spargebra::Update, QueryError> {
-    use spargebra::GraphUpdateOperation as Operation;
-    let parser = declared.parser()?;
-    parsed(
-        part,
-        |text| parser.clone().parse_update(text),
-        |update| {
-            update.operations.iter_mut().find_map(|operation| match operation {
-                Operation::DeleteInsert { pattern, .. } => aliases::unwrap(pattern),
-                _ => None,
-            })
-        },
-    )
+/// The memory of a parsed text.
+#[derive(Debug)]
+pub struct Footprint {
+    /// They count against the limit of the query that runs it.
+    pub bytes: usize,
+    /// They count against the pool of the node meanwhile, unless they are in a cache.
+    pub held: Option<Held>,
 }
 
-#[derive(Default)]
-struct Rewrite {
-    blanks: HashMap<BlankNode, Variable>,
-    solutions: usize,
+/// SPARQL, and what its request says beside it.
+#[derive(Clone, Copy)]
+pub struct Text<'a> {
+    /// A query or an update.
+    pub sparql: &'a str,
+    /// For relative IRIs.
+    pub base: Option<&'a str>,
+    /// It stands for FROM, or for USING, as in the SPARQL 1.1 Protocol (sections 2.1.4 and 2.2.3).
+    pub dataset: Option<&'a Dataset>,
 }
 
-/// The function that stands for BNODE with an argument. Its second argument is the solution's number.
-pub(super) const NEW_BLANK: &str = "urn:beam:function:new-blank";
-
-impl Rewrite {
-    fn operation(&mut self, operation: &mut spargebra::GraphUpdateOperation) -> Result<(), QueryError> {
-        use spargebra::GraphUpdateOperation as Operation;
-        match operation {
-            Operation::DeleteInsert { pattern, .. } => self.pattern(pattern, false),
-            // LOAD SILENT does nothing when it fails.
-            Operation::Load { source, silent: false, .. } => Err(QueryError::Unsupported(format!(
-                "LOAD {source} is not supported: Beam opens no connections for an update. Load a file with `beam load`"
-            ))),
-            _ => Ok(()),
-        }
+impl<'a> Text<'a> {
+    /// Without a base and a dataset.
+    pub fn new(sparql: &'a str) -> Text<'a> {
+        Text { sparql, base: None, dataset: None }
     }
 
-    /// `named`: whether the pattern is inside of GRAPH.
-    fn pattern(&mut self, pattern: &mut GraphPattern, named: bool) -> Result<(), QueryError> {
-        match pattern {
-            GraphPattern::Bgp { patterns } => {
-                for TriplePattern { subject, object, .. } in &mut *patterns {
-                    self.term(subject);
-                    self.term(object);
-                }
-                if !patterns.iter().all(|t| is_possible(&t.subject) && is_possible(&t.object)) {
-                    *pattern = no_rows(pattern);
-                }
-                Ok(())
-            }
-            GraphPattern::Path { subject, object, .. } if !is_possible(subject) || !is_possible(object) => {
-                *pattern = no_rows(pattern);
-                Ok(())
-            }
-            GraphPattern::Path { subject, path, object } => {
-                self.term(subject);
-                self.term(object);
-                let made = self.path(subject.clone(), path, object.clone())?;
-                *pattern = made;
-                Ok(())
-            }
-            GraphPattern::Join { left, right }
-            | GraphPattern::Union { left, right }
-            | GraphPattern::Minus { left, right } => {
-                self.pattern(left, named)?;
-                self.pattern(right, named)
-            }
-            GraphPattern::LeftJoin { left, right, expression } => {
-                self.pattern(left, named)?;
-                self.pattern(right, named)?;
-                expression.iter_mut().try_for_each(|e| self.expression(e, named))
-            }
-            GraphPattern::Filter { expr, inner } => {
-                self.pattern(inner, named)?;
-                self.expression(expr, named)
-            }
-            GraphPattern::Extend { .. } => self.extends(pattern, named),
-            GraphPattern::Graph { inner, .. } => {
-                self.pattern(inner, true)?;
-                graph::scope(pattern);
-                Ok(())
-            }
-            GraphPattern::OrderBy { inner, expression } => {
-                self.pattern(inner, named)?;
-                expression.iter_mut().try_for_each(|e| match e {
-                    OrderExpression::Asc(e) | OrderExpression::Desc(e) => self.expression(e, named),
-                })
-            }
-            GraphPattern::Project { inner, .. }
-            | GraphPattern::Distinct { inner }
-            | GraphPattern::Reduced { inner }
-            | GraphPattern::Slice { inner, .. } => self.pattern(inner, named),
-            GraphPattern::Group { inner, aggregates, .. } => {
-                if is_nested(aggregates) {
-                    let message = "an aggregate cannot contain another aggregate: use a sub-select for the inner one";
-                    return Err(QueryError::Syntax { message: message.into(), at: None });
-                }
-                self.pattern(inner, named)?;
-                let counts_solutions =
-                    |(_, a): &(_, _)| matches!(a, AggregateExpression::CountSolutions { distinct: true });
-                if !named && aggregates.iter().any(counts_solutions) {
-                    without_blanks(inner);
-                }
-                for (_, aggregate) in aggregates {
-                    if let AggregateExpression::FunctionCall { name, expr, .. } = aggregate {
-                        self.expression(expr, named)?;
-                        if *name == AggregateFunction::Count {
-                            self.bind(expr, inner);
-                        }
-                    }
-                }
-                Ok(())
-            }
-            GraphPattern::Values { .. } => Ok(()),
-            GraphPattern::Service { name, .. } => Err(QueryError::Unsupported(format!(
-                "SERVICE {name} is not supported: Beam opens no connections for a query"
-            ))),
-        }
-    }
-
-    /// Turns alternatives and sequences into unions and joins, which count a solution once for each path.
-    fn path(&mut self, subject: TermPattern, path: &Path, object: TermPattern) -> Result<GraphPattern, QueryError> {
-        Ok(match path {
-            Path::NamedNode(predicate) => {
-                let predicate = predicate.clone().into();
-                GraphPattern::Bgp { patterns: vec![TriplePattern { subject, predicate, object }] }
-            }
-            Path::Reverse(path) => self.path(object, path, subject)?,
-            Path::Alternative(a, b) => GraphPattern::Union {
-                left: Box::new(self.path(subject.clone(), a, object.clone())?),
-                right: Box::new(self.path(subject, b, object)?),
-            },
-            Path::Sequence(a, b) => {
-                let mut middle = TermPattern::BlankNode(BlankNode::default());
-                self.term(&mut middle);
-                GraphPattern::Join {
-                    left: Box::new(self.path(subject, a, middle.clone())?),
-                    right: Box::new(self.path(middle, b, object)?),
-                }
-            }
-            _ => GraphPattern::Path { subject, path: path.clone(), object },
+    /// Parses a query. An error of syntax names the mistake, its place and the remedy.
+    pub async fn query(self, limits: &Limits, env: &Env) -> Result<Query, QueryError> {
+        let (algebra, footprint) = metered(limits, env, |meter| {
+            let mut query =
+                beam_sparql::parse_query(self.sparql, &self.options(meter)).map_err(|e| refusal(e, meter))?;
+            Rewrite::new(meter).pattern(&mut query.pattern)?;
+            query.dataset = self.given_dataset(meter)?.or(query.dataset);
+            Ok(query)
         })
+        .await?;
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(self.base.unwrap_or_default().as_bytes()).update(b"\n").update(self.sparql.as_bytes());
+        Ok(Query { algebra, hash: hasher.finalize(), footprint })
     }
 
-    /// Binds a counted expression to a variable, so that solutions for which it fails aren't counted.
-    fn bind(&mut self, counted: &mut Expression, inner: &mut GraphPattern) {
-        if matches!(counted, Expression::Variable(_)) {
-            return;
-        }
-        let variable = Variable::new_unchecked(format!("_:counted{}", self.solutions));
-        self.solutions += 1;
-        let expression = std::mem::replace(counted, variable.clone().into());
-        *inner = GraphPattern::Extend { inner: Box::new(std::mem::take(inner)), variable, expression };
-    }
-
-    /// A chain of BIND and SELECT expressions, which all see the same solution.
-    fn extends(&mut self, pattern: &mut GraphPattern, named: bool) -> Result<(), QueryError> {
-        let solution = Variable::new_unchecked(format!("_:solution{}", self.solutions));
-        let (mut at, mut numbered) = (pattern, false);
-        while let GraphPattern::Extend { inner, expression, .. } = at {
-            self.expression(expression, named)?;
-            numbered |= number_blanks(expression, &solution);
-            at = inner;
-        }
-        self.pattern(at, named)?;
-        if numbered {
-            self.solutions += 1;
-            let inner = Box::new(std::mem::take(at));
-            let expression = Expression::FunctionCall(Function::BNode, vec![]);
-            *at = GraphPattern::Extend { inner, variable: solution, expression };
-        }
-        Ok(())
-    }
-
-    fn expression(&mut self, expression: &mut Expression, named: bool) -> Result<(), QueryError> {
-        match expression {
-            Expression::Exists(pattern) => self.pattern(pattern, named),
-            _ => children_mut(expression).into_iter().try_for_each(|e| self.expression(e, named)),
-        }
-    }
-
-    /// Gives blank nodes the names of variables.
-    fn term(&mut self, term: &mut TermPattern) {
-        match term {
-            TermPattern::BlankNode(node) => {
-                let next = self.blanks.len() + 1;
-                let name = || Variable::new_unchecked(format!("_:{next}"));
-                *term = self.blanks.entry(node.clone()).or_insert_with(name).clone().into();
+    /// Parses an update, as [`Text::query`] does a query.
+    pub async fn update(self, limits: &Limits, env: &Env) -> Result<Update, QueryError> {
+        let (operations, footprint) = metered(limits, env, |meter| {
+            let update = beam_sparql::parse_update(self.sparql, &self.options(meter)).map_err(|e| refusal(e, meter))?;
+            let mut operations = Vec::with_capacity(update.operations.len());
+            for mut operation in update.operations {
+                self.give_dataset(&mut operation, meter)?;
+                Rewrite::new(meter).operation(operation, &mut operations)?;
             }
-            TermPattern::Triple(triple) => {
-                self.term(&mut triple.subject);
-                self.term(&mut triple.object);
+            Ok(operations)
+        })
+        .await?;
+        Ok(Update { operations, footprint })
+    }
+
+    fn options<'m>(&'m self, meter: &'m Meter<'_>) -> beam_sparql::Options<'m> {
+        beam_sparql::Options { base: self.base, prefixes: &[], suggestions: COMMON, budget: meter }
+    }
+
+    fn give_dataset(&self, operation: &mut Operation, meter: &Meter<'_>) -> Result<(), QueryError> {
+        let conflict = match operation {
+            _ if self.dataset.is_none() => return Ok(()),
+            // With another dataset, MOVE would drop facts that it has not copied.
+            Operation::Transfer { .. } => {
+                "ADD, COPY and MOVE name their own graphs: send them without using-graph-uri and using-named-graph-uri"
             }
-            _ => {}
-        }
+            Operation::Modify(modify) if modify.using.is_some() => {
+                "the update has USING or WITH, and the request names a dataset, too: keep only one"
+            }
+            Operation::Modify(modify) => return self.given_dataset(meter).map(|given| modify.using = given),
+            _ => return Ok(()),
+        };
+        Err(QueryError::Invalid(conflict.into()))
+    }
+
+    fn given_dataset(&self, meter: &Meter<'_>) -> Result<Option<algebra::Dataset>, QueryError> {
+        let Some(dataset) = self.dataset else { return Ok(None) };
+        let graph = |iri: &String| {
+            meter.take(size_of::<String>() + iri.len())?;
+            meter.spend(8 * iri.len())?;
+            check_iri(iri).map_err(QueryError::Invalid)
+        };
+        let graphs = |iris: &[String]| iris.iter().map(graph).collect::<Result<Vec<_>, _>>();
+        Ok(Some(algebra::Dataset { default: graphs(&dataset.default)?, named: Some(graphs(&dataset.named)?) }))
     }
 }
 
-/// Whether one of these aggregates is in the expression of another.
-fn is_nested(aggregates: &[(Variable, AggregateExpression)]) -> bool {
-    aggregates.iter().any(|(_, aggregate)| match aggregate {
-        AggregateExpression::FunctionCall { expr, .. } => aggregates.iter().any(|(result, _)| uses(expr, result)),
-        AggregateExpression::CountSolutions { .. } => false,
-    })
+async fn metered<T>(
+    limits: &Limits,
+    env: &Env,
+    parse: impl FnMut(&Meter<'_>) -> Result<T, QueryError>,
+) -> Result<(T, Footprint), QueryError> {
+    let memory = Memory::new(limits.memory_bytes_max, limits.pool.clone());
+    let mut meter = Meter::new(limits, env, &memory, "the terms and patterns of its text");
+    let parsed = meter.run(parse).await?;
+    Ok((parsed, Footprint { bytes: meter.reserved(), held: Some(meter.into_held()) }))
 }
 
-fn uses(expression: &Expression, variable: &Variable) -> bool {
-    matches!(expression, Expression::Variable(v) if v == variable)
-        || children(expression).into_iter().any(|e| uses(e, variable))
-}
-
-/// Whether RDF allows the term: the subject of a triple term is an IRI or a blank node.
-fn is_possible(term: &TermPattern) -> bool {
-    match term {
-        TermPattern::Triple(triple) => {
-            !matches!(triple.subject, TermPattern::Literal(_) | TermPattern::Triple(_)) && is_possible(&triple.object)
-        }
-        _ => true,
-    }
-}
-
-/// A pattern with the same variables and without rows.
-fn no_rows(pattern: &GraphPattern) -> GraphPattern {
-    let mut variables = vec![];
-    pattern.on_in_scope_variable(|variable| {
-        if !variables.contains(variable) {
-            variables.push(variable.clone());
-        }
-    });
-    GraphPattern::Values { variables, bindings: vec![] }
-}
-
-/// Projects a pattern to the variables that the query can name, so that solutions which differ in nothing else count once.
-fn without_blanks(pattern: &mut GraphPattern) {
-    let mut variables = BTreeSet::new();
-    pattern.on_in_scope_variable(|variable| {
-        if !variable.as_str().starts_with("_:") {
-            variables.insert(variable.clone());
-        }
-    });
-    let inner = Box::new(std::mem::take(pattern));
-    *pattern = GraphPattern::Project { inner, variables: variables.into_iter().collect() };
-}
-
-/// The term, if it contains no variable and no blank node.
-pub(super) fn ground(term: &TermPattern) -> Option<GroundTerm> {
-    Term::try_from(term.clone()).ok()?.try_into().ok()
-}
-
-/// Adds the number of the solution to each BNODE with an argument.
-fn number_blanks(expression: &mut Expression, solution: &Variable) -> bool {
-    let mut numbered = false;
-    for child in children_mut(expression) {
-        numbered |= number_blanks(child, solution);
-    }
-    match expression {
-        Expression::FunctionCall(function @ Function::BNode, arguments) if arguments.len() == 1 => {
-            *function = Function::Custom(NamedNode::new_unchecked(NEW_BLANK));
-            arguments.push(solution.clone().into());
-            true
-        }
-        _ => numbered,
-    }
-}
-
-/// Whether a path may have length zero.
-pub(super) fn may_be_empty(path: &Path) -> bool {
-    match path {
-        Path::NamedNode(_) | Path::NegatedPropertySet(_) => false,
-        Path::ZeroOrMore(_) | Path::ZeroOrOne(_) => true,
-        Path::Reverse(p) | Path::OneOrMore(p) => may_be_empty(p),
-        Path::Sequence(a, b) => may_be_empty(a) && may_be_empty(b),
-        Path::Alternative(a, b) => may_be_empty(a) || may_be_empty(b),
-    }
+fn refusal(error: beam_sparql::Error, meter: &Meter<'_>) -> QueryError {
+    if error == beam_sparql::Error::Stopped { meter.refusal() } else { error.into() }
 }

@@ -2,7 +2,8 @@
 
 use super::answer::Answer;
 use super::testing::{Memory, answer, answer_within, env, rows, run};
-use super::{Limits, QueryError, parse_query, parse_update, plan_update};
+use super::testing::{parse_query, parse_update};
+use super::{Limits, QueryError, plan_update};
 use beam_wire::Term;
 use oxrdfio::{RdfFormat, RdfParser};
 use std::sync::atomic::Ordering::Relaxed;

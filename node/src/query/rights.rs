@@ -130,8 +130,9 @@ impl Source for Restricted<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::query::testing::parse_update;
     use crate::query::testing::{Memory, env, run};
-    use crate::query::{Limits, parse_update, plan_update};
+    use crate::query::{Limits, plan_update};
     use oxrdf::{Literal, NamedNode, Quad};
 
     /// Large graphs are cleared by name and copied as streams, without the restricted source.

@@ -2,8 +2,8 @@
 
 use super::answer::evaluate;
 use super::engine::{Event, Options, Remote, execute};
-use super::testing::{Memory, answer, answer_within, env, rows, run};
-use super::{Changes, Found, Limits, QueryError, Source, effect_of, parse_query, parse_update, plan_update};
+use super::testing::{Memory, answer, answer_within, env, parse_query, parse_update, rows, run};
+use super::{Changes, Found, Limits, QueryError, Source, effect_of, plan_update};
 use crate::rdf::read::Quad;
 use beam_wire::command::{AccessPath, READS_MAX};
 use beam_wire::error::{CallError, Code};
@@ -110,6 +110,20 @@ fn each_solution_counts_as_often_as_there_are_ways_to_it() {
     assert_eq!(one("SELECT (COUNT(DISTINCT *) AS ?n) { ?s :p/:q ?o }"), number(1));
     let made = ask(&source, "CONSTRUCT { ?s :addr ?b . ?b ?p ?o } WHERE { ?s :addr ?b . ?b ?p ?o }");
     assert_eq!(made.len(), 3, "{made:#?}");
+}
+
+#[test]
+fn a_star_shows_columns_as_written() {
+    for (query, expected) in [
+        ("select distinct*{ ?z :a ?b } LIMIT 1", "z b"),
+        ("SELECT * { ?z :p ?y OPTIONAL { ?y :q ?a } MINUS { ?z :r ?hidden } BIND(1 AS ?b) }", "z y a b"),
+        ("SELECT * { GRAPH ?g { ?z :p/:q [ :r ?a ] } FILTER EXISTS { ?hidden :p 1 } }", "g z a"),
+        ("SELECT * { ?r ?q <<( ?z ?y <<( ?x ?b ?a )>> )>> { SELECT ?w ?r { ?w ?hidden ?r } } }", "r q z y x b a w"),
+    ] {
+        let query = parse_query(&format!("{PREFIX}{query}"), None).unwrap();
+        let names: Vec<&str> = query.algebra.pattern.projected().iter().map(|variable| variable.as_str()).collect();
+        assert_eq!(names.join(" "), expected);
+    }
 }
 
 #[test]
@@ -309,10 +323,14 @@ fn each_operation_has_the_prefixes_and_the_base_before_it() {
 }
 
 #[test]
-fn triple_terms_are_no_subjects() {
+fn triple_terms_are_subjects_only_of_patterns_without_rows() {
+    for pattern in
+        ["?s ?p <<( <<( :a :b :c )>> :p [] )>>", "<< <<( :a :b :c )>> :p :o >> ?p ?o", "<<( ?a ?b ?c )>> ?p ?o"]
+    {
+        assert_eq!(ask(&people(), &format!("SELECT * {{ {pattern} }}")), [""; 0]);
+    }
     for wrong in [
-        "SELECT * { ?s ?p <<( <<( :a :b :c )>> :p :o )>> }",
-        "SELECT * { << <<( :a :b :c )>> :p :o >> ?p ?o }",
+        "SELECT * { VALUES ?t { <<( <<( :a :b :c )>> :p :o )>> } }",
         "SELECT (<<( <<( :a :b :c )>> :p :o )>> AS ?t) {}",
     ] {
         let error = parse_query(&format!("{PREFIX}{wrong}"), None).unwrap_err();
@@ -445,6 +463,12 @@ fn clearing_reads_what_it_removes() {
     assert_eq!(one.reads, reads(&[AccessPath::Graph(id("g"))]));
     let default = plan(&source, "CLEAR DEFAULT").unwrap();
     assert_eq!((default.deletes.len(), default.reads), (7, reads(&[AccessPath::Graph(TermId::DEFAULT_GRAPH)])));
+    assert!(matches!(plan(&source, "CREATE GRAPH :g"), Err(QueryError::Invalid(_))));
+    assert!(matches!(
+        plan(&source, "INSERT DATA { GRAPH :h { :a :p 1 } } ; CREATE GRAPH :h"),
+        Err(QueryError::Invalid(_))
+    ));
+    assert!(plan(&source, "CREATE SILENT GRAPH :g ; DROP GRAPH :g ; CREATE GRAPH :g").is_ok());
     let all = plan(&source, "CREATE GRAPH :new ; CLEAR ALL ; INSERT DATA { :a :p 1 }").unwrap();
     assert_eq!((all.deletes.len(), all.reads), (8, reads(&[AccessPath::Everything])));
     assert_eq!(short(&all.inserts), [":a :p 1"]);

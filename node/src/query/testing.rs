@@ -3,18 +3,19 @@
 use super::answer::Answer;
 use super::engine::Options;
 use super::source::{BATCH_MAX, Found, Source};
-use super::{Limits, Query, QueryError, Reads, STACK_BYTES, parse_query, parse_update, plan_update};
+use super::{Limits, Query, QueryError, Reads, STACK_BYTES, Text, Update, plan_update};
 use crate::rdf::convert::{from_quad, to_oxrdf, to_quad};
 use beam_wire::env::{Dns, DnsError, Env, SrvAnswer};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::message::api::Shape;
 use beam_wire::{Term, TermId};
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use oxrdf::{Dataset, Quad};
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, LazyLock};
 
 /// A result.
 pub type Table = (Shape, Vec<Vec<Option<oxrdf::Term>>>);
@@ -39,6 +40,8 @@ pub struct Memory {
     pub terms: AtomicU64,
     /// The number of look-ups without a bound subject, predicate or object.
     pub scans: AtomicU64,
+    /// Replaces that of [`Options`].
+    pub join_steps_max: Option<usize>,
 }
 
 impl Memory {
@@ -58,11 +61,15 @@ impl Memory {
 
 impl Database for Memory {
     fn replace(&mut self, dataset: &Dataset) {
-        *self = Memory::new(dataset.iter().map(|quad| quad.into_owned()));
+        *self =
+            Memory { join_steps_max: self.join_steps_max, ..Memory::new(dataset.iter().map(|quad| quad.into_owned())) };
     }
 
     fn query(&self, text: &str, base: Option<&str>) -> Result<Table, String> {
-        let found = parse_query(text, base).and_then(|query| answer(&query, self)).map_err(|e| e.to_string())?;
+        let mut options = Options { reads: Some(Reads::default()), ..Options::new(&env(), Limits::default()) };
+        options.join_steps_max = self.join_steps_max.unwrap_or(options.join_steps_max);
+        let query = parse_query(text, base).map_err(|e| e.to_string())?;
+        let found = run(super::answer::evaluate(&query, self, options)).map_err(|e| e.to_string())?;
         Ok((found.shape, convert(&found.rows)))
     }
 
@@ -110,6 +117,8 @@ impl Dns for NoDns {
     }
 }
 
+static ENV: LazyLock<Env> = LazyLock::new(env);
+
 /// A real `Env` without a network.
 pub fn env() -> Env {
     Env::real(Arc::new(NoDns))
@@ -148,13 +157,17 @@ pub fn convert(rows: &[Vec<Option<Term>>]) -> Vec<Vec<Option<oxrdf::Term>>> {
     rows.iter().map(|row| row.iter().map(term).collect()).collect()
 }
 
-/// Parses and evaluates on a thread with the stack of a worker.
-pub fn on_a_small_stack(query: String) {
-    let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
-    let run = move || {
-        if let Ok(query) = super::parse_query(&query, None) {
-            answer(&query, &Memory::new([])).map(drop).unwrap_or_default();
-        }
-    };
-    thread.spawn(run).expect("a thread").join().expect("no overflow");
+/// Parses a query with the default limits, under which parsing never pauses.
+pub fn parse_query(sparql: &str, base: Option<&str>) -> Result<Query, QueryError> {
+    Text { base, ..Text::new(sparql) }.query(&Limits::default(), &ENV).now_or_never().expect("it does not pause")
+}
+
+/// As [`parse_query`].
+pub fn parse_update(sparql: &str, base: Option<&str>) -> Result<Update, QueryError> {
+    Text { base, ..Text::new(sparql) }.update(&Limits::default(), &ENV).now_or_never().expect("it does not pause")
+}
+
+/// Runs on a thread with the stack that nodes give their queries.
+pub fn on_a_query_thread(work: impl FnOnce() + Send + 'static) {
+    std::thread::Builder::new().stack_size(STACK_BYTES).spawn(work).expect("a thread").join().expect("it succeeds");
 }

@@ -7,42 +7,45 @@
 //! Blank nodes of an INSERT template are new in every solution, those of INSERT DATA in every update;
 //! their labels are drawn here, before the log, so that every view stores the same.
 //!
-//! Graphs exist while they contain facts: CREATE does nothing, DROP equals CLEAR, and neither fails if a graph exists or not.
+//! Graphs exist while they contain facts: CREATE changes nothing and fails if its graph has facts; DROP equals CLEAR, and never fails.
 //!
 //! Changes that do not fit into one entry of the log are [`Large`]. A large graph is then cleared by its name, and an operation that maps
 //! facts one by one is left to the caller ([`FactMap`]), who reads them as a stream. A small graph is cleared fact by fact, so that only
 //! transactions that have read these facts are in conflict with it.
 
 mod fact_map;
+mod template;
 
 pub use fact_map::FactMap;
 
 use super::Limits;
 use super::answer::{Answer, evaluate};
-use super::engine::Options;
+use super::engine::{Memory, Options};
 use super::error::QueryError;
+use super::meter::Meter;
 pub use super::overlay::Changes as Planned;
-use super::overlay::Overlay;
-use super::parse::{Query, Update};
+use super::overlay::{FACT_BYTES, INDEXED_BYTES, Overlay};
+use super::parse::{Footprint, Query, Update};
 use super::reads::Reads;
 use super::rights::{graph_name, only};
 use super::source::Source;
-use crate::rdf::convert::from_oxrdf;
 use crate::rdf::read::Quad;
+use beam_sparql::algebra::{self, Form, Graphs, Modify, Operation, Quads};
 use beam_wire::command::{FactRef, Transact};
 use beam_wire::env::Env;
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
 use beam_wire::{Term, TermId};
-use oxrdf::Variable;
-use spargebra::GraphUpdateOperation as Operation;
-use spargebra::algebra::{GraphPattern, GraphTarget};
-use spargebra::term::{
-    GraphName, GraphNamePattern, GroundQuadPattern, GroundTermPattern, NamedNodePattern, QuadPattern, TermPattern,
-};
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use oxrdf::NamedNode;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use template::{Blanks, Row, bytes_of};
 
-/// A triple from a template, and its graph.
-type Made = ([Term; 3], Option<Term>);
+/// The work of adding a fact to the changes, and of planning an operation, in nanoseconds.
+const FACT_STEPS: usize = 500;
+const OPERATION_STEPS: usize = 20_000;
+
+/// Facts that are larger together, each with copies of its terms, are [`Large`] changes, which have each term once.
+const QUADS_BYTES_MAX: usize = 32 << 20;
 
 /// The changes of an update.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -80,10 +83,7 @@ impl Large {
 impl Update {
     /// Whether planning reads the source. INSERT DATA and DELETE DATA don't.
     pub fn needs_read(&self) -> bool {
-        let reads = |operation: &Operation| {
-            matches!(operation, Operation::DeleteInsert { .. } | Operation::Clear { .. } | Operation::Drop { .. })
-        };
-        self.0.iter().flat_map(|part| &part.operations).any(reads)
+        self.operations.iter().any(reads)
     }
 }
 
@@ -96,7 +96,11 @@ pub async fn plan_update(
 ) -> Result<Changes, QueryError> {
     let source = &limits.rights.restrict(source);
     let plan = async {
+        let memory = Memory::new(limits.memory_bytes_max, limits.pool.clone());
+        memory.include(update.footprint.bytes);
         let mut plan = Plan {
+            meter: Meter::new(&limits, env, &memory, "its changes"),
+            memory,
             source,
             limits: &limits,
             env,
@@ -117,6 +121,9 @@ struct Plan<'p> {
     source: &'p dyn Source,
     limits: &'p Limits,
     env: &'p Env,
+    memory: Arc<Memory>,
+    /// It has reserved the memory of `planned`.
+    meter: Meter<'p>,
     planned: Planned,
     /// See [`Large::maps`].
     maps: Vec<(FactMap, usize)>,
@@ -125,18 +132,20 @@ struct Plan<'p> {
 
 impl Plan<'_> {
     async fn update(&mut self, update: &Update) -> Result<(), QueryError> {
-        let mut data_blanks = HashMap::new();
-        for part in &update.0 {
-            for operation in &part.operations {
-                if !self.maps.is_empty() && !self.is_independent(operation) {
-                    return Err(QueryError::TooLarge {
-                        what: "an operation changes many facts, and a later one may depend on them".into(),
-                        advice: "send them as separate updates",
-                    });
-                }
-                self.operation(operation, part, &mut data_blanks).await?;
-                self.planned.within(self.limits.facts_max)?;
+        let mut data_blanks = Blanks::new();
+        for operation in &update.operations {
+            if !self.maps.is_empty() && !self.is_independent(operation) {
+                return Err(QueryError::TooLarge {
+                    what: "an operation changes many facts, and a later one may depend on them".into(),
+                    advice: "send them as separate updates",
+                });
             }
+            self.meter.prepare_for(OPERATION_STEPS).await?;
+            if reads(operation) && self.planned.index.is_none() && !self.planned.inserts.is_empty() {
+                self.build_index().await?;
+            }
+            self.operation(operation, &mut data_blanks).await?;
+            self.planned.within(self.limits.facts_max)?;
         }
         self.planned.deletes.iter().chain(&self.planned.inserts).try_for_each(|fact| self.check_write(only(fact.graph)))
     }
@@ -152,89 +161,128 @@ impl Plan<'_> {
         }))
     }
 
-    async fn operation(
+    async fn operation<'u>(
         &mut self,
-        operation: &Operation,
-        part: &spargebra::Update,
-        data_blanks: &mut HashMap<String, Term>,
+        operation: &'u Operation,
+        data_blanks: &mut Blanks<'u>,
     ) -> Result<(), QueryError> {
         match operation {
-            Operation::InsertData { data } => {
-                for quad in data {
-                    let subject = self.fresh(&quad.subject.clone().into(), data_blanks);
-                    let predicate = to_wire(&quad.predicate.clone().into());
-                    let object = self.fresh(&quad.object, data_blanks);
-                    let fact = self.fact(subject, predicate, object, graph(&quad.graph_name));
-                    self.planned.insert(fact);
+            Operation::InsertData(data) => {
+                let facts = self.fill(data, &HashMap::new(), &[], data_blanks).await?;
+                self.change(facts, Planned::insert).await
+            }
+            Operation::DeleteData(data) => {
+                let facts = self.fill(data, &HashMap::new(), &[], data_blanks).await?;
+                self.change(facts, Planned::delete).await
+            }
+            Operation::Modify(modify) => {
+                match FactMap::of(modify).filter(|(map, _)| map.is_within(&self.limits.rights)) {
+                    Some((map, terms)) => {
+                        terms.into_iter().try_for_each(|term| keep(&mut self.planned, &self.meter, term).map(drop))?;
+                        match map.clears() {
+                            Some(graphs) => self.clear(graphs).await,
+                            None => self.map_facts(map).await,
+                        }
+                    }
+                    None => self.modify(modify).await,
                 }
             }
-            Operation::DeleteData { data } => {
-                for quad in data {
-                    let [subject, predicate, object] = [
-                        to_wire(&quad.subject.clone().into()),
-                        to_wire(&quad.predicate.clone().into()),
-                        to_wire(&oxrdf::Term::from(quad.object.clone())),
-                    ];
-                    let fact = self.fact(subject, predicate, object, graph(&quad.graph_name));
-                    self.planned.delete(fact);
-                }
-            }
-            Operation::DeleteInsert { delete, insert, using: None, pattern }
-                if let Some(map) = FactMap::of(delete, insert, pattern, &mut self.planned)
-                    && map.is_within(&self.limits.rights) =>
-            {
-                match map.clears() {
-                    Some(graphs) => self.clear(graphs).await?,
-                    None => self.map_facts(map).await?,
-                }
-            }
-            Operation::DeleteInsert { delete, insert, using, pattern } => {
-                let base_iri = part.base_iri.clone();
-                let variables = template_variables(delete, insert);
-                let inner = Box::new((**pattern).clone());
-                let pattern = GraphPattern::Project { inner, variables: variables.clone() };
-                let select = spargebra::Query::Select { dataset: using.clone(), pattern, base_iri };
-                self.delete_insert(select, &variables, delete, insert).await?;
-            }
-            Operation::Clear { graph, .. } | Operation::Drop { graph, .. } => self.clear(graphs_of(graph)).await?,
+            Operation::Clear(graphs) => self.clear(graphs_of(graphs)).await,
+            Operation::Create { silent: false, graph } => self.create(graph).await,
             // LOAD without SILENT was refused when the update was read.
-            Operation::Create { .. } | Operation::Load { .. } => {}
+            Operation::Create { .. } | Operation::Load { .. } => Ok(()),
+            Operation::Transfer { .. } => unreachable!("it has been rewritten"),
+        }
+    }
+
+    async fn build_index(&mut self) -> Result<(), QueryError> {
+        self.meter.take(self.planned.inserts.len() * INDEXED_BYTES)?;
+        let inserted: Vec<Fact> = self.planned.inserts.iter().copied().collect();
+        for facts in inserted.chunks(super::BATCH_MAX) {
+            self.meter.prepare_for(3 * FACT_STEPS * facts.len()).await?;
+            self.planned.add_to_index(facts);
         }
         Ok(())
     }
 
-    async fn delete_insert(
+    /// The facts of a template for one row. Their terms are kept.
+    async fn fill<'u>(
         &mut self,
-        select: spargebra::Query,
-        variables: &[Variable],
-        delete: &[GroundQuadPattern],
-        insert: &[QuadPattern],
-    ) -> Result<(), QueryError> {
+        template: &'u [Quads],
+        columns: &HashMap<&oxrdf::Variable, usize>,
+        values: &[Option<Term>],
+        blanks: &mut Blanks<'u>,
+    ) -> Result<Vec<Fact>, QueryError> {
+        let (env, planned) = (self.env, &mut self.planned);
+        let mut facts = Vec::new();
+        for Quads { graph, triples } in template {
+            let graph = match graph {
+                Some(name) => {
+                    let term = self.meter.transient(|meter| Row { columns, values, env, meter }.graph(name)).await?;
+                    let Some(term) = term else { continue };
+                    keep(planned, &self.meter, term)?
+                }
+                None => TermId::DEFAULT_GRAPH,
+            };
+            for triple in triples {
+                let terms =
+                    self.meter.transient(|meter| Row { columns, values, env, meter }.triple(triple, blanks)).await?;
+                let Some([subject, predicate, object]) = terms else { continue };
+                let mut id = |term| keep(planned, &self.meter, term);
+                facts.push(Fact { subject: id(subject)?, predicate: id(predicate)?, object: id(object)?, graph });
+                self.meter.take(FACT_BYTES)?;
+            }
+        }
+        Ok(facts)
+    }
+
+    /// Inserts or deletes facts, whose own memory has been reserved.
+    async fn change(&mut self, facts: Vec<Fact>, change: fn(&mut Planned, Fact)) -> Result<(), QueryError> {
+        for facts in facts.chunks(super::BATCH_MAX) {
+            self.meter.prepare_for(FACT_STEPS * facts.len()).await?;
+            let before = self.planned.inserts.len();
+            facts.iter().for_each(|fact| change(&mut self.planned, *fact));
+            if self.planned.index.is_some() {
+                self.meter.take(self.planned.inserts.len().saturating_sub(before) * INDEXED_BYTES)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn modify(&mut self, modify: &Modify) -> Result<(), QueryError> {
+        let variables = template::variables(modify.delete.iter().chain(&modify.insert));
+        let columns: HashMap<_, _> = variables.iter().copied().zip(0..).collect();
+        let pattern =
+            algebra::Pattern::Project(Box::new(modify.pattern.clone()), variables.into_iter().cloned().collect());
+        let algebra =
+            algebra::Query { form: Form::Select, dataset: modify.using.clone(), pattern, base: modify.base.clone() };
+        let footprint = Footprint { bytes: self.memory.used(), held: None };
+        let query = Query { algebra, hash: blake3::hash(&[]), footprint };
         let overlay = Overlay::new(self.source, &self.planned);
         let options =
             Options { reads: Some(std::mem::take(&mut self.reads)), ..Options::new(self.env, self.limits.clone()) };
-        let Answer { rows, reads, .. } = evaluate(&Query(select, blake3::hash(&[])), &overlay, options).await?;
+        let Answer { rows, reads, .. } = evaluate(&query, &overlay, options).await?;
         self.reads = reads;
         // Every solution's deletes come before any solution's inserts.
         let mut inserts = vec![];
-        for row in &rows {
-            let row = Row { variables, values: row };
-            for quad in delete {
-                if let Some(([s, p, o], g)) = row.fill(quad) {
-                    let fact = self.fact(s, p, o, g);
-                    self.planned.delete(fact);
-                }
-            }
-            let mut blanks = HashMap::new();
-            for quad in insert {
-                if let Some(([s, p, o], g)) = self.fill(&row, quad, &mut blanks) {
-                    inserts.push(self.fact(s, p, o, g));
-                }
-            }
+        for row in rows {
+            let deletes = self.fill(&modify.delete, &columns, &row, &mut Blanks::new()).await?;
+            self.change(deletes, Planned::delete).await?;
+            inserts.extend(self.fill(&modify.insert, &columns, &row, &mut Blanks::new()).await?);
             self.planned.within(self.limits.facts_max.saturating_sub(inserts.len()))?;
         }
-        inserts.into_iter().for_each(|fact| self.planned.insert(fact));
-        Ok(())
+        self.change(inserts, Planned::insert).await
+    }
+
+    /// Fails if the graph has a fact (SPARQL 1.1 Update, 3.2.1).
+    async fn create(&mut self, graph: &NamedNode) -> Result<(), QueryError> {
+        let pattern = Pattern { subject: None, predicate: None, object: None, graph: named(graph) };
+        self.reads.record(&pattern);
+        if Overlay::new(self.source, &self.planned).lookup(vec![pattern], 1).await?.facts.is_empty() {
+            return Ok(());
+        }
+        let advice = "write CREATE SILENT GRAPH to go on in that case. Nothing was changed";
+        Err(QueryError::Invalid(format!("the graph <{:.200}> exists already: {advice}", graph.as_str())))
     }
 
     async fn clear(&mut self, graphs: In) -> Result<(), QueryError> {
@@ -250,7 +298,8 @@ impl Plan<'_> {
         match self.look_up(pattern).await? {
             Some(facts) => {
                 self.reads.record(&pattern);
-                facts.into_iter().for_each(|fact| self.planned.delete(fact));
+                self.meter.take(facts.len() * FACT_BYTES)?;
+                self.change(facts, Planned::delete).await?;
             }
             // This needs no read set: whatever the graph holds then is deleted.
             None => self.planned.clear(graph),
@@ -263,10 +312,11 @@ impl Plan<'_> {
         let (facts, streamed) = match self.look_up(map.pattern).await? {
             Some(facts) => (facts, false),
             // The caller reads the facts of the source. Those that earlier operations have inserted are here.
-            None => (self.planned.inserts.iter().filter(|fact| map.pattern.matches(fact)).copied().collect(), true),
+            None => (self.planned.inserted(map.pattern).collect(), true),
         };
-        facts.iter().flat_map(|fact| map.deletes(fact)).for_each(|fact| self.planned.delete(fact));
-        facts.iter().flat_map(|fact| map.inserts(fact)).for_each(|fact| self.planned.insert(fact));
+        self.meter.take(facts.len() * map.changes() * FACT_BYTES)?;
+        self.change(facts.iter().flat_map(|fact| map.deletes(fact)).collect(), Planned::delete).await?;
+        self.change(facts.iter().flat_map(|fact| map.inserts(fact)).collect(), Planned::insert).await?;
         if streamed {
             self.maps.push((map, self.planned.clears.len()));
         }
@@ -289,70 +339,36 @@ impl Plan<'_> {
 
     /// Whether an operation neither reads nor changes what the maps insert.
     fn is_independent(&self, operation: &Operation) -> bool {
-        match operation {
-            Operation::Clear { graph, .. } | Operation::Drop { graph, .. } => {
-                let graphs = graphs_of(graph);
-                self.maps.iter().all(|(map, _)| !map.inserts_into(&graphs))
-            }
-            Operation::Create { .. } => true,
-            _ => false,
-        }
-    }
-
-    fn fact(&mut self, subject: Term, predicate: Term, object: Term, graph: Option<Term>) -> Fact {
-        let graph = graph.map_or(TermId::DEFAULT_GRAPH, |g| self.planned.id(g));
-        let [subject, predicate, object] = [subject, predicate, object].map(|t| self.planned.id(t));
-        Fact { subject, predicate, object, graph }
-    }
-
-    /// The term, with a new label for each blank node.
-    fn fresh(&self, term: &oxrdf::Term, blanks: &mut HashMap<String, Term>) -> Term {
-        match term {
-            oxrdf::Term::BlankNode(n) => self.blank(n.as_str(), blanks),
-            oxrdf::Term::Triple(t) => {
-                let subject = self.fresh(&t.subject.clone().into(), blanks);
-                let object = self.fresh(&t.object, blanks);
-                Term::Triple(Box::new([subject, to_wire(&t.predicate.clone().into()), object]))
-            }
-            term => to_wire(term),
-        }
-    }
-
-    fn blank(&self, label: &str, blanks: &mut HashMap<String, Term>) -> Term {
-        let new = || Term::Blank(format!("b{:032x}", self.env.random_u128()));
-        blanks.entry(label.to_owned()).or_insert_with(new).clone()
-    }
-
-    /// A fact of an INSERT template; `None` if a variable is unbound or has a term that isn't allowed in its place.
-    fn fill(&self, row: &Row<'_>, quad: &QuadPattern, blanks: &mut HashMap<String, Term>) -> Option<Made> {
-        let subject = self.term(row, &quad.subject, blanks)?;
-        let object = self.term(row, &quad.object, blanks)?;
-        let predicate = row.predicate(&quad.predicate)?;
-        Some(([node(subject)?, predicate, object], row.graph(&quad.graph_name)?))
-    }
-
-    fn term(&self, row: &Row<'_>, term: &TermPattern, blanks: &mut HashMap<String, Term>) -> Option<Term> {
-        match term {
-            TermPattern::NamedNode(n) => Some(to_wire(&n.clone().into())),
-            TermPattern::Literal(l) => Some(to_wire(&l.clone().into())),
-            TermPattern::BlankNode(n) => Some(self.blank(n.as_str(), blanks)),
-            TermPattern::Variable(v) => row.get(v).cloned(),
-            TermPattern::Triple(t) => {
-                let subject = node(self.term(row, &t.subject, blanks)?)?;
-                let object = self.term(row, &t.object, blanks)?;
-                Some(Term::Triple(Box::new([subject, row.predicate(&t.predicate)?, object])))
-            }
-        }
+        let graphs = match operation {
+            Operation::Clear(graphs) => graphs_of(graphs),
+            Operation::Create { silent: true, .. } => return true,
+            Operation::Create { graph, .. } => named(graph),
+            _ => return false,
+        };
+        self.maps.iter().all(|(map, _)| !map.inserts_into(&graphs))
     }
 
     async fn finish(mut self) -> Result<Changes, QueryError> {
-        let (reads, facts) = (self.reads.hashes(), self.planned.deletes.len() + self.planned.inserts.len());
+        let reads = self.reads.hashes();
+        self.planned.index = None;
+        let facts = self.planned.deletes.len() + self.planned.inserts.len();
         let too_many = self.limits.entry_facts_max.is_some_and(|max| facts > max);
-        if too_many || !self.maps.is_empty() || !self.planned.clears.is_empty() {
+        let mut is_large = too_many || !self.maps.is_empty() || !self.planned.clears.is_empty();
+        if !is_large {
+            self.fetch_terms().await?;
+            let bytes = self.quads_bytes();
+            let is_too_much = bytes > QUADS_BYTES_MAX || !self.memory.can_spare(bytes);
+            is_large = is_too_much && self.limits.entry_facts_max.is_some();
+            if !is_large {
+                self.meter.take(bytes)?;
+                // The caller encodes them, too.
+                self.meter.prepare_for(4 * bytes).await?;
+            }
+        }
+        if is_large {
             let large = Some(Large { planned: self.planned, maps: self.maps });
             return Ok(Changes { large, reads, ..Changes::default() });
         }
-        self.fetch_terms().await?;
         let terms = &self.planned.terms;
         let text = |id: TermId| terms.get(&id).cloned().or_else(|| id.inline()).expect("every changed term is known");
         let quad = |fact: &Fact| Quad {
@@ -367,6 +383,13 @@ impl Plan<'_> {
         })
     }
 
+    /// The memory of the changes, if each fact has copies of its terms.
+    fn quads_bytes(&self) -> usize {
+        let facts = self.planned.deletes.iter().chain(&self.planned.inserts);
+        let term = |id: TermId| size_of::<Term>() + self.planned.terms.get(&id).map_or(0, bytes_of);
+        facts.flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph]).map(term).sum()
+    }
+
     /// Fetches the terms of facts that were read by their ids only.
     async fn fetch_terms(&mut self) -> Result<(), QueryError> {
         let facts = self.planned.deletes.iter().chain(&self.planned.inserts);
@@ -379,122 +402,38 @@ impl Plan<'_> {
             if fetched.len() < batch.len() {
                 return Err(QueryError::term_missing());
             }
+            self.meter.take(fetched.iter().map(|(_, term)| bytes_of(term)).sum())?;
             self.planned.terms.extend(fetched);
         }
         Ok(())
     }
 }
 
-/// One solution of a WHERE.
-struct Row<'r> {
-    variables: &'r [Variable],
-    values: &'r [Option<Term>],
+/// Keeps a term with the changes, and returns its id.
+fn keep(planned: &mut Planned, meter: &Meter<'_>, term: Term) -> Result<TermId, QueryError> {
+    let bytes = size_of::<(TermId, Term)>() + bytes_of(&term);
+    let before = planned.terms.len();
+    let id = planned.id(term);
+    if planned.terms.len() > before {
+        meter.take(bytes)?;
+    }
+    Ok(id)
 }
 
-impl Row<'_> {
-    fn get(&self, variable: &Variable) -> Option<&Term> {
-        let i = self.variables.iter().position(|v| v == variable)?;
-        self.values.get(i)?.as_ref()
-    }
-
-    fn predicate(&self, predicate: &NamedNodePattern) -> Option<Term> {
-        match predicate {
-            NamedNodePattern::NamedNode(n) => Some(to_wire(&n.clone().into())),
-            NamedNodePattern::Variable(v) => self.get(v).filter(|t| matches!(t, Term::Iri(_))).cloned(),
-        }
-    }
-
-    fn graph(&self, graph: &GraphNamePattern) -> Option<Option<Term>> {
-        Some(match graph {
-            GraphNamePattern::DefaultGraph => None,
-            GraphNamePattern::NamedNode(n) => Some(to_wire(&n.clone().into())),
-            GraphNamePattern::Variable(v) => Some(node(self.get(v)?.clone())?),
-        })
-    }
-
-    /// A fact of a DELETE template; `None` as above.
-    fn fill(&self, quad: &GroundQuadPattern) -> Option<Made> {
-        let subject = node(self.term(&quad.subject)?)?;
-        Some(([subject, self.predicate(&quad.predicate)?, self.term(&quad.object)?], self.graph(&quad.graph_name)?))
-    }
-
-    fn term(&self, term: &GroundTermPattern) -> Option<Term> {
-        match term {
-            GroundTermPattern::NamedNode(n) => Some(to_wire(&n.clone().into())),
-            GroundTermPattern::Literal(l) => Some(to_wire(&l.clone().into())),
-            GroundTermPattern::Variable(v) => self.get(v).cloned(),
-            GroundTermPattern::Triple(t) => {
-                let parts = [node(self.term(&t.subject)?)?, self.predicate(&t.predicate)?, self.term(&t.object)?];
-                Some(Term::Triple(Box::new(parts)))
-            }
-        }
-    }
+/// Whether an operation depends on the facts before it.
+fn reads(operation: &Operation) -> bool {
+    matches!(operation, Operation::Modify(_) | Operation::Clear(_) | Operation::Create { silent: false, .. })
 }
 
-/// The term, if it may be a subject or a graph.
-fn node(term: Term) -> Option<Term> {
-    matches!(term, Term::Iri(_) | Term::Blank(_)).then_some(term)
+fn named(graph: &NamedNode) -> In {
+    In::Named(TermId::of(&Term::Iri(graph.as_str().into())))
 }
 
-/// A term of the update. Its nesting was checked before parsing.
-fn to_wire(term: &oxrdf::Term) -> Term {
-    from_oxrdf(term.clone()).expect("brackets nest less deep than terms may")
-}
-
-fn graph(graph: &GraphName) -> Option<Term> {
-    match graph {
-        GraphName::DefaultGraph => None,
-        GraphName::NamedNode(n) => Some(to_wire(&n.clone().into())),
-    }
-}
-
-fn graphs_of(target: &GraphTarget) -> In {
-    match target {
-        GraphTarget::NamedNode(n) => In::Named(TermId::of(&to_wire(&n.clone().into()))),
-        GraphTarget::DefaultGraph => In::Default,
-        GraphTarget::NamedGraphs => In::AnyNamed,
-        GraphTarget::AllGraphs => In::Any,
-    }
-}
-
-/// The variables of the templates, each once.
-fn template_variables(delete: &[GroundQuadPattern], insert: &[QuadPattern]) -> Vec<Variable> {
-    let mut found = BTreeMap::new();
-    let mut add = |v: &Variable| drop(found.insert(v.as_str().to_owned(), v.clone()));
-    let graph = |g: &GraphNamePattern, add: &mut dyn FnMut(&Variable)| {
-        if let GraphNamePattern::Variable(v) = g {
-            add(v);
-        }
-    };
-    for quad in delete {
-        in_term(&quad.subject.clone().into(), &mut add);
-        in_predicate(&quad.predicate, &mut add);
-        in_term(&quad.object.clone().into(), &mut add);
-        graph(&quad.graph_name, &mut add);
-    }
-    for quad in insert {
-        in_term(&quad.subject, &mut add);
-        in_predicate(&quad.predicate, &mut add);
-        in_term(&quad.object, &mut add);
-        graph(&quad.graph_name, &mut add);
-    }
-    found.into_values().collect()
-}
-
-fn in_predicate(predicate: &NamedNodePattern, add: &mut dyn FnMut(&Variable)) {
-    if let NamedNodePattern::Variable(v) = predicate {
-        add(v);
-    }
-}
-
-fn in_term(term: &TermPattern, add: &mut dyn FnMut(&Variable)) {
-    match term {
-        TermPattern::Variable(v) => add(v),
-        TermPattern::Triple(t) => {
-            in_term(&t.subject, add);
-            in_predicate(&t.predicate, add);
-            in_term(&t.object, add);
-        }
-        _ => {}
+fn graphs_of(graphs: &Graphs) -> In {
+    match graphs {
+        Graphs::One(graph) => named(graph),
+        Graphs::Default => In::Default,
+        Graphs::Named => In::AnyNamed,
+        Graphs::All => In::Any,
     }
 }

@@ -1,10 +1,11 @@
-//! The W3C's tests of SPARQL 1.1 and 1.2: syntax, query evaluation, update evaluation and result formats.
+//! The W3C's tests of SPARQL 1.0, 1.1 and 1.2: syntax, query evaluation, update evaluation and result formats.
 //!
-//! The suites aren't part of the repository. `BEAM_W3C` names their folder. If they are missing, the test prints that and is skipped.
+//! The suites aren't part of the repository. `BEAM_W3C` names their folder, beside which `w3c-more` may have further ones. If they are
+//! missing, the test prints that and is skipped; with `CI=true` it fails.
 
+use super::QueryError;
 use super::cluster::Cluster;
-use super::testing::{Database, Memory};
-use super::{QueryError, parse_query, parse_update};
+use super::testing::{Database, Memory, parse_query, parse_update};
 use beam_wire::message::api::Shape;
 use oxrdf::dataset::CanonicalizationAlgorithm;
 use oxrdf::vocab::rdf;
@@ -14,15 +15,8 @@ use sparesults::{QueryResultsFormat, QueryResultsParser, SliceQueryResultsParser
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// Tests that do not pass, and why.
-const EXPECTED: &[(&str, &str)] = &[
-    ("syntax-triple-terms-positive/compound-tripleterm-subject", TRIPLE_AS_SUBJECT),
-    ("syntax-triple-terms-positive/nested-tripleterm-02", TRIPLE_AS_SUBJECT),
-    ("syntax-triple-terms-positive/subject-tripleterm", TRIPLE_AS_SUBJECT),
-    ("syntax-triple-terms-negative/tripleterm-subject-06", "the parser accepts it; it is an error of evaluation"),
-];
-
-const TRIPLE_AS_SUBJECT: &str = "the parser refuses a triple term as a subject, which no fact has";
+/// Groups of features that Beam does not have.
+const OTHER_GROUPS: [&str; 2] = ["entailment", "service"];
 
 /// Tests that don't apply to a query engine.
 const OTHER_KINDS: [&str; 3] = ["ProtocolTest", "GraphStoreProtocolTest", "ServiceDescriptionTest"];
@@ -212,7 +206,7 @@ fn query_test(database: &mut dyn Database, manifest: &Manifest, test: &Term) -> 
     let query = parse_query(&text, Some(base.as_str())).map_err(|e| e.to_string())?;
     let mut data = dataset(manifest, &action, qt);
     // Graphs that only FROM names are there as well.
-    for graph in query.0.dataset().iter().flat_map(|d| d.default.iter().chain(d.named.iter().flatten())) {
+    for graph in query.algebra.dataset.iter().flat_map(|d| d.default.iter().chain(d.named.iter().flatten())) {
         let path = manifest.path(&graph.clone().into());
         for quad in read(&path, graph.as_str(), graph.clone().into()) {
             data.insert(&own_labels(quad, 1_000_000));
@@ -344,9 +338,11 @@ fn w3c_suites_pass_on_clusters() {
 fn run_suites(database: &mut dyn Database) {
     let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/w3c");
     let root = std::env::var_os("BEAM_W3C").map_or_else(beside, PathBuf::from);
-    let suites: Vec<PathBuf> =
-        ["sparql11", "sparql12"].iter().map(|suite| root.join(suite)).filter(|suite| suite.is_dir()).collect();
+    let roots = [root.clone(), root.with_file_name("w3c-more")];
+    let suites = roots.iter().flat_map(|root| ["sparql10", "sparql11", "sparql12"].map(|suite| root.join(suite)));
+    let suites: Vec<PathBuf> = suites.filter(|suite| suite.is_dir()).collect();
     if suites.is_empty() {
+        assert!(std::env::var("CI").as_deref() != Ok("true"), "there are no W3C suites at {}", root.display());
         eprintln!("skipped: there are no W3C suites at {}", root.display());
         return;
     }
@@ -354,6 +350,7 @@ fn run_suites(database: &mut dyn Database) {
     let (mut failures, mut others) = (vec![], 0);
     let mut folders: Vec<PathBuf> =
         suites.iter().flat_map(|suite| std::fs::read_dir(suite).unwrap()).map(|e| e.unwrap().path()).collect();
+    folders.retain(|folder| !OTHER_GROUPS.iter().any(|group| folder.ends_with(group)));
     folders.sort();
     for folder in folders {
         let name = folder.file_name().unwrap().to_str().unwrap().to_owned();
@@ -361,8 +358,13 @@ fn run_suites(database: &mut dyn Database) {
         let quads = read(&folder.join("manifest.ttl"), &base, GraphName::DefaultGraph);
         let graph = quads.into_iter().map(oxrdf::Triple::from).collect();
         let manifest = Manifest { graph, root: folder.parent().unwrap().to_owned() };
-        let here = Term::from(NamedNode::new_unchecked(base));
-        let tests = manifest.one(&here, &mf("entries")).map(|list| manifest.list(list)).unwrap_or_default();
+        let lists = manifest
+            .graph
+            .triples_for_predicate(&mf("entries"))
+            .map(|triple| triple.object.into_owned())
+            .collect::<Vec<_>>();
+        let tests: Vec<Term> = lists.into_iter().flat_map(|list| manifest.list(list)).collect();
+        assert!(!tests.is_empty() || name.ends_with("protocol"), "{} has no tests", folder.display());
         for test in tests {
             let Some(Term::NamedNode(kind)) = manifest.one(&test, &rdf::TYPE.into_owned()) else { continue };
             let kind = kind.as_str().rsplit('#').next().unwrap().to_owned();
@@ -382,20 +384,14 @@ fn run_suites(database: &mut dyn Database) {
                 Term::NamedNode(n) => format!("{name}/{}", n.as_str().rsplit('#').next().unwrap()),
                 t => format!("{name}/{t}"),
             };
-            let expected = EXPECTED.iter().any(|(test, _)| *test == label);
             match result {
-                Ok(()) if expected => failures.push(format!("{label} passes, and is not expected to")),
                 Ok(()) => count.0 += 1,
-                Err(_) if expected => {}
                 Err(e) => failures.push(format!("{label}: {e}")),
             }
         }
     }
     for (group, (passed, all)) in &counts {
         eprintln!("w3c {group}: {passed} of {all} pass");
-    }
-    for (test, reason) in EXPECTED {
-        eprintln!("w3c {test} is expected to fail: {reason}");
     }
     eprintln!("w3c: {others} tests of protocols are not for a query engine");
     assert!(failures.is_empty(), "{} fail:\n{}", failures.len(), failures.join("\n\n"));

@@ -1,23 +1,18 @@
-//! SPARQL as people write and save it: blanks from editors and web pages are accepted, and mistakes are explained. On the command line,
-//! common prefixes need no declaration ([`Written`]).
+//! SPARQL as people write and save it. On the command line, common prefixes need no declaration ([`Written`]).
 
-use super::diagnosis::{self, Report, Request, explain, token};
 use super::error::QueryError;
-use super::guard;
-use super::parse::{self, Query, Update};
-use crate::rdf::prefixes::Prefixes;
-use std::borrow::Cow;
+use crate::rdf::prefixes::{COMMON, Prefixes};
 
-/// Parses a query. `base` is for relative IRIs. An error of syntax names the mistake, its place and the remedy.
-pub fn parse_query(sparql: &str, base: Option<&str>) -> Result<Query, QueryError> {
-    let text = tidy(sparql);
-    parse::parse_query(&text, base).map_err(|e| explain(&text, Request::Query, &[], base.is_some(), e))
-}
+/// Results are written with so many of a text's prefixes at most: each IRI is compared with all of them.
+const PREFIXES_MAX: usize = 1000;
 
-/// Parses an update, as [`parse_query`] does a query.
-pub fn parse_update(sparql: &str, base: Option<&str>) -> Result<Update, QueryError> {
-    let text = tidy(sparql);
-    parse::parse_update(&text, base).map_err(|e| explain(&text, Request::Update, &[], base.is_some(), e))
+/// What a text should be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Request {
+    /// SELECT, ASK, CONSTRUCT or DESCRIBE.
+    Query,
+    /// A sequence of operations.
+    Update,
 }
 
 /// Text in UTF-8, or in UTF-16 with a byte order mark, as Windows saves it. Otherwise the number of the line that isn't text.
@@ -38,33 +33,6 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, usize> {
     }
 }
 
-/// The text without a byte order mark, and with plain spaces for the blanks that SPARQL doesn't know, such as no-break spaces. Strings,
-/// IRIs and comments stay as they are, and so do lines and columns.
-fn tidy(text: &str) -> Cow<'_, str> {
-    let text = text.strip_prefix('\u{FEFF}').unwrap_or(text);
-    if !text.contains(is_odd_blank) {
-        return text.into();
-    }
-    let (mut tidied, mut at) = (String::with_capacity(text.len()), 0);
-    while let Some(c) = text[at..].chars().next() {
-        let end_of_line = || text[at..].find(['\n', '\r']).map_or(text.len(), |length| at + length);
-        let end = match c {
-            '#' => end_of_line(),
-            // What can't be read is reported by the parser.
-            '"' | '\'' | '<' => token(text, at).map_or_else(|_| end_of_line(), |token| token.end()),
-            c => at + c.len_utf8(),
-        };
-        tidied += if is_odd_blank(c) { " " } else { &text[at..end] };
-        at = end;
-    }
-    tidied.into()
-}
-
-fn is_odd_blank(c: char) -> bool {
-    let is_other = |c| matches!(c, '\u{0B}' | '\u{0C}' | '\u{200B}' | '\u{2060}' | '\u{FEFF}');
-    is_other(c) || c.is_whitespace() && !c.is_ascii()
-}
-
 /// A query or an update of someone who need not declare some prefixes.
 pub struct Written<'k> {
     text: String,
@@ -80,17 +48,12 @@ pub struct Written<'k> {
 impl<'k> Written<'k> {
     /// Finds the prefixes that a text declares, and those of `known` that it uses without a declaration.
     pub fn new(text: &str, request: Request, known: &'k Prefixes) -> Written<'k> {
-        let text = tidy(text).into_owned();
-        // A text that nests too deep is refused before anybody reads it.
-        let unread = || Report { ended_early: true, ..Report::default() };
-        let report = guard::check(&text).map_or_else(|_| unread(), |()| diagnosis::read(&text, request, &[], false));
-        let declares = |name: &str| report.prefixes.iter().any(|(declared, _)| *declared == name);
-        // After a mistake, the rest of the text is unknown.
-        let lacks = |name: &str| !declares(name) && (report.ended_early || report.undeclared.contains(&name));
-        let lacking = known.iter().filter(|(name, _)| lacks(name));
+        let text = text.strip_prefix('\u{FEFF}').unwrap_or(text).to_owned();
+        let used = beam_sparql::prefix_use(&text);
+        let lacking = known.iter().filter(|(name, _)| used.undeclared.contains(name));
         let declarations = lacking.map(|(name, iri)| format!("PREFIX {name}: <{iri}> ")).collect();
         let mut prefixes = known.clone();
-        report.prefixes.iter().for_each(|(name, iri)| prefixes.declare(name, iri));
+        used.declared.iter().take(PREFIXES_MAX).for_each(|(name, iri)| prefixes.declare(name, iri));
         Written { request, known, declarations, prefixes, text }
     }
 
@@ -106,22 +69,20 @@ impl<'k> Written<'k> {
 
     /// Why the text is not valid, with places as its author sees them; none if this release finds nothing wrong.
     pub fn mistake(&self) -> Option<QueryError> {
-        let complete = self.complete();
-        let mut error = match self.request {
-            Request::Query => parse::parse_query(&complete, None).err(),
-            Request::Update => parse::parse_update(&complete, None).err(),
-        }?;
-        if let QueryError::Syntax { at: Some((1, column)), .. } = &mut error {
-            *column = column.saturating_sub(self.declarations.chars().count()).max(1);
-        }
         let known: Vec<(&str, &str)> = self.known.iter().collect();
-        Some(explain(&self.text, self.request, &known, false, error))
+        let options = beam_sparql::Options { prefixes: &known, suggestions: COMMON, ..Default::default() };
+        let error = match self.request {
+            Request::Query => beam_sparql::parse_query(&self.text, &options).err(),
+            Request::Update => beam_sparql::parse_update(&self.text, &options).err(),
+        };
+        error.map(Into::into)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::query::testing::{parse_query, parse_update};
 
     #[test]
     fn files_of_other_encodings_are_read_or_refused_with_the_line() {
@@ -137,9 +98,8 @@ mod tests {
     #[test]
     fn blanks_of_editors_are_accepted() {
         let text = "\u{FEFF}SELECT\u{A0}* {\u{3000}?s ?p 'a\u{A0}b' # \u{A0}\n\u{200B}}";
-        assert_eq!(tidy(text), "SELECT * { ?s ?p 'a\u{A0}b' # \u{A0}\n }");
-        assert!(matches!(tidy("\u{FEFF}ASK {}"), Cow::Borrowed("ASK {}")));
-        assert_eq!(parse_query(text, None).map(drop), Ok(()));
+        let plain = parse_query("SELECT * { ?s ?p 'a\u{A0}b' }", None).unwrap();
+        assert_eq!(parse_query(text, None).unwrap().algebra, plain.algebra);
         assert_eq!(parse_update("\u{FEFF}INSERT DATA\u{A0}{}", None).map(drop), Ok(()));
     }
 

@@ -1,6 +1,6 @@
 //! Prefixes that everybody knows, and IRIs written with them.
 
-/// The most used prefixes of prefix.cc, with their namespaces. The command line knows them without a declaration. If two stand for the
+/// The most used prefixes of prefix.cc and those of functions, with their namespaces. The command line knows them without a declaration. If two stand for the
 /// same namespace, results are written with the first.
 pub const COMMON: &[(&str, &str)] = &[
     ("rdf", "http://www.w3.org/1999/02/22-rdf-syntax-ns#"),
@@ -34,6 +34,9 @@ pub const COMMON: &[(&str, &str)] = &[
     ("wd", "http://www.wikidata.org/entity/"),
     ("wdt", "http://www.wikidata.org/prop/direct/"),
     ("wikibase", "http://wikiba.se/ontology#"),
+    ("fn", "http://www.w3.org/2005/xpath-functions#"),
+    ("math", "http://www.w3.org/2005/xpath-functions/math#"),
+    ("afn", "http://jena.apache.org/ARQ/function#"),
 ];
 
 /// Prefixes that are known without a declaration, or with which IRIs are written for people. Names are unique.
@@ -77,7 +80,7 @@ fn is_local(text: &str) -> bool {
 
 /// Whether a name in SPARQL and Turtle may begin with this character (`PN_CHARS_BASE`). Full-width punctuation is left out: it is typed by
 /// mistake.
-pub fn is_letter(c: char) -> bool {
+fn is_letter(c: char) -> bool {
     match c {
         '\u{FF01}'..='\u{FF0F}' | '\u{FF1A}'..='\u{FF20}' | '\u{FF3B}'..='\u{FF40}' | '\u{FF5B}'..='\u{FF65}' => false,
         'A'..='Z' | 'a'..='z' | '\u{C0}'..='\u{D6}' | '\u{D8}'..='\u{F6}' | '\u{F8}'..='\u{2FF}' => true,
@@ -88,7 +91,7 @@ pub fn is_letter(c: char) -> bool {
 }
 
 /// Whether a name may contain this character (`PN_CHARS`). A name may also contain dots, but not end with one.
-pub fn is_name_char(c: char) -> bool {
+fn is_name_char(c: char) -> bool {
     let inside = |c| matches!(c, '-' | '_' | '0'..='9' | '\u{B7}' | '\u{300}'..='\u{36F}' | '\u{203F}'..='\u{2040}');
     inside(c) || is_letter(c)
 }

@@ -112,7 +112,10 @@ fn messages_do_not_depend_on_the_runtime() {
 
 /// The product's sources, without test-only files.
 fn product() -> Vec<(String, String)> {
-    let files = ["wire/src", "certs/src", "client/src", "segments/src", "node/src"].into_iter().flat_map(sources);
+    let files =
+        ["wire/src", "certs/src", "client/src", "segments/src", "node/src", "node/functions/src", "node/sparql/src"]
+            .into_iter()
+            .flat_map(sources);
     files.filter(|(name, _)| !name.contains("/tests") && !name.ends_with("/testing.rs")).collect()
 }
 
@@ -159,7 +162,7 @@ fn clock_and_chance_come_from_env() {
 #[test]
 fn only_rdf_and_query_use_oxigraph_crates() {
     let words = ["oxrdf", "oxttl", "oxrdfio", "spargebra", "spareval", "sparesults"];
-    let excused = ["node/src/rdf", "node/src/query"];
+    let excused = ["node/src/rdf", "node/src/query", "node/functions", "node/sparql"];
     assert_none("only rdf and query use the oxigraph crates", violations(&product(), &words, &excused));
 }
 

@@ -221,6 +221,12 @@ impl Env {
         if self.is_simulated() { f() } else { tasks::blocking(f).await }
     }
 
+    /// As [`Env::blocking`], for a future that computes for long between its pauses. If the result is dropped, so is the future at its
+    /// next pause.
+    pub async fn on_thread<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
+        if self.is_simulated() { work.await } else { tasks::on_thread(work).await }
+    }
+
     /// As [`Env::blocking`], on a low-priority thread, for background work. The process does not wait for it at exit.
     pub async fn blocking_aside<T: Send + 'static>(&self, f: impl FnOnce() -> T + Send + 'static) -> T {
         if self.is_simulated() { f() } else { tasks::blocking_aside(f).await }

@@ -270,6 +270,20 @@ pub(super) async fn blocking<T: Send + 'static>(f: impl FnOnce() -> T + Send + '
     ended(tokio::task::spawn_blocking(f)).await
 }
 
+/// See [`Env::on_thread`](super::Env::on_thread).
+pub(super) async fn on_thread<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
+    let (_waiting, abandoned) = tokio::sync::oneshot::channel::<()>();
+    let unless_abandoned = async move {
+        tokio::select! {
+            biased;
+            _ = abandoned => None,
+            outcome = work => Some(outcome),
+        }
+    };
+    let runtime = tokio::runtime::Handle::current();
+    blocking(move || runtime.block_on(unless_abandoned)).await.expect("this future is still waiting")
+}
+
 /// Starts a thread, for work that has to be more punctual than a task.
 pub(super) fn thread(name: &str, f: impl FnOnce() + Send + 'static) -> std::io::Result<()> {
     std::thread::Builder::new().name(name.to_owned()).spawn(f).map(drop)

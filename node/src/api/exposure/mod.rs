@@ -14,6 +14,7 @@ pub(super) use inquire::limit;
 
 use crate::api::ApiRole;
 use crate::quarantine::{Work, query_text};
+use crate::query::Control;
 use beam_wire::env::Env;
 use beam_wire::message::contain::{ClaimReply, ClientClaim, Involvement, QueryText, nodes_lost};
 use beam_wire::quic::{Directory, Incoming, PeerInfo, Peers, TraceContext};
@@ -55,6 +56,7 @@ pub(super) struct Origin {
     client: Arc<PeerInfo>,
     trace: TraceContext,
     pub deadline: Instant,
+    control: Control,
 }
 
 /// One request, and the views that it has reached.
@@ -90,8 +92,8 @@ impl Requests {
 }
 
 impl Origin {
-    pub fn of(call: &Incoming, deadline: Instant) -> Origin {
-        Origin { client: call.peer.clone(), trace: call.trace, deadline }
+    pub fn of(call: &Incoming, deadline: Instant, control: Control) -> Origin {
+        Origin { client: call.peer.clone(), trace: call.trace, deadline, control }
     }
 }
 
@@ -121,7 +123,7 @@ impl ApiRole {
 
     /// The work of this node on a request, if it parses and evaluates the text itself.
     pub(super) fn work(&self, exposure: &Exposure) -> Work {
-        self.guard.running.begin(exposure.origin.trace.trace, exposure.query.clone(), None)
+        self.guard.running.begin(exposure.origin.trace.trace, exposure.query.clone(), None, exposure.control().clone())
     }
 
     /// A request has been evaluated to its end, which speaks for its text.
@@ -132,6 +134,11 @@ impl ApiRole {
 }
 
 impl Exposure {
+    /// Stops its evaluation on this node.
+    pub fn control(&self) -> &Control {
+        &self.origin.control
+    }
+
     /// Waits for a place for a call to a view. `shares` tells whether the call may share one now.
     ///
     /// # Errors
@@ -193,7 +200,7 @@ impl Exposure {
 
     /// Asks the client whether these views may run the request, and tells it of those that were lost.
     async fn claim(&self, running: Vec<Name>) -> Result<bool, CallError> {
-        let Origin { client, trace: TraceContext { trace, span }, deadline } = &self.origin;
+        let Origin { client, trace: TraceContext { trace, span }, deadline, .. } = &self.origin;
         let claim = ClientClaim { trace: *trace, span: *span, running, lost: self.places().lost().to_vec() };
         // Without its client, the request is about to be dropped.
         let Some(client) = self.requests.peers.connection_of(client) else { return Ok(false) };

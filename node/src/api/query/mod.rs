@@ -12,7 +12,7 @@ use crate::api::fanout::Tally;
 use crate::api::lookup::Lookups;
 use crate::quarantine::Work;
 use crate::query::engine::{Event, Options, Remote, execute};
-use crate::query::{Limits, Query, QueryError, Reads, Rights, parse_cached};
+use crate::query::{Limits, QueryError, Reads, Rights, Text};
 use crate::remote::view::{RemoteViews, Views};
 use async_fn_stream::try_fn_stream;
 use beam_wire::message::Call;
@@ -23,7 +23,6 @@ use beam_wire::quic::Handle;
 use beam_wire::{CallError, Position, Version};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::pin::pin;
-use std::sync::Arc;
 use tokio::time::Instant;
 
 /// The calls with which a query is made.
@@ -92,8 +91,8 @@ impl Asked {
         Asked { sparql: sparql.into(), base_iri: base_iri.map(Into::into), position, scope, wanted, reads: C::READS }
     }
 
-    fn parse(&self) -> Result<Arc<Query>, QueryError> {
-        parse_cached(&self.sparql, self.base_iri.as_deref(), self.scope.dataset.as_ref())
+    fn text(&self) -> Text<'_> {
+        Text { sparql: &self.sparql, base: self.base_iri.as_deref(), dataset: self.scope.dataset.as_ref() }
     }
 }
 
@@ -106,7 +105,7 @@ impl ApiRole {
     pub(super) async fn query<C: Answered>(&self, mut call: Handle<C>, origin: Origin) -> Result<(), CallError> {
         let (asked, deadline) = (Asked::new(&call.request, Wanted::Result), origin.deadline);
         let exposure = self.expose(origin, &asked.sparql).await?;
-        let entry = self.queries.enter(&call.peer.hello.name, &asked.sparql);
+        let entry = self.queries.enter(&call.peer.hello.name, &asked.sparql, exposure.control());
         let mut events = self.events(asked, &exposure, deadline);
         let answering = async {
             while let Some((event, version, [requests, hedges])) = events.try_next().await? {
@@ -131,7 +130,7 @@ impl ApiRole {
         let asked = Asked::new(&call.request.query, if call.request.analyze { Wanted::Analysis } else { Wanted::Plan });
         let deadline = origin.deadline;
         let exposure = self.expose(origin, &asked.sparql).await?;
-        let entry = self.queries.enter(&call.peer.hello.name, &asked.sparql);
+        let entry = self.queries.enter(&call.peer.hello.name, &asked.sparql, exposure.control());
         let mut events = self.events(asked, &exposure, deadline);
         let answering = async {
             while let Some((Event::End(summary), version, _)) = events.try_next().await? {
@@ -181,8 +180,9 @@ impl ApiRole {
     fn evaluate<'a>(&'a self, asked: Asked, is_whole: bool, exposure: &'a Exposure, deadline: Instant) -> Events<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             exposure.set_evaluating(true);
-            let (parsed, limits) =
-                ((!is_whole).then(|| asked.parse()).transpose()?, self.limits(&asked.scope, deadline)?);
+            let limits = self.limits(&asked.scope, exposure, deadline)?;
+            let parsed =
+                if is_whole { None } else { Some(Box::pin(asked.text().cached_query(&limits, &self.env)).await?) };
             let Asked { sparql, base_iri, position, scope, wanted, reads } = asked;
             // The version comes first: calls that wait for the log hold no slot.
             exposure.set_evaluating(false);
@@ -240,9 +240,10 @@ impl ApiRole {
     }
 
     /// What a query may use until its deadline.
-    pub(super) fn limits(&self, scope: &Scope, deadline: Instant) -> Result<Limits, CallError> {
+    pub(super) fn limits(&self, scope: &Scope, exposure: &Exposure, deadline: Instant) -> Result<Limits, CallError> {
         let own = &self.options.limits;
         let memory_bytes_max = scope.memory_bytes.unwrap_or(u64::MAX).min(own.memory_bytes_max as u64) as usize;
-        Ok(Limits { deadline: Some(deadline), memory_bytes_max, rights: Rights::of(scope)?, ..own.clone() })
+        let control = exposure.control().clone();
+        Ok(Limits { deadline: Some(deadline), memory_bytes_max, rights: Rights::of(scope)?, control, ..own.clone() })
     }
 }

@@ -1,5 +1,6 @@
 //! The queries that run on an api node, and the slowest recent ones.
 
+use crate::query::Control;
 use beam_wire::env::Env;
 use beam_wire::message::query::QueryRecord;
 use beam_wire::{CallError, Code, Name};
@@ -32,6 +33,8 @@ struct Running {
     since: Instant,
     /// Dropping it cancels the query.
     alive: Option<oneshot::Sender<()>>,
+    /// Ends a step that is too long to notice that.
+    control: Control,
 }
 
 /// A query until it ends.
@@ -47,11 +50,13 @@ impl Registry {
         Registry { env: env.clone(), state: Mutex::default() }
     }
 
-    pub fn enter(&self, client: &Name, sparql: &str) -> Entry<'_> {
+    pub fn enter(&self, client: &Name, sparql: &str, control: &Control) -> Entry<'_> {
         let (id, (alive, cancelled)) = (self.env.random_u64(), oneshot::channel());
         let sparql = if sparql.len() <= TEXT_MAX { sparql.into() } else { sparql.chars().take(TEXT_MAX).collect() };
         let record = QueryRecord { id, client: client.clone(), sparql, time: Duration::ZERO, outcome: None };
-        self.state().running.insert(id, Running { record, since: self.env.now(), alive: Some(alive) });
+        self.state()
+            .running
+            .insert(id, Running { record, since: self.env.now(), alive: Some(alive), control: control.clone() });
         Entry { registry: self, id, cancelled, outcome: "abandoned" }
     }
 
@@ -66,6 +71,7 @@ impl Registry {
         let mut state = self.state();
         let running = state.running.get_mut(&id)?;
         running.alive = None;
+        running.control.stop();
         Some(running.at(self.env.now()))
     }
 
@@ -83,17 +89,19 @@ impl Running {
 impl Entry<'_> {
     /// Runs the query until it ends or is cancelled.
     pub async fn run(mut self, query: impl Future<Output = Result<(), CallError>>) -> Result<(), CallError> {
-        tokio::select! {
+        let result = tokio::select! {
             biased;
-            _ = &mut self.cancelled => {
-                self.outcome = "cancelled";
-                Err(CallError::never(Code::Rejected, "an administrator has cancelled the query"))
-            }
-            result = query => {
-                self.outcome = result.as_ref().map_or_else(|error| error.code.as_str(), |()| "ok");
-                result
-            }
-        }
+            _ = &mut self.cancelled => None,
+            result = query => Some(result),
+        };
+        // A long step that was stopped fails before the cancellation is seen here.
+        let mut is_cancelled = || self.cancelled.try_recv() != Err(oneshot::error::TryRecvError::Empty);
+        let Some(result) = result.filter(|result| result.is_ok() || !is_cancelled()) else {
+            self.outcome = "cancelled";
+            return Err(CallError::never(Code::Rejected, "an administrator has cancelled the query"));
+        };
+        self.outcome = result.as_ref().map_or_else(|error| error.code.as_str(), |()| "ok");
+        result
     }
 }
 

@@ -4,36 +4,11 @@ use super::commands::COMMANDS;
 use crate::query::words;
 use crate::rdf::prefixes::Prefixes;
 
-/// Keywords within the parts of a statement.
-const OTHERS: [&str; 21] = [
-    "ALL",
-    "AS",
-    "ASC",
-    "BY",
-    "DATA",
-    "DEFAULT",
-    "DESC",
-    "DISTINCT",
-    "EXISTS",
-    "FROM",
-    "IN",
-    "INTO",
-    "NAMED",
-    "NOT",
-    "REDUCED",
-    "SEPARATOR",
-    "SILENT",
-    "TO",
-    "UNDEF",
-    "USING",
-    "WHERE",
-];
-
 fn keywords() -> impl Iterator<Item = &'static str> {
-    let functions = words::FUNCTIONS.iter().map(|(name, ..)| *name);
+    let functions = words::functions();
     let statements = words::QUERIES.into_iter().chain(words::UPDATES).chain(words::PROLOGUE);
     let patterns = words::PATTERNS.into_iter().chain(words::MODIFIERS).chain(words::AGGREGATES);
-    statements.chain(patterns).chain(functions).chain(OTHERS)
+    statements.chain(patterns).chain(functions).chain(words::WITHIN)
 }
 
 /// What the end of a text can be completed to, and where the completed word begins.

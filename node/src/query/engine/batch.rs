@@ -20,6 +20,17 @@ pub const KEY: Var = 1;
 /// The size to which batches grow. Tests cross it with few facts.
 pub const BATCH_ROWS: usize = if cfg!(test) { 16 } else { 16_384 };
 
+/// A batch of very many columns has fewer rows, so that it stays within 16 MiB.
+const CELLS_MAX: usize = 256 * 16_384;
+
+/// So many columns are searched one by one.
+const FEW_COLUMNS: usize = 8;
+
+/// The rows to which a batch of so many columns grows.
+pub fn rows_for(columns: usize) -> usize {
+    (CELLS_MAX / columns.max(1)).clamp(1, BATCH_ROWS)
+}
+
 /// Batches, none of them empty.
 pub type Rows<'a> = BoxStream<'a, Result<Batch>>;
 
@@ -27,6 +38,7 @@ pub type Rows<'a> = BoxStream<'a, Result<Batch>>;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Batch {
     pub len: usize,
+    /// In the order of their variables.
     pub columns: Vec<(Var, Vec<Id>)>,
 }
 
@@ -36,6 +48,12 @@ impl Batch {
         Batch { len, columns: Vec::new() }
     }
 
+    /// Rows with these columns, which may have any order.
+    pub fn of_columns(len: usize, mut columns: Vec<(Var, Vec<Id>)>) -> Batch {
+        columns.sort_unstable_by_key(|(var, _)| *var);
+        Batch { len, columns }
+    }
+
     /// Whether joining it changes nothing.
     pub fn is_unit(&self) -> bool {
         self.len == 1 && self.columns.is_empty()
@@ -43,7 +61,15 @@ impl Batch {
 
     #[inline]
     pub fn get(&self, var: Var) -> Option<&[Id]> {
-        self.columns.iter().find(|(own, _)| *own == var).map(|(_, column)| &column[..])
+        if self.columns.len() <= FEW_COLUMNS {
+            return self.columns.iter().find(|(own, _)| *own == var).map(|(_, column)| &column[..]);
+        }
+        self.position(var).ok().map(|position| &self.columns[position].1[..])
+    }
+
+    /// Where the column of a variable is, or where it belongs.
+    fn position(&self, var: Var) -> std::result::Result<usize, usize> {
+        self.columns.binary_search_by_key(&var, |(own, _)| *own)
     }
 
     pub fn column(&self, var: Var) -> Cow<'_, [Id]> {
@@ -63,15 +89,22 @@ impl Batch {
     /// Adds a column that it does not have.
     pub fn with(mut self, var: Var, column: Vec<Id>) -> Batch {
         debug_assert!(column.len() == self.len && self.get(var).is_none());
-        self.columns.push((var, column));
+        let (Ok(position) | Err(position)) = self.position(var);
+        self.columns.insert(position, (var, column));
+        self
+    }
+
+    /// Adds the columns of as many rows, which bind other variables.
+    pub fn beside(mut self, other: Batch) -> Batch {
+        self.columns.extend(other.columns);
+        self.columns.sort_by_key(|(var, _)| *var);
         self
     }
 
     /// Binds a variable, and drops the rows in which it has another value already.
     pub fn bind(mut self, var: Var, values: Vec<Id>) -> Batch {
-        let Some((_, column)) = self.columns.iter_mut().find(|(own, _)| *own == var) else {
-            return self.with(var, values);
-        };
+        let Ok(position) = self.position(var) else { return self.with(var, values) };
+        let (_, column) = &mut self.columns[position];
         let agrees = |(old, new): (&mut Id, Id)| {
             let agrees = *old == new || *old == UNBOUND || new == UNBOUND;
             *old = new.min(*old);
@@ -92,7 +125,7 @@ impl Batch {
     }
 
     pub fn bytes(&self) -> usize {
-        self.len * self.columns.len() * size_of::<Id>()
+        self.len * self.columns.len() * size_of::<Id>() + size_of_val(&*self.columns)
     }
 
     /// Some rows, in any order, and any number of times.
@@ -101,9 +134,14 @@ impl Batch {
     }
 
     pub fn gather_only(&self, rows: &[u32], vars: &Bits) -> Batch {
-        let columns = self.columns.iter().filter(|(var, _)| vars.contains(*var));
-        let columns = columns.map(|(var, column)| (*var, rows.iter().map(|row| column[*row as usize]).collect()));
-        Batch { len: rows.len(), columns: columns.collect() }
+        let gathered = |var: Var, column: &[Id]| (var, rows.iter().map(|row| column[*row as usize]).collect());
+        let columns = if self.columns.len() <= FEW_COLUMNS || vars.iter().nth(FEW_COLUMNS).is_some() {
+            let wanted = self.columns.iter().filter(|(var, _)| vars.contains(*var));
+            wanted.map(|(var, column)| gathered(*var, column)).collect()
+        } else {
+            vars.iter().filter_map(|var| Some(gathered(var, self.get(var)?))).collect()
+        };
+        Batch { len: rows.len(), columns }
     }
 
     pub fn rows_where(&self, mut is_wanted: impl FnMut(usize) -> bool) -> Vec<u32> {
@@ -132,9 +170,9 @@ impl Batch {
             return *self = other;
         }
         for (var, column) in other.columns {
-            match self.columns.iter_mut().find(|(own, _)| *own == var) {
-                Some((_, own)) => own.extend(column),
-                None => self.columns.push((var, [vec![UNBOUND; self.len], column].concat())),
+            match self.position(var) {
+                Ok(position) => self.columns[position].1.extend(column),
+                Err(position) => self.columns.insert(position, (var, [vec![UNBOUND; self.len], column].concat())),
             }
         }
         self.len += other.len;
@@ -160,11 +198,16 @@ impl Batch {
 
     /// Its rows, in batches of the usual size at most.
     pub fn into_rows<'a>(self) -> Rows<'a> {
-        if (1..=BATCH_ROWS).contains(&self.len) {
+        self.into_rows_of(BATCH_ROWS)
+    }
+
+    /// Its rows, in batches of this size at most.
+    pub fn into_rows_of<'a>(self, rows: usize) -> Rows<'a> {
+        if (1..=rows).contains(&self.len) {
             return stream::iter([Ok(self)]).boxed();
         }
-        let starts = (0..self.len).step_by(BATCH_ROWS);
-        stream::iter(starts.map(move |start| Ok(self.slice(start..self.len.min(start + BATCH_ROWS))))).boxed()
+        let starts = (0..self.len).step_by(rows);
+        stream::iter(starts.map(move |start| Ok(self.slice(start..self.len.min(start + rows))))).boxed()
     }
 }
 
@@ -173,8 +216,13 @@ pub fn coalesce(mut rows: Rows<'_>, mut least: usize) -> Rows<'_> {
     Box::pin(try_fn_stream(move |out| async move {
         let mut united = Batch::default();
         while let Some(batch) = rows.try_next().await? {
+            // Rows that bind different variables widen each other.
+            let cells = (united.len + batch.len) * (united.columns.len() + batch.columns.len());
+            if united.len > 0 && cells > 4 * CELLS_MAX {
+                out.emit(std::mem::take(&mut united)).await;
+            }
             united.append(batch);
-            if united.len >= least.clamp(1, BATCH_ROWS / 2) {
+            if united.len >= least.clamp(1, rows_for(united.columns.len()).div_ceil(2)) {
                 least = 4 * united.len;
                 out.emit(std::mem::take(&mut united)).await;
             }

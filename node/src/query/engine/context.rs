@@ -1,24 +1,36 @@
 //! What all operators of a running query share.
 
 use super::Result;
-use super::batch::{Batch, Var};
-use super::cost::Statistics;
+use super::batch::{BATCH_ROWS, Batch, Var};
+use super::cost::{Effort, Statistics};
 use super::data::{Data, Graphs};
 use super::explain::Measurements;
 use super::ids::{Id, Ids, UNBOUND};
-use super::memory::Memory;
+use super::memory::{Held, Memory};
 use super::operators::{Caches, Indexes};
 use super::traversal::Traversed;
+use crate::query::meter::Meter;
 use crate::query::{Limits, Reads};
 use beam_wire::env::Env;
 use beam_wire::message::query::Wanted;
 use beam_wire::{TermId, Version, codec};
+use oxiri::Iri;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::time::Duration;
 
 /// A query lets other tasks run after it has handled this many rows.
 const PAUSE_ROWS: usize = 32_768;
+/// The nanoseconds that count as one row.
+const ROW_STEPS: usize = 64;
+
+/// Planning a join of so many steps takes about a millisecond for each.
+const JOIN_STEPS_MAX: usize = 256;
+
+/// The batches that are on their way through the steps of a query count against its memory beyond this size, which only queries of
+/// hundreds of steps or variables reach.
+const BATCHES_FREE_BYTES: usize = 16 << 20;
 
 /// How a query is run.
 pub struct Options {
@@ -36,13 +48,24 @@ pub struct Options {
     pub reads: Option<Reads>,
     /// A directory for what does not fit into memory.
     pub spill: Option<PathBuf>,
+    /// A join of more steps runs in parts, in the order of its text.
+    pub join_steps_max: usize,
 }
 
 impl Options {
     /// For a result in any order, without a disk.
     pub fn new(env: &Env, limits: Limits) -> Options {
         let (env, wanted) = (env.clone(), Wanted::Result);
-        Options { env, limits, wanted, version: None, repeatable: false, reads: None, spill: None }
+        Options {
+            env,
+            limits,
+            wanted,
+            version: None,
+            repeatable: false,
+            reads: None,
+            spill: None,
+            join_steps_max: JOIN_STEPS_MAX,
+        }
     }
 }
 
@@ -70,7 +93,16 @@ pub struct Context<'a> {
     pub measurements: Measurements,
     /// Facts that were read.
     pub facts: AtomicU64,
-    /// Of its text.
+    /// What planning may still do for the current decision.
+    pub effort: Effort,
+    /// The rows that a join passes on at a time.
+    pub batch_rows: usize,
+    /// The size of the batches that its joins hold, and what of it counts.
+    batches: Mutex<(usize, Held)>,
+    /// The time of NOW, and the base of IRI.
+    pub now: Duration,
+    pub base: Option<Arc<Iri<String>>>,
+    /// See [`Query::hash`](crate::query::Query).
     pub query_hash: [u8; 32],
     blank_prefix: OnceLock<String>,
     /// How many blank nodes it has made.
@@ -86,6 +118,11 @@ impl<'a> Context<'a> {
         Context {
             data,
             reads: options.reads.take().map(Mutex::new),
+            now: options.env.unix_time(),
+            base: None,
+            effort: Effort::default(),
+            batch_rows: BATCH_ROWS,
+            batches: Mutex::new((0, memory.hold("the rows between its steps"))),
             options,
             ids: Ids::new(data.dictionary(), memory.hold("its terms")),
             traversed: Traversed::new(memory.hold("its adjacency lists")),
@@ -116,6 +153,34 @@ impl<'a> Context<'a> {
         }
     }
 
+    /// As [`Context::work`], for work that a [`Meter`] has counted.
+    pub async fn work_steps(&self, steps: usize) {
+        self.work(steps / ROW_STEPS).await
+    }
+
+    /// A budget for work that cannot pause. `what` is the subject of "need more than".
+    pub fn meter(&self, what: &'static str) -> Meter<'_> {
+        Meter::new(&self.options.limits, &self.options.env, &self.memory, what)
+    }
+
+    /// Counts a batch that a step holds, until the result is dropped.
+    pub fn hold_batch(&'a self, batch: &Batch) -> Result<HeldBatch<'a>> {
+        let held = HeldBatch { cx: self, bytes: batch.bytes() };
+        let resized = self.resize_batches(|bytes| bytes + held.bytes);
+        resized.map(|()| held)
+    }
+
+    fn resize_batches(&self, change: impl FnOnce(usize) -> usize) -> Result<()> {
+        let (bytes, held) = &mut *lock(&self.batches);
+        let was_free = *bytes <= BATCHES_FREE_BYTES;
+        *bytes = change(*bytes);
+        if was_free && *bytes <= BATCHES_FREE_BYTES {
+            Ok(())
+        } else {
+            held.resize(bytes.saturating_sub(BATCHES_FREE_BYTES))
+        }
+    }
+
     /// Whether a term is an IRI or a blank node. These are equal only to themselves.
     pub fn is_node(&self, id: Id) -> Result<bool> {
         self.ids.term_id(id).map(|term| term.is_iri() || term.is_blank())
@@ -142,6 +207,18 @@ impl<'a> Context<'a> {
     pub fn has_new_blank(&self, id: Id) -> bool {
         let has_it = |text: &[u8]| memchr::memmem::find(text, self.blank_prefix().as_bytes()).is_some();
         self.blanks.load(Relaxed) > 0 && self.ids.with_texts(|own| own.get(&id).is_some_and(|text| has_it(text)))
+    }
+}
+
+/// A batch that counts against the memory of its query.
+pub struct HeldBatch<'a> {
+    cx: Cx<'a>,
+    bytes: usize,
+}
+
+impl Drop for HeldBatch<'_> {
+    fn drop(&mut self) {
+        self.cx.resize_batches(|bytes| bytes - self.bytes).expect("less memory is always granted");
     }
 }
 

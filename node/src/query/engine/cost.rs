@@ -11,6 +11,7 @@ use beam_wire::message::query::Estimate;
 use foldhash::HashMap;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// The work of looking up a key in segments, and of sending it to a view instead of receiving a fact.
 const LOCAL_KEY: f64 = 30.0;
@@ -28,6 +29,34 @@ const LOOKAHEAD_STEPS: usize = 24;
 const PAIRS_MAX: usize = 64;
 /// What a step has returned replaces its estimate after this many rows.
 const OBSERVED_MIN: f64 = 200.0;
+
+/// The patterns of a query that get statistics. Those of further ones are guessed.
+const ESTIMATED_MAX: usize = 1024;
+/// The estimates of steps for one decision, which take a few milliseconds. A join of the greatest size needs half of them.
+const ESTIMATES_MAX: usize = 50_000;
+
+/// Bounds the time of planning. An estimate of a nested pattern plans that pattern, several times, so a decision could take exponential
+/// time in the depth of a query. When the effort is used up, nested patterns are no longer looked into, and nothing is planned ahead.
+#[derive(Default)]
+pub struct Effort(AtomicUsize);
+
+impl Effort {
+    /// Returns the estimates that were made, each about the work of a row, and allows as many again.
+    pub fn renew(&self) -> usize {
+        let spent = self.0.load(Relaxed);
+        self.0.store(0, Relaxed);
+        spent
+    }
+
+    /// A query runs on one thread at a time, so this needs no atomic addition.
+    fn spend(&self, estimates: usize) {
+        self.0.store(self.0.load(Relaxed) + estimates, Relaxed);
+    }
+
+    fn is_used_up(&self) -> bool {
+        self.0.load(Relaxed) > ESTIMATES_MAX
+    }
+}
 
 #[derive(Clone, Copy, Default)]
 pub struct Cost {
@@ -50,6 +79,9 @@ impl Statistics {
         let term = |slot| if let Slot::Constant(id) = slot { cx.ids.term_id(id).map(Some) } else { Ok(None) };
         let mut patterns = Vec::new();
         for [s, p, o] in triples.iter().copied() {
+            if patterns.len() % ESTIMATED_MAX == ESTIMATED_MAX - 1 {
+                cx.work(4 * ESTIMATED_MAX).await;
+            }
             patterns.push(Pattern {
                 subject: term(s)?,
                 predicate: term(p)?,
@@ -57,21 +89,22 @@ impl Statistics {
                 graph: GraphPattern::Any,
             });
         }
-        let found = ask(cx, patterns.iter().copied().filter(|pattern| pattern.subject.is_none()).collect()).await?;
+        let without_subject = patterns.iter().copied().filter(|pattern| pattern.subject.is_none());
+        let found = ask(cx, without_subject.take(ESTIMATED_MAX).collect()).await?;
         let estimates: Vec<Estimate> =
             patterns.iter().map(|pattern| found.get(pattern).copied().unwrap_or_else(|| guess(pattern))).collect();
         let mut statistics = Statistics::new(triples, &estimates);
         // The subjects of a star most likely come from its smallest pattern.
-        let in_stars =
-            || (0..triples.len()).filter(|i| patterns[*i].subject.is_none() && patterns[*i].predicate.is_some());
+        let is_in_star = |i: &usize| patterns[*i].subject.is_none() && patterns[*i].predicate.is_some();
+        let in_stars: Vec<usize> = (0..triples.len()).filter(is_in_star).take(PAIRS_MAX).collect();
         let pair = |i: usize| {
-            let others = in_stars().take(PAIRS_MAX).filter(|j| triples[*j][0] == triples[i][0]);
+            let others = in_stars.iter().copied().filter(|j| triples[*j][0] == triples[i][0]);
             let first = others
                 .min_by_key(|j| estimates[*j].facts)
                 .filter(|j| *j != i && estimates[*j].facts >= OBSERVED_MIN as u64)?;
             Some((i, first, Pattern { subject: patterns[first].predicate, ..patterns[i] }))
         };
-        let pairs: Vec<_> = in_stars().take(PAIRS_MAX).filter_map(pair).collect();
+        let pairs: Vec<_> = in_stars.iter().copied().filter_map(pair).collect();
         let found = ask(cx, pairs.iter().map(|(.., pair)| *pair).collect()).await?;
         for (i, first, pair) in pairs {
             if let Some(joint) = found.get(&pair) {
@@ -184,11 +217,22 @@ impl Step {
     pub fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
         let each = |fanout: f64, work: f64| Cost { rows: rows * fanout, work: rows * work };
         let joined = |size: f64| if self.binds.meets(bound) { size.min(SELECTIVITY) } else { size };
+        cx.effort.spend(1 + (bound.heap_bytes() + self.mentions.heap_bytes()) / 32);
         match &self.action {
             Action::Triple(triple) => triple.cost(cx, bound, rows),
-            Action::Path(path) => path.cost(cx, bound, rows),
+            Action::Path(_) | Action::Union(_) | Action::Subquery(_) | Action::Correlated { .. }
+                if cx.effort.is_used_up() =>
+            {
+                each(1.0, LOCAL_KEY)
+            }
+            Action::Part { join, .. } => each(1.0, join.steps.len() as f64 * LOCAL_KEY),
+            Action::Path(path) => {
+                cx.effort.spend(path.edges.len());
+                path.cost(cx, bound, rows)
+            }
             Action::Values(values) => each(joined(values.len as f64), 1.0 + joined(values.len as f64)),
             Action::Union(branches) => branches.iter().fold(Cost::default(), |sum, branch| {
+                cx.effort.spend(1);
                 let cost = branch.cost(cx, bound, rows);
                 Cost { rows: sum.rows + cost.rows, work: sum.work + cost.work }
             }),
@@ -252,6 +296,7 @@ impl Join {
         match &self.steps[..] {
             [] => Cost { rows, work: 0.0 },
             [only] => only.cost(cx, bound, rows),
+            steps if cx.effort.is_used_up() => Cost { rows, work: rows * steps.len() as f64 * LOCAL_KEY },
             _ => {
                 let (_, each) = self.best(cx, &self.all(), bound, rows);
                 Cost { rows: rows * each.rows, work: rows * each.work }
@@ -270,6 +315,7 @@ impl Join {
         }
         let ranked = self.ranked(cx, &lock(&self.choices.observed), pending, bound, rows);
         match ranked[..] {
+            [(step, _), ..] if self.is_part => step,
             // For a few rows, planning would take longer than any mistake.
             [(step, cost), ..] if ranked.len() == 1 || self.steps[step].mentions.meets(bound) && cost.rows < 50.0 => {
                 step
@@ -296,24 +342,37 @@ impl Join {
         let key = (pending.clone(), bound & &self.mentions, rows.log(8.0) as i32);
         *lock(&self.choices.best).entry(key).or_insert_with(|| {
             let observed = lock(&self.choices.observed);
-            let ranked = self.ranked(cx, &observed, pending, bound, rows).into_iter().take(CANDIDATES);
-            let planned = ranked.map(|first| (first.0, self.greedy(cx, &observed, pending, bound, first)));
-            let (step, total) = planned.min_by(|a, b| a.1.work.total_cmp(&b.1.work)).expect("a step is pending");
+            let ranked = self.ranked(cx, &observed, pending, bound, rows);
+            let candidates = ranked.iter().copied().take(CANDIDATES);
+            let planned =
+                candidates.filter_map(|first| Some((first.0, self.greedy(cx, &observed, pending, bound, first)?)));
+            let (step, total) = planned.min_by(|a, b| a.1.work.total_cmp(&b.1.work)).unwrap_or(ranked[0]);
             (step, Cost { rows: total.rows / rows, work: total.work / rows })
         })
     }
 
-    /// The cost of the pending steps if the first is given, and then always the most promising one is taken.
-    fn greedy(&self, cx: &Context<'_>, observed: &Observed, pending: &Bits, bound: &Bits, first: Choice) -> Cost {
+    /// The cost of the pending steps if the first is given, and then always the most promising one is taken. None if the effort is used
+    /// up.
+    fn greedy(
+        &self,
+        cx: &Context<'_>,
+        observed: &Observed,
+        pending: &Bits,
+        bound: &Bits,
+        first: Choice,
+    ) -> Option<Cost> {
         let (mut pending, mut bound, (mut step, mut total)) = (pending.clone(), bound.clone(), first);
         for _ in 0..LOOKAHEAD_STEPS {
+            if cx.effort.is_used_up() {
+                return None;
+            }
             pending = pending.without(step);
             bound |= &self.steps[step].binds;
             let ready = self.ready(cx, observed, &pending, &bound, total.rows.clamp(1.0, 1e15));
             let Some((next, cost)) = ready.min_by(by_promise) else { break };
             (step, total) = (next, Cost { rows: cost.rows, work: total.work + cost.work });
         }
-        total
+        Some(total)
     }
 
     fn ranked(&self, cx: &Context<'_>, observed: &Observed, pending: &Bits, bound: &Bits, rows: f64) -> Vec<Choice> {

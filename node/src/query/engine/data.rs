@@ -93,7 +93,7 @@ impl Read {
 /// Some graphs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Graphs {
-    /// These, each once. One may be the default graph.
+    /// These, each once and in ascending order. One may be the default graph.
     Only(Vec<TermId>),
     /// All but the default graph.
     Named,
@@ -103,7 +103,7 @@ impl Graphs {
     /// Whether a graph is one of them.
     pub fn contains(&self, graph: &TermId) -> bool {
         match self {
-            Graphs::Only(graphs) => graphs.contains(graph),
+            Graphs::Only(graphs) => graphs.binary_search(graph).is_ok(),
             Graphs::Named => *graph != TermId::DEFAULT_GRAPH,
         }
     }

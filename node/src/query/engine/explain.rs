@@ -9,6 +9,8 @@ use super::piece::Star;
 use super::plan::{Action, Join, Mode, Modifier, Node, Slot, Step, Triple};
 use super::texts::decode;
 use super::traversal::expected_steps;
+use crate::query::QueryError;
+use crate::query::meter::Meter;
 use crate::query::source::add_traffic;
 use async_fn_stream::try_fn_stream;
 use beam_wire::message::query::{Operator, Wanted};
@@ -19,6 +21,12 @@ use tokio::time::Instant;
 
 /// The number of the operator that reads statistics, and the terms of the result.
 const RESULT: usize = 0;
+
+/// The work of one estimate, in nanoseconds.
+const ESTIMATE_STEPS: usize = 64;
+
+/// A plan is sent in one frame.
+const PLAN_BYTES_MAX: usize = 16 << 20;
 
 const TRAVERSED: &str = "traversed: ";
 
@@ -114,23 +122,28 @@ impl<'a> Context<'a> {
 }
 
 /// The steps of a join are listed in the order in which they first ran, or else in the expected one.
-pub fn explain(cx: Cx<'_>, compiled: &Compiled, rows: u64, began: Instant) -> Result<Vec<Operator>> {
+pub async fn explain(cx: Cx<'_>, compiled: &Compiled, rows: u64, began: Instant) -> Result<Vec<Operator>> {
     if cx.options.wanted == Wanted::Analysis {
         cx.switch_to(RESULT);
         let time = cx.options.env.now() - began;
         cx.measurements.update(RESULT, |result| (result.operator.rows, result.operator.time) = (rows, time));
     }
-    let measured = lock(&cx.measurements.operators).clone();
-    let traversed = lock(&cx.measurements.traversed).clone();
-    let mut list = List { cx, names: &compiled.names, measured, traversed, operators: Vec::new() };
     let place = if cx.data.dictionary().is_some() { "in a view" } else { "at the api node" };
-    list.add(RESULT, 0, format!("result, computed {place}"), compiled.root.cost(cx, &Bits::default(), 1.0).rows);
-    list.node(&compiled.root, 1, &Bits::default(), 1.0)?;
-    Ok(list.operators)
+    let list = |meter: &Meter<'_>| {
+        let measured = lock(&cx.measurements.operators).clone();
+        let traversed = lock(&cx.measurements.traversed).clone();
+        let mut list = List { cx, meter, names: &compiled.names, measured, traversed, operators: Vec::new() };
+        cx.effort.renew();
+        list.add(RESULT, 0, format!("result, computed {place}"), compiled.root.cost(cx, &Bits::default(), 1.0).rows)?;
+        list.node(&compiled.root, 1, &Bits::default(), 1.0)?;
+        Ok(list.operators)
+    };
+    cx.meter("the lines of its plan").run(list).await
 }
 
 struct List<'a> {
     cx: Cx<'a>,
+    meter: &'a Meter<'a>,
     names: &'a [String],
     measured: HashMap<usize, Measured>,
     traversed: Bits,
@@ -138,9 +151,19 @@ struct List<'a> {
 }
 
 impl List<'_> {
-    fn add(&mut self, number: usize, depth: u32, label: String, estimate: f64) {
+    fn add(&mut self, number: usize, depth: u32, label: String, estimate: f64) -> Result<()> {
+        let bytes = size_of::<Operator>() + label.len();
+        self.meter.take(bytes)?;
+        self.meter.spend(bytes + ESTIMATE_STEPS * self.cx.effort.renew())?;
+        if self.meter.reserved() > PLAN_BYTES_MAX {
+            return Err(QueryError::Limit(format!(
+                "its plan is longer than {} MiB; explain a part of it",
+                PLAN_BYTES_MAX >> 20
+            )));
+        }
         let measured = self.measured.get(&number).cloned().unwrap_or_default().operator;
         self.operators.push(Operator { depth, label, estimate: estimate.ceil() as u64, ..measured });
+        Ok(())
     }
 
     fn name(&self, var: Var) -> String {
@@ -168,13 +191,13 @@ impl List<'_> {
             Modifier::Construct { .. } => "construct".into(),
             Modifier::Describe { .. } => "describe".into(),
         };
-        self.add(number, depth, label, node.cost(self.cx, bound, rows).rows);
+        self.add(number, depth, label, node.cost(self.cx, bound, rows).rows)?;
         self.node(input, depth + 1, bound, rows)
     }
 
     fn join(&mut self, join: &Join, mut depth: u32, bound: &Bits, mut rows: f64) -> Result<()> {
         if join.steps.len() != 1 {
-            self.add(join.number, depth, "join".into(), join.cost(self.cx, bound, rows).rows);
+            self.add(join.number, depth, "join".into(), join.cost(self.cx, bound, rows).rows)?;
             depth += 1;
         }
         let (mut pending, mut bound) = (join.all(), bound.clone());
@@ -206,7 +229,7 @@ impl List<'_> {
                     Vec::from_iter(self.operators[line..].iter().map(|part| part.label.trim_start_matches(TRAVERSED)));
                 let label = format!("in views: {}", labels.join("\n"));
                 self.operators.truncate(line);
-                self.add(join.steps[first].number, depth, label, rows);
+                self.add(join.steps[first].number, depth, label, rows)?;
             }
         }
         Ok(())
@@ -224,24 +247,22 @@ impl List<'_> {
             Action::Correlated { mode: Mode::Optional, .. } => "optional".into(),
             Action::Correlated { mode: Mode::Exists(false), .. } => "not exists".into(),
             Action::Correlated { .. } => "exists".into(),
-            Action::Filter(condition) => {
-                // Aggregates have random names.
-                let rename =
-                    |text: String, (old, var): &(oxrdf::Variable, Var)| text.replace(old.as_str(), &self.name(*var));
-                condition.uses.names.iter().fold(format!("filter {}", condition.source), rename)
-            }
+            Action::Part { .. } => "part".into(),
+            Action::Filter(condition) => format!("filter {}", condition.label),
             Action::Bind(var, _) => format!("bind ?{}", self.name(*var)),
             Action::Copy { from, to } => format!("copy ?{} to ?{}", self.name(*from), self.name(*to)),
             Action::Unpack { term, parts } => format!("?{} is <<( {} )>>", self.name(*term), text(parts)?),
         };
         let expected = step.cost(self.cx, bound, rows).rows;
         let label = if self.traversed.contains(step.number) { format!("{TRAVERSED}{label}") } else { label };
-        self.add(step.number, depth, label, expected);
+        self.add(step.number, depth, label, expected)?;
         match &step.action {
             Action::Union(branches) => {
                 branches.iter().try_for_each(|branch| self.join(branch, depth + 1, bound, rows))?
             }
-            Action::Correlated { pattern, .. } => self.join(pattern, depth + 1, bound, rows)?,
+            Action::Correlated { pattern, .. } | Action::Part { join: pattern, .. } => {
+                self.join(pattern, depth + 1, &(bound & &pattern.mentions), rows)?
+            }
             Action::Subquery(subquery) => {
                 let pushed = bound & &subquery.pushable;
                 self.node(&subquery.node, depth + 1, &pushed, if pushed.is_empty() { 1.0 } else { rows })?;

@@ -14,6 +14,7 @@ const POOL_QUERIES: usize = 4;
 pub struct Pool(Arc<AtomicUsize>);
 
 /// The memory of one query.
+#[derive(Debug)]
 pub struct Memory {
     pub max: usize,
     used: AtomicUsize,
@@ -23,6 +24,15 @@ pub struct Memory {
 impl Memory {
     pub fn new(max: usize, pool: Pool) -> Arc<Memory> {
         Arc::new(Memory { max, used: AtomicUsize::new(0), pool })
+    }
+
+    /// Counts bytes against this query that the pool has counted already.
+    pub fn include(&self, bytes: usize) {
+        self.used.fetch_add(bytes, Relaxed);
+    }
+
+    pub fn used(&self) -> usize {
+        self.used.load(Relaxed)
     }
 
     /// `what` is the subject of "need more than".
@@ -49,6 +59,7 @@ impl Memory {
 }
 
 /// What one operator holds, until this is dropped.
+#[derive(Debug)]
 pub struct Held {
     memory: Arc<Memory>,
     what: &'static str,

@@ -26,6 +26,9 @@ pub const CHUNK_BYTES: usize = 128 << 10;
 /// The maximum size of a row. Together with a part that was not sent yet, it fits into one frame.
 const ROW_BYTES_MAX: usize = REPLY_BYTES_MAX - CHUNK_BYTES - 4096;
 
+/// Encoding so many bytes counts as the work of one row.
+const CHUNK_BYTES_PER_ROW: usize = 256;
+
 /// What a query returns, in this order. If a plan is wanted, only the end.
 #[derive(Debug)]
 pub enum Event {
@@ -51,10 +54,13 @@ pub struct Summary {
 /// Runs a query.
 pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
     Box::pin(try_fn_stream(move |out| async move {
-        let (graphs, wanted, began) = (graphs_of(&query.0, &options.limits.rights), options.wanted, options.env.now());
+        let graphs = graphs_of(&query.algebra, &options.limits.rights);
+        let wanted = options.wanted;
+        let began = options.env.now();
         let mut cx = Context::new(data, options, graphs);
-        cx.query_hash = *query.1.as_bytes();
-        let compiled = compile(&mut cx, &query.0).await?;
+        cx.memory.include(query.footprint.bytes);
+        cx.query_hash = *query.hash.as_bytes();
+        let compiled = compile(&mut cx, &query.algebra).await?;
         let (cx, mut head, mut count) = (&cx, Some(compiled.shape.clone()).filter(|_| wanted == Wanted::Result), 0);
         let (vars, is_graph) = (compiled.columns.iter().copied().collect(), compiled.shape == Shape::Graph);
         let mut encoder = Encoder { cx, columns: &compiled.columns, is_graph, labels: HashMap::default() };
@@ -71,6 +77,8 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
             while let Some((mut slice, texts)) = slices.next(cx).await? {
                 while !slice.is_empty() {
                     let chunk = encoder.chunk(&batch, &mut slice, &texts)?;
+                    // Few terms may fill many rows, and a reader that is always ready makes no pause.
+                    cx.work(chunk.len() / CHUNK_BYTES_PER_ROW).await;
                     if let Some(shape) = head.take() {
                         out.emit(Event::Head(shape)).await;
                     }
@@ -84,7 +92,7 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
         if let Some(shape) = head {
             out.emit(Event::Head(shape)).await;
         }
-        let plan = if wanted == Wanted::Result { Vec::new() } else { explain(cx, &compiled, count, began)? };
+        let plan = if wanted == Wanted::Result { Vec::new() } else { explain(cx, &compiled, count, began).await? };
         let reads = cx.reads.as_ref().map(|reads| std::mem::take(&mut *lock(reads))).unwrap_or_default();
         out.emit(Event::End(Summary { facts: cx.facts.load(Relaxed), plan, reads })).await;
         Ok(())

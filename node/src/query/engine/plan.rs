@@ -6,7 +6,7 @@ use super::cost::Choices;
 use super::data::Graphs;
 use super::expression::Expression;
 use super::ids::Id;
-use crate::query::expressions::Aggregate;
+use beam_functions::Aggregate;
 use beam_wire::TermId;
 
 /// Turns rows that are given, the *seed*, into rows.
@@ -77,6 +77,8 @@ pub struct Join {
     pub releases: bool,
     /// Only the first rows in this order are needed.
     pub top: Option<Sort>,
+    /// It is one of very many [parts](Action::Part), so it takes the most promising step without planning ahead.
+    pub is_part: bool,
     pub choices: Choices,
 }
 
@@ -105,6 +107,11 @@ pub enum Action {
         pattern: Join,
         tag: Var,
         mode: Mode,
+    },
+    /// Some steps of a very long join. `tag` numbers the rows meanwhile.
+    Part {
+        join: Join,
+        tag: Var,
     },
     Filter(Expression),
     Bind(Var, Expression),
@@ -164,7 +171,7 @@ pub struct Edge {
     pub triple: Option<Triple>,
     /// It leads from the object of a fact to its subject.
     pub inverse: bool,
-    /// Predicates that do not count.
+    /// Predicates that do not count, in ascending order.
     pub except: Vec<Id>,
 }
 
@@ -242,7 +249,19 @@ impl Triple {
 
 impl Step {
     pub fn is_expression(&self) -> bool {
-        matches!(self.action, Action::Bind(..) | Action::Filter(_))
+        match &self.action {
+            Action::Part { join, .. } => join.steps.iter().all(Step::is_expression),
+            action => matches!(action, Action::Bind(..) | Action::Filter(_)),
+        }
+    }
+
+    /// Whether it has another result for each of several equal rows.
+    pub fn is_volatile(&self) -> bool {
+        match &self.action {
+            Action::Part { join, .. } => join.steps.iter().any(Step::is_volatile),
+            Action::Bind(_, expression) | Action::Filter(expression) => expression.uses.volatile,
+            _ => false,
+        }
     }
 
     pub fn is_ready(&self, bound: &Bits, pending: &Bits) -> bool {

@@ -1,6 +1,6 @@
 //! Hash tables over columns.
 
-use super::batch::{BATCH_ROWS, Batch};
+use super::batch::{Batch, rows_for};
 use super::bits::Bits;
 use super::hash::Numbering;
 use super::ids::Id;
@@ -129,11 +129,11 @@ impl Table {
         needed: &Bits,
     ) -> impl Iterator<Item = Batch> + Send + use<'a> {
         let (needed, own_needed) = (needed.clone(), needed - &other.vars());
-        self.lists.expand(keys, BATCH_ROWS).map(move |[theirs, own]| {
-            let mut joined = other.gather_only(&theirs, &needed);
-            joined.columns.extend(self.rows.gather_only(&own, &own_needed).columns);
-            joined
-        })
+        let rows = rows_for(self.rows.columns.len() + other.columns.len());
+        let joined = move |[theirs, own]: [Vec<u32>; 2]| {
+            other.gather_only(&theirs, &needed).beside(self.rows.gather_only(&own, &own_needed))
+        };
+        self.lists.expand(keys, rows).map(joined)
     }
 }
 

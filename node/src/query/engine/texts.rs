@@ -16,6 +16,9 @@ use std::ops::Range;
 /// The texts that are held at a time, unless a single row has more.
 const BYTES_MAX: usize = if cfg!(test) { 1 << 10 } else { 8 << 20 };
 
+/// Reading so many bytes of terms counts as the work of one row.
+const BYTES_PER_ROW: usize = 128;
+
 /// Encoded terms by their ids.
 pub struct Texts {
     bytes: Vec<u8>,
@@ -118,7 +121,7 @@ impl<'a> Slices<'a> {
             let rows = self.next..self.batch.len.min(self.next + self.rows);
             let bytes_max = if rows.len() == 1 { cx.memory.max.min(1 << 30) } else { BYTES_MAX };
             let texts = load(cx, self.ids(cx, rows.clone())?, bytes_max).await?;
-            cx.work(8 * rows.len()).await;
+            cx.work(8 * rows.len() + texts.bytes.len() / BYTES_PER_ROW).await;
             if !texts.is_full() {
                 self.next = rows.end;
                 return Ok(Some((rows, texts)));
@@ -133,11 +136,12 @@ impl<'a> Slices<'a> {
 
     fn ids(&self, cx: &Context<'_>, rows: Range<usize>) -> Result<Vec<Id>> {
         let mut ids = Vec::new();
-        for (var, column) in &self.batch.columns {
+        for var in self.vars.iter().chain(self.values.iter()) {
+            let Some(column) = self.batch.get(var) else { continue };
             let bound = column[rows.clone()].iter().copied().filter(|id| *id != UNBOUND);
-            if self.vars.contains(*var) {
+            if self.vars.contains(var) {
                 ids.extend(bound);
-            } else if self.values.contains(*var) {
+            } else {
                 for id in bound {
                     ids.extend((!cx.is_node(id)?).then_some(id));
                 }

@@ -1,7 +1,7 @@
 //! Facts as a dataset for spareval that keeps the lexical forms of literals.
 
+use super::marks::plain;
 use super::order::{Ranks, is_order_term};
-use crate::query::expressions::marks::plain;
 use oxrdf::vocab::xsd;
 use oxrdf::{Dataset, GraphName, Term};
 use spareval::{ExpressionTerm, ExpressionTriple, InternalQuad, QueryableDataset};

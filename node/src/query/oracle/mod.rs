@@ -1,28 +1,25 @@
 //! For tests: spareval over all facts, with Beam's operations on values.
 
-mod code;
 mod dataset;
+mod marks;
 mod order;
 mod rewrite;
 mod triples;
 
+use beam_sparql::algebra::Query;
 use beam_wire::message::api::Shape;
 use dataset::Local;
 use oxrdf::{Dataset, GraphName, Term};
 use rewrite::Rewrite;
 use spareval::{QueryEvaluator, QueryResults};
-use spargebra::Query;
 use std::collections::HashSet;
 
 /// The graphs of FROM must be merged into the default graph already.
 pub fn evaluate(query: &Query, dataset: &Dataset) -> (Shape, Vec<Vec<Option<Term>>>) {
     // Bottom-up, as the standard defines it.
     let (mut query, mut rewrite) = (query.clone(), Rewrite::new(QueryEvaluator::new().without_optimizations()));
-    let (Query::Select { pattern, .. }
-    | Query::Construct { pattern, .. }
-    | Query::Describe { pattern, .. }
-    | Query::Ask { pattern, .. }) = &mut query;
-    rewrite.pattern(pattern, false);
+    rewrite.pattern(&mut query.pattern);
+    let query = beam_sparql::oracle::query(&query);
     let mut prepared = rewrite.evaluator.prepare(&query);
     prepared.dataset_mut().set_default_graph(vec![GraphName::DefaultGraph]);
     match prepared.execute(&Local::new(dataset)).unwrap() {

@@ -3,7 +3,7 @@
 //! The evaluator compares two terms at a time, by an order that is not the same for all triples of them, and would read each term again for
 //! each comparison. So it is given the ranks of the terms instead: numbers, which are assigned when the first two are compared.
 
-use crate::query::expressions::sort_key;
+use beam_functions::sort_key;
 use oxrdf::{NamedNode, NamedOrBlankNode, Term, Triple};
 use spareval::{ExpressionTerm, ExpressionTriple};
 use std::cmp::Ordering;

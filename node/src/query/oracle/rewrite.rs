@@ -1,291 +1,209 @@
-//! Replaces the expressions of a query by calls of Beam's functions.
+//! Replaces the operators and functions of a query by calls of Beam's, in their plain form.
 //!
-//! What decides which operand counts stays with the evaluator: `||`, `&&`, `!`, IF, COALESCE, BOUND and EXISTS; so do functions of texts
-//! and IRIs. Everything between them becomes one call, whose arguments are variables and results of the evaluator.
+//! What decides which operand counts stays with the evaluator: `||`, `&&`, `!`, IF, COALESCE, BOUND and EXISTS. The functions themselves
+//! are compared with spareval's in their own crate.
 
-use super::code::Code;
+use super::marks::{marked, marked_literal, plain};
 use super::order::order_term;
 use super::triples;
-use crate::query::expressions::marks::{marked, marked_literal, plain};
-use crate::query::expressions::tree::children;
-use crate::query::expressions::{Aggregate, List, Operation};
-use oxrdf::vocab::xsd;
-use oxrdf::{Literal, NamedNode, Term};
-use spareval::QueryEvaluator;
-use spargebra::algebra::{AggregateExpression, AggregateFunction, Expression, Function, GraphPattern, OrderExpression};
-use spargebra::term::{GroundTerm, GroundTriple};
+use beam_functions::{Accumulator, Aggregate, Budget, Cell, Operator, Stopped, Unlimited};
+use beam_sparql::Child;
+use beam_sparql::algebra::{self, AggregateFunction, Element, Expression as E, Pattern};
+use oxrdf::{BlankNode, Literal, NamedNode, Term, Variable};
+use spareval::{AggregateFunctionAccumulator, QueryEvaluator};
+use std::mem::{replace, take};
 
 /// Rewrites patterns, and registers the functions that they call.
 pub struct Rewrite {
     /// Knows all functions that were registered.
     pub evaluator: QueryEvaluator,
     names: usize,
+    /// Whether the pattern is evaluated with the bindings of an outer row.
+    is_in_exists: bool,
 }
 
 impl Rewrite {
     pub fn new(evaluator: QueryEvaluator) -> Self {
-        Self { evaluator, names: 0 }
+        Self { evaluator, names: 0, is_in_exists: false }
     }
 
     /// A name that no query can contain.
-    fn name(&mut self) -> NamedNode {
+    fn name(&mut self) -> String {
         self.names += 1;
-        NamedNode::new_unchecked(format!("beam function {}", self.names))
+        format!("beam function {}", self.names)
     }
 
-    fn register(&mut self, function: impl Fn(&[Term]) -> Option<Term> + Send + Sync + 'static) -> Function {
-        let name = self.name();
-        self.evaluator = std::mem::take(&mut self.evaluator).with_custom_function(name.clone(), function);
-        Function::Custom(name)
+    /// A call of a function that sees terms without their marks.
+    fn call(
+        &mut self,
+        arguments: Vec<E>,
+        function: impl Fn(Vec<Cell<'_>>) -> Option<Term> + Send + Sync + 'static,
+    ) -> E {
+        let name = NamedNode::new_unchecked(self.name());
+        let cell = |term: &Term| Cell::Owned(plain(term).into_owned());
+        let function = move |terms: &[Term]| function(terms.iter().map(cell).collect());
+        self.evaluator = take(&mut self.evaluator).with_custom_function(name.clone(), function);
+        E::Unknown(name, arguments)
     }
 
-    /// `exists`: whether the pattern is evaluated with the bindings of an outer row.
-    pub fn pattern(&mut self, pattern: &mut GraphPattern, exists: bool) {
+    pub fn pattern(&mut self, pattern: &mut Pattern) {
+        pattern.children_mut(&mut |child| self.child(child));
         match pattern {
-            GraphPattern::Bgp { patterns } if exists && patterns.iter().any(triples::needs_unifying) => {
-                *pattern = triples::unify(std::mem::take(patterns));
+            Pattern::Triples(all) if self.is_in_exists && all.iter().any(triples::needs_unifying) => {
+                *pattern = triples::unify(take(all));
             }
-            GraphPattern::Bgp { .. } | GraphPattern::Path { .. } => {}
-            GraphPattern::Values { bindings, .. } => {
-                bindings.iter_mut().flatten().flatten().for_each(mark_triple);
+            Pattern::Values(values) => {
+                let triples = values.cells.iter_mut().flatten().filter(|term| term.is_triple());
+                triples.for_each(|term| *term = marked(term.clone()));
             }
-            GraphPattern::Join { left, right }
-            | GraphPattern::Union { left, right }
-            | GraphPattern::Minus { left, right } => {
-                self.pattern(left, exists);
-                self.pattern(right, exists);
-            }
-            GraphPattern::LeftJoin { left, right, expression } => {
-                self.pattern(left, exists);
-                self.pattern(right, exists);
-                *expression = expression.take().map(|e| self.truth(e));
-            }
-            GraphPattern::Filter { expr, inner } => {
-                self.pattern(inner, exists);
-                *expr = self.truth(take(expr));
-            }
-            GraphPattern::Extend { inner, expression, .. } => {
-                self.pattern(inner, exists);
-                *expression = self.expression(take(expression));
-            }
-            GraphPattern::OrderBy { inner, expression } => {
-                self.pattern(inner, exists);
-                for order in expression {
-                    let (OrderExpression::Asc(e) | OrderExpression::Desc(e)) = order;
-                    *e = self.order(take(e));
+            Pattern::Filter(_, conditions) => conditions.iter_mut().for_each(|condition| self.truth(condition)),
+            Pattern::Sequence(elements) => {
+                for element in elements {
+                    if let Element::Optional(_, conditions) = element {
+                        conditions.iter_mut().for_each(|condition| self.truth(condition));
+                    }
                 }
             }
-            GraphPattern::Group { inner, aggregates, .. } => {
-                self.pattern(inner, exists);
-                aggregates.iter_mut().for_each(|(_, aggregate)| self.aggregate(aggregate));
-            }
-            GraphPattern::Graph { inner, .. }
-            | GraphPattern::Project { inner, .. }
-            | GraphPattern::Distinct { inner }
-            | GraphPattern::Reduced { inner }
-            | GraphPattern::Slice { inner, .. }
-            | GraphPattern::Service { inner, .. } => self.pattern(inner, exists),
-        }
-    }
-
-    /// An expression whose result is a term.
-    fn expression(&mut self, expression: Expression) -> Expression {
-        use Expression as E;
-        match expression {
-            E::NamedNode(_) | E::Variable(_) | E::Bound(_) => expression,
-            E::Literal(literal) => marked_literal(literal).into(),
-            E::Or(a, b) => E::Or(Box::new(self.truth(*a)), Box::new(self.truth(*b))),
-            E::And(a, b) => E::And(Box::new(self.truth(*a)), Box::new(self.truth(*b))),
-            E::Not(a) => E::Not(Box::new(self.truth(*a))),
-            E::If(a, b, c) => {
-                let (a, b, c) = (self.truth(*a), self.expression(*b), self.expression(*c));
-                E::If(Box::new(a), Box::new(b), Box::new(c))
-            }
-            E::Coalesce(list) => E::Coalesce(list.into_iter().map(|e| self.expression(e)).collect()),
-            E::Exists(mut pattern) => {
-                self.pattern(&mut pattern, true);
-                E::Exists(pattern)
-            }
-            E::In(a, list) if !list.iter().all(is_constant) => {
-                // The evaluator asks whether one of the comparisons is true.
-                let equal = |b| E::Equal(a.clone(), Box::new(b));
-                let compared = list.into_iter().map(|b| self.expression(equal(b))).collect();
-                E::In(Box::new(Literal::from(true).into()), compared)
-            }
-            // The evaluator compares ids.
-            E::In(ref a, ref list) if is_variable(a) && !list.is_empty() && list.iter().all(is_iri) => expression,
-            E::Equal(ref a, ref b) if (is_variable(a) && is_iri(b)) || (is_iri(a) && is_variable(b)) => expression,
-            E::SameTerm(ref a, ref b) if [a, b].into_iter().all(|e| is_variable(e) || is_constant(e)) => expression,
-            E::FunctionCall(Function::SubStr, mut arguments) => {
-                let numbers = arguments.split_off(1);
-                let text = self.expression(arguments.remove(0));
-                let numbers = numbers.into_iter().map(|n| self.compute(n, true));
-                E::FunctionCall(Function::SubStr, std::iter::once(text).chain(numbers).collect())
-            }
-            E::In(a, list) => self.compute(E::In(a, list), false),
-            expression => match operation(expression.clone()) {
-                Ok(_) => self.compute(expression, false),
-                Err(E::FunctionCall(function, arguments)) => {
-                    E::FunctionCall(function, arguments.into_iter().map(|e| self.expression(e)).collect())
+            Pattern::OrderBy(_, keys) => {
+                for key in keys {
+                    let sorted = |mut cells: Vec<Cell<'_>>| Some(order_term(marked(cells.remove(0).into_term())));
+                    key.expression = self.call(vec![key.expression.clone()], sorted);
                 }
-                Err(other) => other,
-            },
-        }
-    }
-
-    /// An expression whose result is true or false.
-    fn truth(&mut self, expression: Expression) -> Expression {
-        if is_boolean(&expression) {
-            self.expression(expression)
-        } else {
-            let mut arguments = vec![];
-            let code = Code::Truth(Box::new(self.code(expression, &mut arguments)));
-            self.function(code, arguments, false)
-        }
-    }
-
-    /// `plain`: whether the evaluator wants to read the number that results.
-    fn compute(&mut self, expression: Expression, plain: bool) -> Expression {
-        let mut arguments = vec![];
-        let code = self.code(expression, &mut arguments);
-        self.function(code, arguments, plain)
-    }
-
-    fn function(&mut self, code: Code, arguments: Vec<Expression>, plain: bool) -> Expression {
-        match code {
-            Code::Constant(Term::NamedNode(node), _) => node.into(),
-            Code::Constant(Term::Literal(literal), _) if plain => literal.into(),
-            Code::Constant(Term::Literal(literal), _) => marked_literal(literal).into(),
-            code => {
-                let run = move |terms: &[Term]| if plain { code.run_plain(terms) } else { code.run(terms) };
-                Expression::FunctionCall(self.register(run), arguments)
             }
+            Pattern::Group(inner, _, aggregates) => {
+                let binds = aggregates.iter_mut().filter_map(|(_, aggregate)| self.aggregate(aggregate)).collect();
+                **inner = take(&mut **inner).followed_by(binds);
+            }
+            _ => {}
         }
     }
 
-    /// The code of an expression. What the evaluator must compute is added to the arguments.
-    fn code(&mut self, expression: Expression, arguments: &mut Vec<Expression>) -> Code {
-        match expression {
-            Expression::NamedNode(node) => Code::constant(node.into()),
-            Expression::Literal(literal) => Code::constant(literal.into()),
-            Expression::In(a, list) if list.iter().all(is_constant) => {
-                let terms = list.into_iter().filter_map(|e| match e {
-                    Expression::NamedNode(node) => Some(node.into()),
-                    Expression::Literal(literal) => Some(literal.into()),
-                    _ => None,
-                });
-                Code::OneOf(Box::new(self.code(*a, arguments)), List::new(terms.collect()))
+    fn child(&mut self, child: Child<&mut Pattern, &mut E, &mut Variable>) {
+        match child {
+            Child::Pattern(pattern) => self.pattern(pattern),
+            Child::Expression(expression) => self.expression(expression),
+            Child::Variable(_) => {}
+        }
+    }
+
+    fn expression(&mut self, expression: &mut E) {
+        let is_in_exists = self.is_in_exists;
+        self.is_in_exists |= matches!(expression, E::Exists(_));
+        expression.children_mut(&mut |child| self.child(child));
+        self.is_in_exists = is_in_exists;
+        *expression = match replace(expression, E::Or(Vec::new())) {
+            E::Literal(literal) => E::Literal(marked_literal(literal)),
+            E::Or(operands) => E::Or(self.truths(operands)),
+            E::And(operands) => E::And(self.truths(operands)),
+            E::Not(operand) => self.truths(vec![*operand]).remove(0).negated(),
+            E::Plus(operand) => self.call(vec![*operand], |mut cells| result(beam_functions::plus(cells.remove(0)))),
+            E::Minus(operand) => self.call(vec![*operand], |mut cells| result(beam_functions::minus(cells.remove(0)))),
+            E::Compare(operator, operands) => self.binary(operator, *operands),
+            E::Arithmetic(first, rest) => {
+                rest.into_iter().fold(*first, |left, (operator, right)| self.binary(operator, [left, right]))
             }
-            expression => match operation(expression) {
-                Ok((operation, operands)) => self.operation(operation, operands, arguments),
-                Err(other) => {
-                    let other = self.expression(other);
-                    let i = arguments.iter().position(|a| *a == other && is_variable(a)).unwrap_or_else(|| {
-                        arguments.push(other);
-                        arguments.len() - 1
-                    });
-                    Code::Argument(i)
+            // IN fails with its operand, even if the list is empty.
+            E::In(operand, list) if list.is_empty() => self.call(vec![*operand], |_| Some(Literal::from(false).into())),
+            E::In(operand, list) => {
+                E::Or(list.into_iter().map(|item| self.binary(Operator::Equal, [(*operand).clone(), item])).collect())
+            }
+            E::Call(function, mut arguments) if function.is_evaluated_by_engine() => {
+                if function.name.as_str() == "IF" {
+                    self.truth(&mut arguments[0]);
                 }
-            },
-        }
-    }
-
-    fn operation(&mut self, operation: Operation, operands: Vec<Expression>, arguments: &mut Vec<Expression>) -> Code {
-        let operands: Vec<Code> = operands.into_iter().map(|e| self.code(e, arguments)).collect();
-        let constant = operands.iter().all(|code| matches!(code, Code::Constant(..)));
-        let code = Code::Call(operation, operands);
-        match constant.then(|| code.run_plain(&[])).flatten() {
-            Some(result) => Code::constant(result),
-            None => code,
-        }
-    }
-
-    /// A sort key: see [`order_term`].
-    fn order(&mut self, expression: Expression) -> Expression {
-        let operand = self.expression(expression);
-        let key = |terms: &[Term]| Some(order_term(marked(plain(terms.first()?).into_owned())));
-        Expression::FunctionCall(self.register(key), vec![operand])
-    }
-
-    fn aggregate(&mut self, aggregate: &mut AggregateExpression) {
-        let AggregateExpression::FunctionCall { name, expr, distinct } = aggregate else { return };
-        let operand = take(expr);
-        *expr = if *distinct && !is_variable(&operand) {
-            // Equal terms must look the same to the evaluator.
-            self.compute(operand, false)
-        } else {
-            self.expression(operand)
+                E::Call(function, arguments)
+            }
+            E::Call(function, arguments) => {
+                let call = function.prepare(&vec![None; arguments.len()], &NoQuery).unwrap();
+                self.call(arguments, move |cells| result(call.evaluate(cells.into(), &NoQuery)))
+            }
+            other => other,
         };
-        let Some(own) = Aggregate::of(name) else { return };
-        let function = self.name();
-        self.evaluator =
-            std::mem::take(&mut self.evaluator).with_custom_aggregate_function(function.clone(), move || own.start());
-        *name = AggregateFunction::Custom(function);
+    }
+
+    fn binary(&mut self, operator: Operator, operands: [E; 2]) -> E {
+        self.call(operands.into(), move |mut cells| {
+            result(beam_functions::binary(operator, cells.remove(0), cells.remove(0), &Unlimited))
+        })
+    }
+
+    /// Replaces an expression by its effective boolean value.
+    fn truth(&mut self, expression: &mut E) {
+        *expression =
+            self.call(vec![expression.clone()], |mut cells| Some(Literal::from(cells.remove(0).truth()?).into()));
+    }
+
+    fn truths(&mut self, mut operands: Vec<E>) -> Vec<E> {
+        operands.iter_mut().for_each(|operand| self.truth(operand));
+        operands
+    }
+
+    /// Returns what binds its argument. The evaluator would leave a count unbound if the argument fails for one solution.
+    fn aggregate(&mut self, aggregate: &mut algebra::Aggregate) -> Option<Element> {
+        let own = match &aggregate.function {
+            AggregateFunction::Sum => Some(Aggregate::Sum),
+            AggregateFunction::Avg => Some(Aggregate::Avg),
+            AggregateFunction::Min => Some(Aggregate::Min),
+            AggregateFunction::Max => Some(Aggregate::Max),
+            AggregateFunction::GroupConcat(separator) => Some(Aggregate::GroupConcat(separator.clone())),
+            _ => None,
+        };
+        if let Some(own) = own {
+            let name = NamedNode::new_unchecked(self.name());
+            let start = move || Box::new(Accumulating(own.start())) as Box<_>;
+            self.evaluator = take(&mut self.evaluator).with_custom_aggregate_function(name.clone(), start);
+            aggregate.function = AggregateFunction::Unknown(name);
+        }
+        let argument = aggregate.argument.as_mut().filter(|argument| !matches!(argument, E::Variable(_)))?;
+        let variable = Variable::new_unchecked(self.name());
+        Some(Element::Bind(variable.clone(), replace(argument, E::Variable(variable))))
     }
 }
 
-fn take(expression: &mut Expression) -> Expression {
-    std::mem::replace(expression, Literal::from(false).into())
+fn result(outcome: Result<Cell<'_>, beam_functions::Error>) -> Option<Term> {
+    assert!(matches!(outcome, Ok(_) | Err(beam_functions::Error::Type)), "{outcome:?}");
+    Some(marked(outcome.ok()?.into_term()))
 }
 
-fn is_variable(expression: &Expression) -> bool {
-    matches!(expression, Expression::Variable(_))
-}
+struct Accumulating(Accumulator);
 
-fn is_iri(expression: &Expression) -> bool {
-    matches!(expression, Expression::NamedNode(_))
-}
+impl AggregateFunctionAccumulator for Accumulating {
+    fn accumulate(&mut self, element: Term) {
+        self.0.accumulate(plain(&element).into_owned(), &Unlimited).unwrap();
+    }
 
-fn is_constant(expression: &Expression) -> bool {
-    matches!(expression, Expression::NamedNode(_) | Expression::Literal(_))
-}
-
-/// Whether the result can only be true or false.
-fn is_boolean(expression: &Expression) -> bool {
-    use Expression as E;
-    use Function as F;
-    match expression {
-        E::Or(..) | E::And(..) | E::Not(_) | E::Exists(_) | E::Bound(_) | E::SameTerm(..) | E::In(..) => true,
-        E::Equal(..) | E::Less(..) | E::LessOrEqual(..) | E::Greater(..) | E::GreaterOrEqual(..) => true,
-        E::Literal(literal) => literal.datatype() == xsd::BOOLEAN && matches!(literal.value(), "true" | "false"),
-        E::FunctionCall(function, _) => matches!(
-            function,
-            F::IsIri
-                | F::IsBlank
-                | F::IsLiteral
-                | F::IsNumeric
-                | F::IsTriple
-                | F::Regex
-                | F::Contains
-                | F::StrStarts
-                | F::StrEnds
-                | F::LangMatches
-                | F::HasLang
-                | F::HasLangDir
-        ),
-        _ => false,
+    fn finish(&mut self) -> Option<Term> {
+        self.0.finish().map(marked)
     }
 }
 
-/// The operation of an expression and its operands, unless it is left to the evaluator.
-fn operation(expression: Expression) -> Result<(Operation, Vec<Expression>), Expression> {
-    match Operation::of(&expression) {
-        Some(operation) => Ok((operation, children(&expression).into_iter().cloned().collect())),
-        None => Err(expression),
+/// Queries that are compared have no base, and results that do not depend on time or chance.
+struct NoQuery;
+
+impl Budget for NoQuery {
+    fn reserve(&self, _: usize) -> Result<(), Stopped> {
+        Ok(())
+    }
+
+    fn work(&self, _: usize) -> Result<(), Stopped> {
+        Ok(())
     }
 }
 
-/// Marks the literals in a triple term, which the evaluator would read.
-fn mark_triple(term: &mut GroundTerm) {
-    if let GroundTerm::Triple(triple) = term {
-        mark_object(triple);
+impl beam_functions::Context for NoQuery {
+    fn now(&self) -> std::time::Duration {
+        panic!("NOW has no oracle")
     }
-}
 
-fn mark_object(triple: &mut GroundTriple) {
-    match &mut triple.object {
-        GroundTerm::Literal(literal) => *literal = marked_literal(literal.clone()),
-        GroundTerm::Triple(inner) => mark_object(inner),
-        GroundTerm::NamedNode(_) => {}
+    fn base_iri(&self) -> Option<&oxiri::Iri<String>> {
+        None
+    }
+
+    fn random(&self) -> [u8; 16] {
+        panic!("chance has no oracle")
+    }
+
+    fn new_blank(&self) -> BlankNode {
+        BlankNode::default()
     }
 }

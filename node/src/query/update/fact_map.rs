@@ -3,14 +3,16 @@
 //! Each fact is mapped on its own, by the ids of its terms. So nothing is evaluated, no term is looked up, and the facts need not be
 //! in memory all at once.
 
-use super::{Planned, to_wire};
+use super::template::constant;
 use crate::query::rights::{Rights, only};
-use beam_wire::TermId;
+use beam_sparql::algebra::{Modify, Name, Pattern as Where, Quads, TermPattern};
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
-use spargebra::algebra::GraphPattern;
-use spargebra::term::{
-    GraphNamePattern, GroundQuadPattern, GroundTermPattern, NamedNodePattern, QuadPattern, TermPattern, TriplePattern,
-};
+use beam_wire::{Term, TermId};
+use oxrdf::Variable;
+
+/// Templates with more triples or bytes are filled row by row, which counts against the limits of the update.
+const TRIPLES_MAX: usize = 64;
+const BYTES_MAX: usize = 64 << 10;
 
 /// What an operation makes of each fact that matches a pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,58 +34,38 @@ enum Place {
 }
 
 /// The variables of the triple pattern, by their places.
-struct Variables([Option<String>; 4]);
+struct Variables<'u>([Option<&'u Variable>; 4]);
 
 impl FactMap {
-    /// The map of an operation; none if it needs more than one triple pattern. Adds the terms of its templates to `planned`.
-    pub(super) fn of(
-        delete: &[GroundQuadPattern],
-        insert: &[QuadPattern],
-        pattern: &GraphPattern,
-        planned: &mut Planned,
-    ) -> Option<FactMap> {
-        let (graph, graph_variable, triple) = match pattern {
-            GraphPattern::Bgp { patterns } => (In::Default, None, one(patterns)?),
-            GraphPattern::Graph { name, inner } => {
-                let GraphPattern::Bgp { patterns } = &**inner else { return None };
-                match name {
-                    NamedNodePattern::NamedNode(n) => {
-                        (In::Named(TermId::of(&to_wire(&n.clone().into()))), None, one(patterns)?)
-                    }
-                    NamedNodePattern::Variable(v) => (In::AnyNamed, Some(v.as_str().to_owned()), one(patterns)?),
-                }
+    /// The map of an operation, and the terms of its templates; none if it needs more than one triple pattern.
+    pub(super) fn of(modify: &Modify) -> Option<(FactMap, Vec<Term>)> {
+        let Modify { delete, insert, using: None, pattern, .. } = modify else { return None };
+        let (graph, graph_variable, inner) = match pattern {
+            Where::Graph(Name::Iri(iri), inner) => {
+                (In::Named(TermId::of(&Term::Iri(iri.as_str().into()))), None, &**inner)
             }
-            _ => return None,
+            Where::Graph(Name::Variable(variable), inner) => (In::AnyNamed, Some(variable), &**inner),
+            other => (In::Default, None, other),
         };
+        let Where::Triples(triples) = inner else { return None };
+        let [triple] = &triples[..] else { return None };
+        let templates = || delete.iter().chain(insert).flat_map(|quads| quads.triples.iter().map(move |t| (quads, t)));
+        let bytes = || templates().map(|(quads, t)| t.bytes() + quads.graph.as_ref().map_or(0, |g| g.as_str().len()));
+        if templates().nth(TRIPLES_MAX).is_some() || bytes().sum::<usize>() > BYTES_MAX {
+            return None;
+        }
+        let predicate = triple.predicate.clone().into();
         let (subject, s) = matched(&triple.subject)?;
-        let (predicate, p) = matched(&triple.predicate.clone().into())?;
+        let (predicate, p) = matched(&predicate)?;
         let (object, o) = matched(&triple.object)?;
         let variables = Variables([s, p, o, graph_variable]);
         if !variables.differ() {
             return None;
         }
-        let mut place = |term: &TermPattern| variables.place(term, planned);
-        let deletes = delete.iter().map(|quad| {
-            let graph = &quad.graph_name;
-            Some([
-                place(&pattern_of(&quad.subject)?)?,
-                place(&quad.predicate.clone().into())?,
-                place(&pattern_of(&quad.object)?)?,
-                place_of_graph(graph, &mut place)?,
-            ])
-        });
-        let deletes = deletes.collect::<Option<_>>()?;
-        let inserts = insert.iter().map(|quad| {
-            let graph = &quad.graph_name;
-            Some([
-                place(&quad.subject)?,
-                place(&quad.predicate.clone().into())?,
-                place(&quad.object)?,
-                place_of_graph(graph, &mut place)?,
-            ])
-        });
-        let inserts = inserts.collect::<Option<_>>()?;
-        Some(FactMap { pattern: Pattern { subject, predicate, object, graph }, deletes, inserts })
+        let mut terms = Vec::new();
+        let deletes = variables.places(delete, &mut terms)?;
+        let inserts = variables.places(insert, &mut terms)?;
+        Some((FactMap { pattern: Pattern { subject, predicate, object, graph }, deletes, inserts }, terms))
     }
 
     /// Whether it stays within these rights, whatever the facts are. They are not checked one by one.
@@ -105,6 +87,11 @@ impl FactMap {
         };
         let all = [Place::Subject, Place::Predicate, Place::Object, itself];
         (self.inserts.is_empty() && self.deletes == [all]).then_some(graph)
+    }
+
+    /// How many facts it changes for each that matches.
+    pub(super) fn changes(&self) -> usize {
+        self.deletes.len() + self.inserts.len()
     }
 
     /// The facts to delete for a fact that matches.
@@ -140,56 +127,44 @@ fn fill(template: &[Place; 4], fact: &Fact) -> Option<Fact> {
     valid.then_some(Fact { subject, predicate, object, graph })
 }
 
-fn one(patterns: &[TriplePattern]) -> Option<&TriplePattern> {
-    if let [one] = patterns { Some(one) } else { None }
-}
-
-/// The term that a pattern gives, or its variable. A blank node is a variable that no template can use.
-fn matched(term: &TermPattern) -> Option<(Option<TermId>, Option<String>)> {
+/// The term that a pattern gives, or its variable; none for a triple term.
+fn matched(term: &TermPattern) -> Option<(Option<TermId>, Option<&Variable>)> {
     match term {
-        TermPattern::NamedNode(n) => Some((Some(TermId::of(&to_wire(&n.clone().into()))), None)),
-        TermPattern::Literal(l) => Some((Some(TermId::of(&to_wire(&l.clone().into()))), None)),
-        TermPattern::Variable(v) => Some((None, Some(v.as_str().to_owned()))),
-        TermPattern::BlankNode(n) => Some((None, Some(format!("_:{}", n.as_str())))),
-        TermPattern::Triple(_) => None,
+        TermPattern::Variable(variable) => Some((None, Some(variable))),
+        _ => Some((Some(TermId::of(&constant(term)?)), None)),
     }
 }
 
-/// A term of a DELETE template; none for triple terms.
-fn pattern_of(term: &GroundTermPattern) -> Option<TermPattern> {
-    match term {
-        GroundTermPattern::NamedNode(n) => Some(n.clone().into()),
-        GroundTermPattern::Literal(l) => Some(l.clone().into()),
-        GroundTermPattern::Variable(v) => Some(v.clone().into()),
-        GroundTermPattern::Triple(_) => None,
-    }
-}
-
-fn place_of_graph(graph: &GraphNamePattern, place: &mut impl FnMut(&TermPattern) -> Option<Place>) -> Option<Place> {
-    match graph {
-        GraphNamePattern::DefaultGraph => Some(Place::Given(TermId::DEFAULT_GRAPH)),
-        GraphNamePattern::NamedNode(n) => place(&n.clone().into()),
-        GraphNamePattern::Variable(v) => place(&v.clone().into()),
-    }
-}
-
-impl Variables {
+impl Variables<'_> {
     fn differ(&self) -> bool {
-        let names: Vec<&String> = self.0.iter().flatten().collect();
+        let names: Vec<&Variable> = self.0.iter().flatten().copied().collect();
         names.iter().enumerate().all(|(i, name)| !names[..i].contains(name))
     }
 
-    /// The place of a template's term; none if it needs new blank nodes, or a variable that the pattern doesn't bind.
-    fn place(&self, term: &TermPattern, planned: &mut Planned) -> Option<Place> {
-        let places = [Place::Subject, Place::Predicate, Place::Object, Place::Graph];
-        match term {
-            TermPattern::NamedNode(n) => Some(Place::Given(planned.id(to_wire(&n.clone().into())))),
-            TermPattern::Literal(l) => Some(Place::Given(planned.id(to_wire(&l.clone().into())))),
-            TermPattern::Variable(v) => {
-                let at = self.0.iter().position(|name| name.as_deref() == Some(v.as_str()))?;
-                Some(places[at])
+    /// The places of each triple of a template. Adds its constants to `terms`.
+    fn places(&self, template: &[Quads], terms: &mut Vec<Term>) -> Option<Vec<[Place; 4]>> {
+        let mut places = Vec::new();
+        for Quads { graph, triples } in template {
+            let graph = match graph {
+                Some(name) => self.place(&name.clone().into(), terms)?,
+                None => Place::Given(TermId::DEFAULT_GRAPH),
+            };
+            for triple in triples {
+                let subject = self.place(&triple.subject, terms)?;
+                let predicate = self.place(&triple.predicate.clone().into(), terms)?;
+                places.push([subject, predicate, self.place(&triple.object, terms)?, graph]);
             }
-            TermPattern::BlankNode(_) | TermPattern::Triple(_) => None,
         }
+        Some(places)
+    }
+
+    /// None for a blank node, a triple term, and a variable that the pattern doesn't bind.
+    fn place(&self, term: &TermPattern, terms: &mut Vec<Term>) -> Option<Place> {
+        if let TermPattern::Variable(variable) = term {
+            let position = self.0.iter().position(|own| *own == Some(variable))?;
+            return Some([Place::Subject, Place::Predicate, Place::Object, Place::Graph][position]);
+        }
+        terms.push(constant(term)?);
+        terms.last().map(|term| Place::Given(TermId::of(term)))
     }
 }

@@ -101,6 +101,8 @@ impl<'a> Reader<'a> {
         let places = order.permute([0, 1, 2, 3]);
         let graphs = if let Graphs::Only(graphs) = &read.graphs { &graphs[..] } else { &[TermId::DEFAULT_GRAPH] };
         let graphs = graphs.iter().filter_map(|graph| data.id(graph).transpose()).map(|id| id.map(u64::from));
+        let mut graphs: Vec<u64> = graphs.collect::<Result<_>>()?;
+        graphs.sort_unstable();
         let subjects = data.subjects()?.map_or(0..u64::MAX, |ids| ids.start.into()..ids.end.into());
         Ok(Reader {
             data,
@@ -110,7 +112,7 @@ impl<'a> Reader<'a> {
             key: [0; 4],
             length: places[..3].iter().take_while(|place| read.given[**place]).count(),
             places,
-            graphs: graphs.collect::<Result<_>>()?,
+            graphs,
             subjects,
             visible: data.visible(),
             hidden: VecDeque::new(),
@@ -208,7 +210,7 @@ impl<'a> Reader<'a> {
     }
 
     fn has_graph(&self, graph: u64) -> bool {
-        self.graphs.contains(&graph) == matches!(self.read.graphs, Graphs::Only(_))
+        self.graphs.binary_search(&graph).is_ok() == matches!(self.read.graphs, Graphs::Only(_))
     }
 
     fn add_block(&mut self, block: &Block) -> Result<()> {

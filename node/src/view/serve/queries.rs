@@ -7,7 +7,7 @@ use super::inline;
 use super::service::ViewService;
 use crate::quarantine::{self, Thread, query_text};
 use crate::query::engine::{Event, Options, execute, execute_piece};
-use crate::query::{Limits, MEMORY_BYTES, QueryError, Rights, parse_cached};
+use crate::query::{Control, Limits, MEMORY_BYTES, QueryError, Rights, Text};
 use crate::view::query::ViewData;
 use crate::view::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
@@ -16,6 +16,7 @@ use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::query::{Estimate, PieceRows, ResultChunk, ViewEstimate, ViewPiece, ViewQuery};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Range, Space, Version};
+use futures::future::{FutureExt, maybe_done};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -84,29 +85,34 @@ impl Cursors {
 }
 
 impl ViewService {
-    pub(super) async fn query(self, mut call: Handle<ViewQuery>, trace: u128) -> Result<(), CallError> {
+    pub(super) async fn query(self, call: Handle<ViewQuery>, trace: u128) -> Result<(), CallError> {
         let ViewQuery { at, sparql, base_iri, scope, wanted, repeatable } = call.request.clone();
         Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
         let text = query_text(&sparql);
         self.guard.quarantine.check(text.fingerprint).await?;
-        let running = self.guard.running.begin(trace, text, None);
+        let control = Control::default();
+        let running = self.guard.running.begin(trace, text, None, control.clone());
         self.wait_for(at, call.deadline).await?;
         let memory_bytes_max = scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
-        let limits = Limits { memory_bytes_max, rights: Rights::of(&scope)?, ..Limits::default() };
+        let limits = Limits { memory_bytes_max, rights: Rights::of(&scope)?, control, ..Limits::default() };
         let (service, options) =
             (self.detached(), Options { wanted, repeatable, version: Some(at), ..self.options(limits) });
         let is_small = sparql.len() <= inline::TEXT_BYTES_MAX;
-        let steps = running.steps().clone();
-        let parse =
-            move |thread| steps.run(thread, || parse_cached(&sparql, base_iri.as_deref(), scope.dataset.as_ref()));
+        let (limits, env) = (options.limits.clone(), self.env.clone());
+        let mut parsing = Box::pin(maybe_done(async move {
+            let text = Text { sparql: &sparql, base: base_iri.as_deref(), dataset: scope.dataset.as_ref() };
+            text.cached_query(&limits, &env).await
+        }));
         // Calls that have arrived with this one are counted only once they have begun.
         tokio::task::yield_now().await;
-        let query = match is_small {
-            true => parse(Thread::Network)?,
-            false => Box::pin(self.with_heartbeats(&mut call, self.read(move || parse(Thread::Blocking)))).await??,
-        };
+        if is_small {
+            // If that takes more than a moment, the parser pauses, and goes on in a slice.
+            running.steps().run(Thread::Network, || parsing.as_mut().now_or_never());
+        }
         self.next_stage().await;
         let work = try_fn_stream(move |out| async move {
+            parsing.as_mut().await;
+            let query = parsing.as_mut().take_output().expect("it is done")?;
             let data = ViewData::whole(service, at)?;
             let mut events = execute(&query, &data, options);
             while let Some(event) = events.try_next().await? {
@@ -162,11 +168,12 @@ impl ViewService {
     ) -> Result<(), CallError> {
         let ViewPieceOf { piece: ViewPiece { at, range, piece }, query } = request;
         self.guard.quarantine.check(query.fingerprint).await?;
-        let running = self.guard.running.begin(trace, query, Some(&piece.sparql));
+        let limits = Limits::default();
+        let running = self.guard.running.begin(trace, query, Some(&piece.sparql), limits.control.clone());
         let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
         self.check_held(Space::Subject, &range)?;
         self.wait_for(at, call.deadline).await?;
-        let (service, options) = (self.clone(), self.options(Limits::default()));
+        let (service, options) = (self.clone(), self.options(limits));
         let work = Box::pin(try_fn_stream(move |out| async move {
             let data = ViewData::whole(service, at)?.only(range, piece.share);
             let mut chunks = execute_piece(&piece, &data, options);

@@ -2,20 +2,22 @@
 
 use super::Compiler;
 use super::block::Block;
+use super::hints::equated;
 use crate::query::QueryError;
 use crate::query::engine::Result;
 use crate::query::engine::batch::Var;
 use crate::query::engine::bits::Bits;
-use crate::query::engine::expression::{Code, Expression, Uses, regex};
+use crate::query::engine::expression::{Code, Evaluation, Expression, Uses};
+use crate::query::engine::piece::filter_text;
 use crate::query::engine::plan::{Action, Mode};
-use crate::query::expressions::tree::{children, demands, equal_variables};
-use crate::query::expressions::{List, Operation};
-use crate::query::parse::NEW_BLANK;
+use beam_functions::{Cell, List, Value, Volatility};
+use beam_sparql::algebra::{Expression as E, Function, Operator, Pattern};
+use beam_sparql::words;
 use beam_wire::TermId;
-use oxrdf::vocab::xsd;
 use oxrdf::{Literal, NamedNode, Term, Variable};
-use oxsdatatypes::{DateTime, DayTimeDuration};
-use spargebra::algebra::{Expression as E, Function as F, GraphPattern};
+
+/// The work of compiling one operand.
+const OPERAND_STEPS: usize = 200;
 
 impl Compiler<'_> {
     pub(super) fn filter(&mut self, block: &mut Block, condition: &E) -> Result<()> {
@@ -24,46 +26,32 @@ impl Compiler<'_> {
             let inner = self.exists(block, pattern)?;
             return self.correlate(block, inner, Mode::Exists(exists));
         }
-        if let E::And(a, b) = condition {
-            return [a, b].iter().try_for_each(|part| self.filter(block, part));
+        if let E::And(parts) = condition {
+            return parts.iter().try_for_each(|part| self.filter(block, part));
         }
         self.add_hints(block, condition)?;
-        self.add_expression(block, condition, Bits::default(), Action::Filter)
+        let mut expression = self.expression(block, condition)?;
+        expression.label = self.label(condition);
+        if self.cx.data.pieces().is_some() && !expression.uses.is_local {
+            expression.for_views = filter_text(condition, |variable| self.scope[variable]);
+        }
+        self.add_expression(block, expression, Bits::default(), Action::Filter)
     }
 
-    fn exists(&mut self, outer: &Block, pattern: &GraphPattern) -> Result<Block> {
-        self.substituting(&self.substituted | &outer.certain, |this| this.pattern(pattern))
+    /// Compiles the pattern of EXISTS, in which the variables of the outer row count as constants.
+    fn exists(&mut self, outer: &Block, pattern: &Pattern) -> Result<Block> {
+        let mut around = self.outer.clone();
+        around.certain |= &outer.certain;
+        around.maybe |= &outer.maybe;
+        around.maybe |= &self.beside;
+        let beside = std::mem::take(&mut self.beside);
+        let inner = self.within(around, |this| this.pattern(pattern));
+        self.beside = beside;
+        inner
     }
 
-    /// Lets a join begin with the terms that a filter requires.
-    fn add_hints(&mut self, block: &mut Block, condition: &E) -> Result<()> {
-        for (name, iris) in demands(condition) {
-            let var = self.var(&Variable::new_unchecked(name));
-            if block.certain.contains(var) {
-                let ids = iris.into_iter().map(|iri| self.cx.ids.add(NamedNode::new_unchecked(iri)));
-                block.append(self.one_of(var, ids.collect::<Result<_>>()?));
-            }
-        }
-        // No term is less than itself. Ids show that, and a self-join has many such rows.
-        if let E::Less(a, b) | E::Greater(a, b) = condition {
-            let (a, b) = match (&**a, &**b) {
-                (E::FunctionCall(F::Str, a), E::FunctionCall(F::Str, b)) => (&a[0], &b[0]),
-                others => others,
-            };
-            if let (E::Variable(_), E::Variable(_)) = (a, b) {
-                self.filter(block, &E::Not(Box::new(E::SameTerm(Box::new(a.clone()), Box::new(b.clone())))))?;
-            }
-        }
-        for names in equal_variables(condition) {
-            let [a, b] = names.map(|name| self.var(&Variable::new_unchecked(name)));
-            for (from, to) in [(a, b), (b, a)].into_iter().filter(|(_, to)| block.certain.contains(*to)) {
-                block.steps.push(self.step(Action::Copy { from, to }, Bits::from_iter([a, b]), Bits::from_iter([to])));
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn bind(&mut self, block: &mut Block, var: Var, expression: &E) -> Result<()> {
+    pub(super) fn bind(&mut self, block: &mut Block, var: Var, source: &E) -> Result<()> {
+        let expression = self.expression(block, source)?;
         self.add_expression(block, expression, Bits::from_iter([var]), |expression| Action::Bind(var, expression))
     }
 
@@ -80,134 +68,212 @@ impl Compiler<'_> {
     fn add_expression(
         &mut self,
         block: &mut Block,
-        source: &E,
+        expression: Expression,
         binds: Bits,
         action: impl FnOnce(Expression) -> Action,
     ) -> Result<()> {
-        let mut uses = Uses::default();
-        let code = self.code(block, &mut uses, source)?;
-        let (reads, volatile, before) = (uses.vars.clone(), uses.volatile, block.steps.len());
-        self.add_dependent(block, action(Expression { code, uses, source: source.clone() }), &reads, binds);
-        if volatile {
+        let text_bytes = expression.label.len() + expression.for_views.as_ref().map_or(0, |filter| filter.text.len());
+        self.meter.take(text_bytes)?;
+        let reads = expression.uses.vars.clone();
+        let is_volatile = expression.uses.volatile;
+        self.add_dependent(block, action(expression), &reads, binds);
+        if is_volatile {
             // Once for each complete row.
-            (block.steps[before].after, block.volatile) = ((0..before).collect(), true);
+            let position = block.steps.len() - 1;
+            block.steps[position].after = self.recent(position).collect();
+            block.volatile = true;
         }
-        Ok(())
+        self.settle()
+    }
+
+    fn expression(&mut self, block: &mut Block, source: &E) -> Result<Expression> {
+        let mut uses = Uses::default();
+        let code = match self.code(block, &mut uses, source)? {
+            Code::Call(call, operands) => match kernel_input(source).filter(|_| call.kernel().is_some()) {
+                Some((variable, is_str)) => Code::Kernel { call, var: self.var(variable), is_str },
+                None => Code::Call(call, operands),
+            },
+            code => code,
+        };
+        Ok(Expression { code, uses, label: String::new(), for_views: None })
+    }
+
+    fn code(&mut self, block: &mut Block, uses: &mut Uses, expression: &E) -> Result<Code> {
+        self.meter.take(size_of::<(Operator, Code)>())?;
+        self.meter.spend(OPERAND_STEPS)?;
+        if let Some(code) = self.on_ids(uses, expression)? {
+            return Ok(code);
+        }
+        Ok(match expression {
+            E::Variable(variable) => {
+                let var = self.used(uses, variable);
+                uses.texts.insert(var);
+                Code::Variable(var)
+            }
+            E::Iri(_) | E::Literal(_) => {
+                let term = self.term_of(expression)?.expect("it is a constant");
+                self.constant_code(term)?
+            }
+            E::Or(operands) => Code::Or(self.codes(block, uses, operands)?),
+            E::And(operands) => Code::And(self.codes(block, uses, operands)?),
+            E::Not(operand) => Code::Not(Box::new(self.code(block, uses, operand)?)),
+            E::Plus(operand) => Code::Plus(Box::new(self.code(block, uses, operand)?)),
+            E::Minus(operand) => Code::Minus(Box::new(self.code(block, uses, operand)?)),
+            E::Compare(operator, operands) => {
+                let left = Box::new(self.code(block, uses, &operands[0])?);
+                Code::Binary(left, vec![(*operator, self.code(block, uses, &operands[1])?)])
+            }
+            E::Arithmetic(first, rest) => {
+                let first = Box::new(self.code(block, uses, first)?);
+                let rest = rest.iter().map(|(operator, operand)| Ok((*operator, self.code(block, uses, operand)?)));
+                Code::Binary(first, rest.collect::<Result<_>>()?)
+            }
+            E::In(operand, list) => self.membership(block, uses, operand, list)?,
+            E::Exists(pattern) => {
+                let inner = self.exists(block, pattern)?;
+                let mark = self.fresh();
+                self.correlate(block, inner, Mode::Mark(mark))?;
+                uses.vars.insert(mark);
+                uses.is_local = true;
+                Code::Is(mark, self.id(Literal::from(true))?)
+            }
+            E::Call(function, arguments) => self.call(block, uses, function, arguments)?,
+            E::Unknown(iri, arguments) => return Err(unknown_function(iri, arguments.len())),
+        })
+    }
+
+    fn codes(&mut self, block: &mut Block, uses: &mut Uses, operands: &[E]) -> Result<Vec<Code>> {
+        let mut codes = Vec::with_capacity(operands.len());
+        for operand in operands {
+            codes.push(self.code(block, uses, operand)?);
+        }
+        Ok(codes)
+    }
+
+    /// The expressions for which ids are enough.
+    fn on_ids(&mut self, uses: &mut Uses, expression: &E) -> Result<Option<Code>> {
+        if let Some([E::Variable(variable), E::Iri(iri)] | [E::Iri(iri), E::Variable(variable)]) = equated(expression) {
+            return Ok(Some(Code::Is(self.used(uses, variable), self.id(iri.clone())?)));
+        }
+        Ok(match (expression, expression.as_call()) {
+            (E::Compare(Operator::Equal, operands), _) => variable_pair(&operands[..]).map(|variables| {
+                let vars = variables.map(|variable| self.used(uses, variable));
+                uses.values |= &vars.into_iter().collect();
+                Code::Equal(vars)
+            }),
+            (E::Not(operand), _) => match operand.as_call() {
+                Some(("sameTerm", operands)) => {
+                    variable_pair(operands).map(|variables| Code::Differ(variables.map(|v| self.used(uses, v))))
+                }
+                _ => None,
+            },
+            (_, Some(("BOUND", [E::Variable(v)]))) => Some(Code::Bound(self.used(uses, v))),
+            (_, Some(("isIRI", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_iri)),
+            (_, Some(("isBLANK", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_blank)),
+            (_, Some(("isLITERAL", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_literal)),
+            _ => None,
+        })
     }
 
     fn used(&mut self, uses: &mut Uses, variable: &Variable) -> Var {
         let var = self.var(variable);
         uses.vars.insert(var);
-        uses.names.push((variable.clone(), var));
         var
     }
 
-    fn code(&mut self, block: &mut Block, uses: &mut Uses, expression: &E) -> Result<Code> {
-        if let Some(code) = self.without_operands(block, uses, expression)? {
-            return Ok(code);
+    fn membership(&mut self, block: &mut Block, uses: &mut Uses, operand: &E, list: &[E]) -> Result<Code> {
+        let operand = Box::new(self.code(block, uses, operand)?);
+        if !list.iter().all(|item| matches!(item, E::Iri(_) | E::Literal(_))) {
+            return Ok(Code::In(operand, self.codes(block, uses, list)?));
         }
-        if let E::In(operand, list) = expression
-            && let Some(constants) = list.iter().map(constant).collect()
+        let terms = list.iter().filter_map(|item| self.term_of(item).transpose()).collect::<Result<_>>()?;
+        self.meter.take(size_of::<List>())?;
+        Ok(Code::OneOf(operand, Box::new(List::new(terms, self.meter).map_err(|error| self.failure(error))?)))
+    }
+
+    fn call(
+        &mut self,
+        block: &mut Block,
+        uses: &mut Uses,
+        function: &'static Function,
+        arguments: &[E],
+    ) -> Result<Code> {
+        let operands = self.codes(block, uses, arguments)?;
+        match function.name.as_str() {
+            "COALESCE" => return Ok(Code::Coalesce(operands)),
+            "IF" => return Ok(Code::If(operands.try_into().ok().expect("the parser has counted them"))),
+            _ => {}
+        }
+        uses.volatile |= function.volatility == Volatility::Volatile;
+        uses.is_local |= function.volatility != Volatility::Immutable;
+        let constants: Vec<Option<&Term>> = operands
+            .iter()
+            .map(|code| if let Code::Constant(constant) = code { Some(&constant.0) } else { None })
+            .collect();
+        let on = Evaluation { cx: self.cx, meter: self.meter };
+        self.meter.take(size_of::<beam_functions::Call>())?;
+        let call = function.prepare(&constants, &on).map_err(|error| self.failure(error))?;
+        if operands.is_empty()
+            && function.volatility != Volatility::Volatile
+            && let Ok(term) = call.evaluate(Default::default(), &on).map(Cell::into_term)
         {
-            return Ok(Code::OneOf(Box::new(self.code(block, uses, operand)?), List::new(constants)));
+            return self.constant_code(term);
         }
-        let operands = children(expression).into_iter().map(|operand| self.code(block, uses, operand));
-        let operands: Vec<Code> = operands.collect::<Result<_>>()?;
-        if let Some(operation) = Operation::of(expression) {
-            return Ok(Code::Operation(operation, operands));
-        }
-        Ok(match expression {
-            E::Or(..) => Code::Until(true, operands),
-            E::And(..) => Code::Until(false, operands),
-            E::Not(_) => Code::Not(operands),
-            E::If(..) => Code::If(operands),
-            E::In(..) => Code::In(operands),
-            E::Coalesce(_) => Code::Coalesce(operands),
-            E::FunctionCall(function, arguments) => self.call(uses, function, arguments, operands)?,
-            _ => unreachable!("all others are operations, or have no operands"),
-        })
+        Ok(Code::Call(Box::new(call), operands))
     }
 
-    /// Leaves, and what ids are enough for.
-    fn without_operands(&mut self, block: &mut Block, uses: &mut Uses, expression: &E) -> Result<Option<Code>> {
-        Ok(Some(match (expression, &children(expression)[..]) {
-            (E::Variable(variable), _) => {
-                let var = self.used(uses, variable);
-                uses.texts.insert(var);
-                Code::Variable(var)
-            }
-            (E::Bound(variable), _) => Code::Bound(self.used(uses, variable)),
-            (E::Exists(pattern), _) => {
-                let (inner, mark) = (self.exists(block, pattern)?, self.fresh());
-                self.correlate(block, inner, Mode::Mark(mark))?;
-                uses.vars.insert(mark);
-                uses.is_local = true;
-                Code::Is(mark, self.cx.ids.add(Literal::from(true))?)
-            }
-            (
-                E::Equal(..) | E::SameTerm(..),
-                [E::Variable(v), E::NamedNode(iri)] | [E::NamedNode(iri), E::Variable(v)],
-            ) => Code::Is(self.used(uses, v), self.cx.ids.add(iri.clone())?),
-            (E::Equal(..), [E::Variable(a), E::Variable(b)]) => {
-                let vars = [a, b].map(|variable| self.used(uses, variable));
-                uses.values |= &vars.into_iter().collect();
-                Code::Equal(vars)
-            }
-            (E::Not(_), [E::SameTerm(a, b)]) => {
-                let (E::Variable(a), E::Variable(b)) = (&**a, &**b) else { return Ok(None) };
-                Code::Differ([a, b].map(|variable| self.used(uses, variable)))
-            }
-            (E::FunctionCall(F::IsIri, _), [E::Variable(v)]) => Code::Kind(self.used(uses, v), TermId::is_iri),
-            (E::FunctionCall(F::IsBlank, _), [E::Variable(v)]) => Code::Kind(self.used(uses, v), TermId::is_blank),
-            (E::FunctionCall(F::IsLiteral, _), [E::Variable(v)]) => Code::Kind(self.used(uses, v), TermId::is_literal),
-            _ => return Ok(constant(expression).map(Code::constant)),
-        }))
-    }
-
-    fn call(&mut self, uses: &mut Uses, function: &F, arguments: &[E], operands: Vec<Code>) -> Result<Code> {
-        uses.volatile |= matches!(function, F::BNode | F::Rand | F::Uuid | F::StrUuid);
-        uses.is_local |= uses.volatile || matches!(function, F::Now | F::Iri);
-        let text = |i: usize| match arguments.get(i) {
-            Some(E::Literal(literal)) if literal.datatype() == xsd::STRING => Some(literal.value()),
-            Some(_) => None,
-            None => Some(""),
+    /// A copy of a constant; none for other expressions.
+    fn term_of(&self, expression: &E) -> Result<Option<Term>> {
+        let term = match expression {
+            E::Iri(iri) => iri.as_ref().into(),
+            E::Literal(literal) => literal.as_ref().into(),
+            _ => return Ok(None),
         };
-        Ok(match (function, [1, 2, 3].map(text)) {
-            (F::Regex, [Some(pattern), Some(flags), _]) => Code::Regex(regex(pattern, flags), operands),
-            (F::Replace, [Some(pattern), _, Some(flags)]) => Code::Replace(regex(pattern, flags), operands),
-            (F::Now, _) => Code::constant(self.now()?),
-            (F::Iri, _) => {
-                let base = self.query.base_iri().cloned();
-                let resolve = move |text: &str| match &base {
-                    Some(base) => Some(NamedNode::new_unchecked(base.resolve(text).ok()?.into_inner())),
-                    None => NamedNode::new(text).ok(),
-                };
-                Code::Iri(Box::new(resolve), operands)
-            }
-            (F::BNode, _) if operands.is_empty() => Code::Blank(operands),
-            (F::Custom(name), _) if name.as_str() == NEW_BLANK => Code::Blank(operands),
-            (F::Custom(name), _) => {
-                return Err(QueryError::Unsupported(format!(
-                    "unknown function {name} with {} arguments",
-                    operands.len()
-                )));
-            }
-            _ => Code::Function(function.clone(), operands),
-        })
+        self.meter.take(size_of::<Term>() + beam_functions::term_bytes(term))?;
+        self.meter.spend(OPERAND_STEPS + Cell::Borrowed(term).steps())?;
+        Ok(Some(term.into_owned()))
     }
 
-    fn now(&self) -> Result<Term> {
-        let epoch: DateTime = "1970-01-01T00:00:00Z".parse().expect("it is valid");
-        let now = DayTimeDuration::try_from(self.now).ok().and_then(|since| epoch.checked_add_day_time_duration(since));
-        let now = now.ok_or_else(|| QueryError::Evaluation("the clock of this node is out of range".into()))?;
-        Ok(Literal::new_typed_literal(now.to_string(), xsd::DATE_TIME).into())
+    fn constant_code(&self, term: Term) -> Result<Code> {
+        self.meter.take(size_of::<Option<Value>>())?;
+        let value = Value::of(&term);
+        Ok(Code::Constant(Box::new((term, value))))
+    }
+
+    fn failure(&self, error: beam_functions::Error) -> QueryError {
+        let message = error.to_string();
+        self.meter.failure(error).unwrap_or(QueryError::Invalid(message))
     }
 }
 
-fn constant(expression: &E) -> Option<Term> {
-    match expression {
-        E::NamedNode(iri) => Some(iri.clone().into()),
-        E::Literal(literal) => Some(literal.clone().into()),
+fn variable_pair(operands: &[E]) -> Option<[&Variable; 2]> {
+    if let [E::Variable(a), E::Variable(b)] = operands { Some([a, b]) } else { None }
+}
+
+/// The variable of a call whose first argument is `?x` or `STR(?x)`, and whether it is the latter.
+fn kernel_input(call: &E) -> Option<(&Variable, bool)> {
+    let first = call.as_call()?.1.first()?;
+    match (first, first.as_call()) {
+        (E::Variable(variable), _) => Some((variable, false)),
+        (_, Some(("STR", [E::Variable(variable)]))) => Some((variable, true)),
         _ => None,
     }
+}
+
+/// Says how many arguments the function takes, or which one may have been meant.
+fn unknown_function(iri: &NamedNode, arguments: usize) -> QueryError {
+    let iri = iri.as_str();
+    if let Some(function) = beam_functions::by_iri(iri) {
+        return QueryError::Unsupported(format!(
+            "<{iri}> takes {}, not {arguments}",
+            words::arguments(&function.arity)
+        ));
+    }
+    let (namespace, name) = iri.split_at(iri.rfind(['#', '/']).map_or(0, |end| end + 1));
+    let names = beam_functions::all().filter_map(|function| function.name.as_str().strip_prefix(namespace));
+    let advice = match words::nearest(name, names).filter(|_| !namespace.is_empty()) {
+        Some(similar) => format!("did you mean <{namespace}{similar}>?"),
+        None => "docs/sparql.md lists the functions that Beam has".into(),
+    };
+    QueryError::Unsupported(format!("unknown function <{iri:.200}>: {advice}"))
 }

@@ -1,16 +1,16 @@
 //! Compiles SELECT, DISTINCT, ORDER BY, LIMIT and GROUP BY.
 
-use super::block::Block;
+use super::block::{Block, Outer};
 use super::{Compiler, is_ordered};
 use crate::query::QueryError;
 use crate::query::engine::Result;
 use crate::query::engine::batch::BATCH_ROWS;
 use crate::query::engine::bits::Bits;
 use crate::query::engine::plan::{Aggregation, Function, Group, Modifier, Node, Sort};
-use crate::query::expressions::Aggregate;
-use crate::query::expressions::tree::of_order;
+use beam_functions::Aggregate;
+use beam_sparql::algebra::{self, AggregateFunction, Expression, OrderKey, Pattern};
 use oxrdf::Variable;
-use spargebra::algebra::{AggregateExpression, AggregateFunction, Expression, GraphPattern, OrderExpression};
+use std::collections::HashSet;
 
 impl Compiler<'_> {
     /// A projection is no operator: the variables that it hides get numbers of their own.
@@ -19,23 +19,29 @@ impl Compiler<'_> {
         variables: &[Variable],
         inner: impl FnOnce(&mut Self) -> Result<Block>,
     ) -> Result<Block> {
-        let scope = variables.iter().map(|variable| (variable.clone(), self.var(variable))).collect();
+        let mut scope = foldhash::HashMap::default();
+        for variable in variables {
+            scope.insert(variable.clone(), self.var(variable));
+            self.owe(size_of::<(Variable, usize)>() + variable.as_str().len());
+            self.settle()?;
+        }
         let outer = std::mem::replace(&mut self.scope, scope);
-        let (kept, block): (Bits, _) =
-            (self.scope.values().copied().collect(), self.substituting(Bits::default(), inner)?);
+        let kept: Bits = self.scope.values().copied().collect();
+        let rows = Outer { certain: &self.outer.certain & &kept, maybe: &self.outer.maybe & &kept };
+        let block = self.within(rows, inner)?;
         self.scope = outer;
         Ok(Block { certain: &block.certain & &kept, maybe: &block.maybe & &kept, ..block })
     }
 
-    pub(super) fn distinct(&mut self, pattern: &GraphPattern) -> Result<Block> {
+    pub(super) fn distinct(&mut self, pattern: &Pattern) -> Result<Block> {
         // If only selected variables are sorted, duplicates are dropped first.
-        if let GraphPattern::Project { inner, variables } = pattern
-            && let GraphPattern::OrderBy { inner, expression } = &**inner
-            && expression.iter().all(|key| matches!(of_order(key), Expression::Variable(v) if variables.contains(v)))
+        if let Pattern::Project(inner, variables) = pattern
+            && let Pattern::OrderBy(inner, keys) = &**inner
+            && are_selected(keys, variables)
         {
             let block = self.project(variables, |this| this.pattern(inner))?;
             let block = self.without_duplicates(block)?;
-            return self.sort(block, expression);
+            return self.sort(block, keys);
         }
         self.pattern(pattern).and_then(|block| self.without_duplicates(block))
     }
@@ -49,16 +55,16 @@ impl Compiler<'_> {
         }))
     }
 
-    pub(super) fn sort(&mut self, mut block: Block, order: &[OrderExpression]) -> Result<Block> {
+    pub(super) fn sort(&mut self, mut block: Block, order: &[OrderKey]) -> Result<Block> {
         let (pushable, mut keys) = (block.certain.clone(), Vec::new());
         for key in order {
-            keys.push((self.computed(&mut block, of_order(key))?, matches!(key, OrderExpression::Desc(_))));
+            keys.push((self.computed(&mut block, &key.expression)?, key.descends));
         }
         let sort = Modifier::Sort(Sort { keys, limit: usize::MAX });
         Ok(self.sealed(block, &pushable, |this, input| this.modified(input, sort)))
     }
 
-    pub(super) fn slice(&mut self, inner: &GraphPattern, skip: usize, take: usize) -> Result<Block> {
+    pub(super) fn slice(&mut self, inner: &Pattern, skip: usize, take: usize) -> Result<Block> {
         let block = self.pattern(inner)?;
         Ok(self.sealed(block, &Bits::default(), |this, input| {
             let mut input = this.repeatable(input);
@@ -78,9 +84,9 @@ impl Compiler<'_> {
 
     pub(super) fn group(
         &mut self,
-        inner: &GraphPattern,
+        inner: &Pattern,
         variables: &[Variable],
-        aggregates: &[(Variable, AggregateExpression)],
+        aggregates: &[(Variable, algebra::Aggregate)],
     ) -> Result<Block> {
         let mut group = Group { keys: variables.iter().map(|v| self.var(v)).collect(), aggregates: Vec::new() };
         let results: Vec<_> = aggregates.iter().map(|(result, _)| self.var(result)).collect();
@@ -89,14 +95,13 @@ impl Compiler<'_> {
             this.bind_graph(&mut block)?;
             let solution = block.maybe.clone();
             for ((_, aggregate), result) in aggregates.iter().zip(results.iter().copied()) {
-                let (function, argument, distinct) = match aggregate {
-                    AggregateExpression::CountSolutions { distinct } => (Function::Count, None, distinct),
-                    AggregateExpression::FunctionCall { name, expr, distinct } => {
-                        (function(name)?, Some(this.computed(&mut block, expr)?), distinct)
-                    }
-                };
+                let function = function(&aggregate.function)?;
+                let argument =
+                    aggregate.argument.as_ref().map(|argument| this.computed(&mut block, argument)).transpose()?;
                 let distinct =
-                    distinct.then(|| argument.map_or_else(|| solution.clone(), |var| Bits::from_iter([var])));
+                    aggregate.distinct.then(|| argument.map_or_else(|| solution.clone(), |var| Bits::from_iter([var])));
+                this.owe(size_of::<Aggregation>() + distinct.as_ref().map_or(0, Bits::heap_bytes));
+                this.settle()?;
                 // A variable that is always bound need not be fetched to be counted.
                 let counts_rows = matches!(function, Function::Count) && distinct.is_none();
                 let argument = argument.filter(|var| !counts_rows || !block.certain.contains(*var));
@@ -115,12 +120,23 @@ impl Compiler<'_> {
     }
 }
 
+fn are_selected(keys: &[OrderKey], variables: &[Variable]) -> bool {
+    let selected: HashSet<&Variable> = variables.iter().collect();
+    keys.iter().all(|key| matches!(&key.expression, Expression::Variable(variable) if selected.contains(variable)))
+}
+
 fn function(name: &AggregateFunction) -> Result<Function> {
-    match name {
-        AggregateFunction::Count => Ok(Function::Count),
-        AggregateFunction::Sample => Ok(Function::Sample),
-        name => Aggregate::of(name)
-            .map(Function::Other)
-            .ok_or_else(|| QueryError::Unsupported(format!("unknown function {name}"))),
-    }
+    Ok(Function::Other(match name {
+        AggregateFunction::Count => return Ok(Function::Count),
+        AggregateFunction::Sample => return Ok(Function::Sample),
+        AggregateFunction::Sum => Aggregate::Sum,
+        AggregateFunction::Avg => Aggregate::Avg,
+        AggregateFunction::Min => Aggregate::Min,
+        AggregateFunction::Max => Aggregate::Max,
+        AggregateFunction::GroupConcat(separator) => Aggregate::GroupConcat(separator.clone()),
+        AggregateFunction::Unknown(iri) => {
+            let reason = "the aggregates are COUNT, SUM, AVG, MIN, MAX, SAMPLE and GROUP_CONCAT";
+            return Err(QueryError::Unsupported(format!("unknown aggregate <{:.200}>: {reason}", iri.as_str())));
+        }
+    }))
 }

@@ -8,73 +8,99 @@ use crate::query::engine::batch::{Batch, Var};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::data::Graphs;
 use crate::query::engine::ids::{Id, UNBOUND};
-use crate::query::engine::plan::{Action, Edge, Mode, Modifier, Path, Role, Slot, Triple};
+use crate::query::engine::plan::{Action, Mode, Modifier, Role, Slot, Triple};
 use crate::query::graph::needs_each_graph;
-use crate::query::parse::{ground, may_be_empty};
-use oxrdf::{NamedNode, Variable};
-use spargebra::algebra::{Expression, GraphPattern, PropertyPathExpression};
-use spargebra::term::{GroundTerm, NamedNodePattern, TermPattern, TriplePattern};
-use std::mem::replace;
+use beam_sparql::Child;
+use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePattern, Values};
+use beam_wire::TermId;
+use std::mem::{replace, take};
 
 impl Compiler<'_> {
-    pub(super) fn pattern(&mut self, pattern: &GraphPattern) -> Result<Block> {
-        use GraphPattern as P;
-        match pattern {
-            P::Bgp { patterns } => self.triples(patterns),
-            P::Path { subject, path, object } => self.path([subject, object], path),
-            P::Values { variables, bindings } => {
-                let mut values = Batch::of(bindings.len());
-                for (i, variable) in variables.iter().enumerate() {
-                    let id = |row: &Vec<Option<GroundTerm>>| row[i].clone().map_or(Ok(UNBOUND), |t| self.cx.ids.add(t));
-                    let column = bindings.iter().map(id).collect::<Result<_>>()?;
-                    values.columns.push((self.var(variable), column));
-                }
-                Ok(self.values(values))
+    pub(super) fn pattern(&mut self, pattern: &Pattern) -> Result<Block> {
+        let block = match pattern {
+            Pattern::Triples(triples) => self.triples(triples),
+            Pattern::Path(way) => self.path([&way.subject, &way.object], &way.path),
+            Pattern::Values(values) => self.table(values),
+            Pattern::Sequence(elements) => {
+                elements.iter().try_fold(Block::default(), |block, element| self.element(block, element))
             }
-            P::Join { left, right } => {
-                let (left, right) = (self.pattern(left)?, self.pattern(right)?);
-                let mut left = self.embed(left, &right.maybe);
-                let right = self.embed(right, &left.maybe);
-                left.append(right);
-                Ok(left)
+            Pattern::Union(branches) => {
+                let branches: Result<_> = branches.iter().map(|branch| self.pattern(branch)).collect();
+                branches.map(|branches| self.union(branches))
             }
-            P::LeftJoin { left, right, expression } => {
-                let (mut left, right) = (self.pattern(left)?, self.pattern(right)?);
-                self.bind_graph(&mut left)?;
-                let mut right = self.embed(right, &left.maybe);
-                expression.iter().try_for_each(|condition| self.filter(&mut right, condition))?;
-                self.correlate(&mut left, right, Mode::Optional)?;
-                Ok(left)
-            }
-            P::Minus { left, right } => self.minus(left, right),
-            P::Union { .. } => self.union(pattern),
-            P::Filter { expr, inner } => {
-                let mut block = self.pattern(inner)?;
-                self.filter(&mut block, expr)?;
-                Ok(block)
-            }
-            P::Extend { inner, variable, expression } => {
-                let (mut block, var) = (self.pattern(inner)?, self.var(variable));
-                self.bind(&mut block, var, expression)?;
-                Ok(block)
-            }
-            P::Graph { name, inner } => self.graph(name, inner),
-            P::Project { inner, variables } => self.project(variables, |this| this.pattern(inner)),
-            P::Distinct { inner } | P::Reduced { inner } => self.distinct(inner),
-            P::OrderBy { inner, expression } => self.pattern(inner).and_then(|block| self.sort(block, expression)),
-            P::Slice { inner, start, length } => self.slice(inner, *start, length.unwrap_or(usize::MAX)),
-            P::Group { inner, variables, aggregates } => self.group(inner, variables, aggregates),
-            P::Service { name, .. } => Err(QueryError::Unsupported(format!("SERVICE {name} is not supported"))),
-        }
+            Pattern::Filter(inner, conditions) => self.filtered(inner, conditions),
+            Pattern::Graph(name, inner) => self.graph(name, inner),
+            Pattern::Project(inner, variables) => self.project(variables, |this| this.pattern(inner)),
+            Pattern::Distinct(inner) | Pattern::Reduced(inner) => self.distinct(inner),
+            Pattern::OrderBy(inner, keys) => self.pattern(inner).and_then(|block| self.sort(block, keys)),
+            Pattern::Slice(inner, offset, limit) => self.slice(inner, *offset, limit.unwrap_or(usize::MAX)),
+            Pattern::Group(inner, keys, aggregates) => self.group(inner, keys, aggregates),
+            Pattern::Service(..) => Err(QueryError::Unsupported("SERVICE is not supported".into())),
+        }?;
+        self.owe(size_of::<Block>());
+        self.owed_steps += block.maybe.heap_bytes() + 20 * block.steps.len();
+        self.settle()?;
+        Ok(block)
     }
 
-    fn triples(&mut self, patterns: &[TriplePattern]) -> Result<Block> {
+    /// Applies a part of a group to the rows of those before it.
+    fn element(&mut self, mut block: Block, element: &Element) -> Result<Block> {
+        match element {
+            Element::Join(pattern) => {
+                let right = self.pattern(pattern)?;
+                let is_first = block.steps.is_empty();
+                return Ok(if is_first { right } else { self.join_blocks(block, right) });
+            }
+            Element::Optional(pattern, conditions) => self.optional(&mut block, pattern, conditions)?,
+            Element::Minus(pattern) => self.minus(&mut block, pattern)?,
+            Element::Bind(variable, expression) => {
+                let var = self.var(variable);
+                self.bind(&mut block, var, expression)?;
+            }
+        }
+        Ok(block)
+    }
+
+    fn filtered(&mut self, inner: &Pattern, conditions: &[Expression]) -> Result<Block> {
+        let mut block = self.pattern(inner)?;
+        conditions.iter().try_for_each(|condition| self.filter(&mut block, condition))?;
+        Ok(block)
+    }
+
+    fn optional(&mut self, left: &mut Block, pattern: &Pattern, conditions: &[Expression]) -> Result<()> {
+        let right = self.pattern(pattern)?;
+        self.bind_graph(left)?;
+        let mut right = self.embed(right, &left.maybe);
+        self.beside = take(&mut left.maybe);
+        let filtered = conditions.iter().try_for_each(|condition| self.filter(&mut right, condition));
+        left.maybe = take(&mut self.beside);
+        filtered?;
+        self.correlate(left, right, Mode::Optional)
+    }
+
+    fn table(&mut self, values: &Values) -> Result<Block> {
+        self.meter.take(values.cells.len() * size_of::<Id>())?;
+        let mut columns = Vec::new();
+        for (position, variable) in values.variables.iter().enumerate() {
+            let column = values.column(position).map(|cell| cell.clone().map_or(Ok(UNBOUND), |term| self.id(term)));
+            let column = column.collect::<Result<_>>()?;
+            columns.push((self.var(variable), column));
+            self.settle()?;
+        }
+        Ok(self.values(Batch::of_columns(values.rows, columns)))
+    }
+
+    pub(super) fn triples(&mut self, patterns: &[TriplePattern]) -> Result<Block> {
         let mut block = Block { reads_graph: !patterns.is_empty(), ..Block::default() };
         for pattern in patterns {
+            let first = block.steps.len();
             let slots = self.slots(&mut block, pattern)?;
             let triple = self.triple(slots)?;
             let vars = &vars_of(&slots) | &(&triple.vars() - &self.each_graph);
             self.add(&mut block, Action::Triple(triple), vars);
+            // A triple term can be taken apart once its fact has been found.
+            block.steps[first..].reverse();
+            self.settle()?;
         }
         Ok(block)
     }
@@ -83,15 +109,15 @@ impl Compiler<'_> {
         Ok([self.slot(block, &pattern.subject)?, self.name(&pattern.predicate)?, self.slot(block, &pattern.object)?])
     }
 
-    fn name(&mut self, name: &NamedNodePattern) -> Result<Slot> {
+    fn name(&mut self, name: &Name) -> Result<Slot> {
         match name {
-            NamedNodePattern::NamedNode(iri) => self.constant(iri.clone()),
-            NamedNodePattern::Variable(variable) => Ok(Slot::Var(self.var(variable))),
+            Name::Iri(iri) => self.constant(iri.clone()),
+            Name::Variable(variable) => Ok(Slot::Var(self.var(variable))),
         }
     }
 
-    fn slot(&mut self, block: &mut Block, term: &TermPattern) -> Result<Slot> {
-        match (term, ground(term)) {
+    pub(super) fn slot(&mut self, block: &mut Block, term: &TermPattern) -> Result<Slot> {
+        match (term, term.ground()) {
             (_, Some(constant)) => self.constant(constant),
             (TermPattern::Triple(triple), _) => {
                 let (term, parts) = (self.fresh(), self.slots(block, triple)?);
@@ -103,7 +129,7 @@ impl Compiler<'_> {
         }
     }
 
-    fn triple(&mut self, slots: [Slot; 3]) -> Result<Triple> {
+    pub(super) fn triple(&mut self, slots: [Slot; 3]) -> Result<Triple> {
         let graphs = match self.graph {
             None => self.cx.default_graphs.clone(),
             Some(Slot::Var(_)) => self.cx.named_graphs.clone(),
@@ -112,8 +138,16 @@ impl Compiler<'_> {
                 Graphs::Only(self.cx.named_graphs.contains(&graph).then_some(graph).into_iter().collect())
             }
         };
+        self.pay_for_graphs(&graphs)?;
         self.triples.push(slots);
         Ok(Triple { number: self.triples.len() - 1, slots, graph: self.graph, graphs })
+    }
+
+    /// Each triple pattern has a copy of the graphs of FROM.
+    pub(super) fn pay_for_graphs(&self, graphs: &Graphs) -> Result<()> {
+        let bytes = graphs.listed().map_or(0, size_of_val::<[TermId]>);
+        self.meter.take(bytes)?;
+        self.meter.spend(bytes)
     }
 
     /// A pattern of three new variables.
@@ -145,14 +179,14 @@ impl Compiler<'_> {
         };
         let (reads, pattern, tag) = (inner.mentions(), self.join(inner), self.fresh());
         self.add_dependent(block, Action::Correlated { pattern, tag, mode }, &reads, binds);
-        Ok(())
+        self.settle()
     }
 
-    fn minus(&mut self, left: &GraphPattern, right: &GraphPattern) -> Result<Block> {
-        let (mut left, right) = (self.pattern(left)?, self.pattern(right)?);
+    fn minus(&mut self, left: &mut Block, pattern: &Pattern) -> Result<()> {
+        let right = self.pattern(pattern)?;
         let shared = &left.maybe & &right.maybe;
         if shared.is_empty() {
-            return Ok(left);
+            return Ok(());
         }
         let right = match left.certain.meets(&right.certain) {
             true => self.embed(right, &left.maybe),
@@ -161,19 +195,14 @@ impl Compiler<'_> {
                 self.hide(right, &hidden, Role::Overlap(shared))
             }
         };
-        self.correlate(&mut left, right, Mode::Exists(false))?;
-        Ok(left)
+        self.correlate(left, right, Mode::Exists(false))
     }
 
-    fn union(&mut self, pattern: &GraphPattern) -> Result<Block> {
-        let (mut rest, mut branches, mut mentions) = (vec![pattern], Vec::new(), Bits::default());
+    pub(super) fn union(&mut self, blocks: Vec<Block>) -> Block {
+        let mut branches = Vec::with_capacity(blocks.len());
+        let mut mentions = Bits::default();
         let mut all = Block { reads_graph: true, ..Block::default() };
-        while let Some(pattern) = rest.pop() {
-            if let GraphPattern::Union { left, right } = pattern {
-                rest.extend([&**right, &**left]);
-                continue;
-            }
-            let branch = self.pattern(pattern)?;
+        for branch in blocks {
             let certain = if branches.is_empty() { branch.certain.clone() } else { &all.certain & &branch.certain };
             let reads_graph = all.reads_graph && branch.reads_graph;
             all.append(branch.outline());
@@ -182,12 +211,13 @@ impl Compiler<'_> {
             branches.push(self.join(branch));
         }
         all.steps.push(self.step(Action::Union(branches), mentions, all.certain.clone()));
-        Ok(all)
+        all
     }
 
-    fn graph(&mut self, name: &NamedNodePattern, inner: &GraphPattern) -> Result<Block> {
+    fn graph(&mut self, name: &Name, inner: &Pattern) -> Result<Block> {
         let graph = self.name(name)?;
-        let each_graph = graph.var().filter(|_| needs_each_graph(inner)).into_iter().collect();
+        let is_for_each = graph.var().is_some() && needs_each_graph(Child::Pattern(inner), self.meter)?;
+        let each_graph = graph.var().filter(|_| is_for_each).into_iter().collect();
         let outer = (self.graph.replace(graph), replace(&mut self.each_graph, each_graph));
         let mut block = self.pattern(inner)?;
         if !self.each_graph.is_empty() {
@@ -216,8 +246,9 @@ impl Compiler<'_> {
 
     /// A row for each named graph of the dataset that matches.
     fn graphs(&mut self, graph: Slot, role: Role) -> Result<Block> {
-        if let Some(named) = self.query.dataset().and_then(|dataset| dataset.named.as_ref()) {
-            let ids: Vec<Id> = named.iter().map(|iri| self.cx.ids.add(iri.clone())).collect::<Result<_>>()?;
+        if let Some(named) = self.query.dataset.as_ref().and_then(|dataset| dataset.named.as_ref()) {
+            let ids: Vec<Id> = named.iter().map(|iri| self.id(iri.clone())).collect::<Result<_>>()?;
+            self.meter.take(size_of_val(&*ids))?;
             return Ok(match graph {
                 Slot::Var(var) => self.one_of(var, ids),
                 Slot::Constant(id) => self.values(Batch::of(ids.contains(&id).into())),
@@ -235,88 +266,8 @@ impl Compiler<'_> {
         }
         Ok(graphs)
     }
-
-    fn path(&mut self, ends: [&TermPattern; 2], expression: &PropertyPathExpression) -> Result<Block> {
-        match expression {
-            PropertyPathExpression::Reverse(inner) => return self.path([ends[1], ends[0]], inner),
-            PropertyPathExpression::NegatedPropertySet(iris) => return self.other_predicates(ends, iris),
-            _ => {}
-        }
-        let mut block = Block::default();
-        self.bind_graph(&mut block)?;
-        let mut path = Path {
-            text: expression.to_string(),
-            ends: [self.slot(&mut block, ends[0])?, self.slot(&mut block, ends[1])?],
-            may_be_empty: may_be_empty(expression),
-            edges: Vec::new(),
-            any: self.any_triple()?,
-            origin: self.fresh(),
-            node: self.fresh(),
-        };
-        self.edges(&mut path, expression, [0, 1], false, &mut 2)?;
-        block.reads_graph = !path.may_be_empty || path.ends.iter().all(|end| end.var().is_some());
-        let (vars, graph) = (vars_of(&path.ends), vars_of(self.graph.as_slice()));
-        self.add(&mut block, Action::Path(path), vars);
-        let step = block.steps.last_mut().expect("it was just added");
-        step.mentions |= &graph;
-        step.needs = graph;
-        Ok(block)
-    }
-
-    /// A row for each fact with none of these predicates.
-    fn other_predicates(&mut self, ends: [&TermPattern; 2], iris: &[NamedNode]) -> Result<Block> {
-        let (predicate, [subject, object]) =
-            (Variable::new_unchecked(format!("_{} ", self.number())), ends.map(Clone::clone));
-        let mut block = self.triples(&[TriplePattern { subject, predicate: predicate.clone().into(), object }])?;
-        let listed = Expression::In(Box::new(predicate.clone().into()), iris.iter().cloned().map(Into::into).collect());
-        self.filter(&mut block, &Expression::Not(Box::new(listed)))?;
-        let hidden = self.var(&predicate);
-        Ok(Block { certain: block.certain.without(hidden), maybe: block.maybe.without(hidden), ..block })
-    }
-
-    /// Thompson's construction: connects two states by a path. `count` is the number of states.
-    fn edges(
-        &mut self,
-        path: &mut Path,
-        expression: &PropertyPathExpression,
-        states @ [from, to]: [usize; 2],
-        inverse: bool,
-        count: &mut usize,
-    ) -> Result<()> {
-        use PropertyPathExpression as P;
-        let stay = |states| Edge { states, triple: None, inverse, except: Vec::new() };
-        let [first, second] = [*count, *count + 1];
-        match expression {
-            P::NamedNode(iri) => {
-                let triple = self.triple([path.any.slots[0], self.constant(iri.clone())?, path.any.slots[2]])?;
-                path.edges.push(Edge { triple: Some(triple), ..stay(states) });
-            }
-            P::NegatedPropertySet(iris) => {
-                let except = iris.iter().map(|iri| self.cx.ids.add(iri.clone())).collect::<Result<_>>()?;
-                path.edges.push(Edge { triple: Some(path.any.clone()), except, ..stay(states) });
-            }
-            P::Reverse(inner) => self.edges(path, inner, states, !inverse, count)?,
-            P::Alternative(a, b) => [a, b].iter().try_for_each(|e| self.edges(path, e, states, inverse, count))?,
-            P::Sequence(a, b) => {
-                *count += 1;
-                let (a, b) = if inverse { (b, a) } else { (a, b) };
-                self.edges(path, a, [from, first], inverse, count)?;
-                self.edges(path, b, [first, to], inverse, count)?;
-            }
-            P::ZeroOrOne(inner) => self.edges(path, inner, states, inverse, count)?,
-            P::OneOrMore(inner) | P::ZeroOrMore(inner) => {
-                *count += 2;
-                path.edges.extend([[from, first], [second, first], [second, to]].map(stay));
-                self.edges(path, inner, [first, second], inverse, count)?;
-            }
-        }
-        if matches!(expression, P::ZeroOrOne(_) | P::ZeroOrMore(_)) {
-            path.edges.push(stay(states));
-        }
-        Ok(())
-    }
 }
 
-fn vars_of(slots: &[Slot]) -> Bits {
+pub fn vars_of(slots: &[Slot]) -> Bits {
     slots.iter().filter_map(|slot| slot.var()).collect()
 }

@@ -7,6 +7,7 @@ use crate::query::engine::Result;
 use crate::query::engine::batch::{Batch, Rows};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::{Cx, lock};
+use crate::query::engine::ids::Id;
 use crate::query::engine::memory::Held;
 use crate::query::engine::table::Table;
 use async_fn_stream::try_fn_stream;
@@ -84,8 +85,11 @@ async fn build(cx: Cx<'_>, key: &Key, mut rows: Rows<'_>, is_optional: bool) -> 
         if is_optional && !cx.memory.can_spare(bytes(&batch)) {
             return Ok(None);
         }
-        all.append(batch.keep(&key.vars));
-        held.resize(bytes(&all))?;
+        let batch = batch.keep(&key.vars);
+        // Each new column is as long as all rows so far.
+        let columns = (&all.vars() | &batch.vars()).iter().count();
+        held.resize((all.len + batch.len) * (columns * size_of::<Id>() + Table::ROW_BYTES))?;
+        all.append(batch);
     }
     let table = |part: Batch| {
         let on = &key.on & &part.vars();

@@ -1,7 +1,7 @@
 //! GROUP BY and DISTINCT, by hashing.
 
 use crate::query::engine::Result;
-use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, WEIGHT};
+use crate::query::engine::batch::{Batch, Rows, WEIGHT};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::Cx;
 use crate::query::engine::expression::Integers;
@@ -10,15 +10,18 @@ use crate::query::engine::plan::{Aggregation, Function, Group};
 use crate::query::engine::spill::Overflow;
 use crate::query::engine::table::KeySet;
 use crate::query::engine::texts::{Slices, borrow};
-use crate::query::expressions::{Accumulator, Aggregate};
+use crate::query::meter::Meter;
 use async_fn_stream::try_fn_stream;
+use beam_functions::{Accumulator, Aggregate};
 use futures::TryStreamExt;
 use oxrdf::vocab::xsd;
-use oxrdf::{Literal, TermRef};
+use oxrdf::{Literal, Term, TermRef};
 use std::borrow::Cow;
 
 /// The memory of an accumulator without its texts.
 const ACCUMULATOR_BYTES: usize = 192;
+/// The work of decoding a term for an accumulator, in nanoseconds.
+const ELEMENT_STEPS: usize = 100;
 
 /// Gives rows their counts as weights. A row is repeated if its count is too large for one.
 pub fn weights(rows: Batch, counts: &[u64]) -> Batch {
@@ -76,22 +79,36 @@ impl Group {
                     let batch = overflow.divert(cx, batch, &keys, &self.keys, bytes)?;
                     let (numbers, added) = keys.insert(&batch);
                     groups.append(batch.gather_only(&added, &self.keys));
+                    bytes = keys.bytes()
+                        + groups.bytes()
+                        + states.iter().map(|state| state.bytes(groups.len)).sum::<usize>();
                     for state in &mut states {
+                        held.resize(bytes)?;
                         state.grow(groups.len);
+                        bytes -= state.bytes(groups.len);
                         state.add(cx, &batch, &numbers).await?;
+                        bytes += state.bytes(groups.len);
+                        cx.work(batch.len / 8).await;
                     }
-                    bytes = keys.bytes() + groups.bytes() + states.iter().map(State::bytes).sum::<usize>();
                     held.resize(bytes)?;
                 }
                 if self.keys.is_empty() {
                     groups = seed.clone();
                 }
-                for first in (0..groups.len).step_by(BATCH_ROWS) {
-                    let numbers = first..groups.len.min(first + BATCH_ROWS);
+                for first in (0..groups.len).step_by(cx.batch_rows) {
+                    let numbers = first..groups.len.min(first + cx.batch_rows);
                     let mut batch = groups.slice(numbers.clone());
                     for state in &mut states {
                         state.grow(groups.len);
-                        let results = numbers.clone().map(|group| state.finish(cx, group)).collect::<Result<_>>()?;
+                        let mut results = Vec::with_capacity(numbers.len());
+                        for group in numbers.clone() {
+                            let text_bytes = state.text_bytes;
+                            results.push(state.finish(cx, group)?);
+                            if matches!(state.aggregation.function, Function::Other(_)) {
+                                cx.work_steps(2 * (text_bytes - state.text_bytes)).await;
+                            }
+                        }
+                        cx.work(results.len() / 8).await;
                         batch = batch.with(state.aggregation.result, results);
                     }
                     out.emit(batch).await;
@@ -130,9 +147,14 @@ impl<'a> State<'a> {
         }
     }
 
-    fn bytes(&self) -> usize {
-        let seen = self.seen.as_ref().map_or(0, KeySet::bytes);
-        seen + size_of_val(&*self.numbers) + self.accumulators.len() * ACCUMULATOR_BYTES + self.text_bytes
+    /// Its memory once it has grown to so many groups.
+    fn bytes(&self, groups: usize) -> usize {
+        let accumulator = match &self.aggregation.function {
+            Function::Other(Aggregate::GroupConcat(separator)) => ACCUMULATOR_BYTES + separator.len(),
+            Function::Other(_) => ACCUMULATOR_BYTES,
+            Function::Count | Function::Sample => 0,
+        };
+        self.seen.as_ref().map_or(0, KeySet::bytes) + groups * (size_of::<i64>() + accumulator) + self.text_bytes
     }
 
     async fn add(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<()> {
@@ -157,7 +179,10 @@ impl<'a> State<'a> {
             }
             return Ok(());
         };
-        let (mut slices, mut integers) = (Slices::new(&batch, argument), foldhash::HashMap::default());
+        let mut slices = Slices::new(&batch, argument);
+        let mut integers = foldhash::HashMap::default();
+        let what = if let Aggregate::GroupConcat(_) = aggregate { "the texts of GROUP_CONCAT" } else { "its groups" };
+        let mut meter = cx.meter(what);
         while let Some((rows, texts)) = slices.next(cx).await? {
             for row in rows {
                 let (group, weight) = (groups[row] as usize, weights[row]);
@@ -168,18 +193,23 @@ impl<'a> State<'a> {
                 let mut integer = || *integers.entry(value(row)).or_insert_with(|| positive_integer(encoded));
                 let times = match aggregate {
                     Aggregate::Sum if add_integer(&mut self.numbers[group], integer(), weight).is_some() => continue,
-                    Aggregate::Extreme(_) => 1,
-                    _ => weight as usize,
+                    Aggregate::Min | Aggregate::Max => 1,
+                    _ => weight,
                 };
-                if let Aggregate::Concat(separator) = aggregate {
-                    self.text_bytes += times * (encoded.len() + separator.len());
-                    if self.text_bytes > cx.memory.max {
-                        return Err(cx.memory.exceeded("the texts of GROUP_CONCAT"));
+                for _ in 0..times {
+                    let before = accumulator.heap_bytes();
+                    meter.transient(|meter| accumulate(accumulator, texts.term(value(row))?, meter)).await?;
+                    // What has grown stays reserved here until the caller counts it.
+                    let grown = accumulator.heap_bytes().saturating_sub(before);
+                    self.text_bytes += grown;
+                    meter.take(grown)?;
+                    if meter.is_pause_due() {
+                        cx.work_steps(meter.take_steps()).await;
                     }
                 }
-                std::iter::repeat_n(texts.term(value(row))?, times).for_each(|term| accumulator.accumulate(term));
             }
         }
+        cx.work_steps(meter.take_steps()).await;
         Ok(())
     }
 
@@ -190,15 +220,19 @@ impl<'a> State<'a> {
             Function::Sample => Ok(number as Id),
             Function::Other(_) => {
                 let Some(mut accumulator) = self.accumulators[group].take() else { return Ok(UNBOUND) };
+                self.text_bytes = self.text_bytes.saturating_sub(accumulator.heap_bytes());
                 if number > 0 {
-                    accumulator.accumulate(Literal::from(number).into());
+                    accumulate(&mut accumulator, Literal::from(number).into(), &cx.meter("its groups"))?;
                 }
-                let result =
-                    accumulator.finish().map(|term| crate::query::expressions::marks::plain(&term).into_owned());
-                result.map_or(Ok(UNBOUND), |term| cx.ids.add(term))
+                accumulator.finish().map_or(Ok(UNBOUND), |term| cx.ids.add(term))
             }
         }
     }
+}
+
+fn accumulate(accumulator: &mut Accumulator, term: Term, meter: &Meter<'_>) -> Result<()> {
+    meter.spend(ELEMENT_STEPS)?;
+    accumulator.accumulate(term, meter).or_else(|error| meter.failure(error).map_or(Ok(()), Err))
 }
 
 /// Only these are added as machine numbers, so that a sum of zero means that there was none.

@@ -1,10 +1,10 @@
 //! Takes each batch through the steps of a join, depth first, so that it holds a few batches for each step.
 
-use super::nested::{correlate, join_with};
+use super::nested::{correlate, join_with, part};
 use crate::query::engine::Result;
-use crate::query::engine::batch::{Batch, Rows, Var, WEIGHT, coalesce, later};
+use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, Var, WEIGHT, coalesce, later};
 use crate::query::engine::bits::Bits;
-use crate::query::engine::context::Cx;
+use crate::query::engine::context::{Cx, HeldBatch};
 use crate::query::engine::ids::UNBOUND;
 use crate::query::engine::piece::Star;
 use crate::query::engine::plan::{Action, Join, Slot, Step};
@@ -15,6 +15,9 @@ use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use oxrdf::Term;
+
+/// A row of very many columns counts as one more row of work for so many bytes.
+const WIDE_ROW_BYTES: usize = 256;
 
 /// A step at work on one batch.
 struct Frame<'a> {
@@ -28,18 +31,28 @@ struct Frame<'a> {
     returned: usize,
     /// It holds no ids between its batches.
     is_scan: bool,
+    /// The memory of its input.
+    _held: Option<HeldBatch<'a>>,
 }
 
 impl Join {
     pub fn run<'a>(&'a self, cx: Cx<'a>, seed: Batch, mut needed: Bits) -> Rows<'a> {
-        let is_volatile =
-            |step: &Step| matches!(&step.action, Action::Bind(_, e) | Action::Filter(e) if e.uses.volatile);
-        if self.steps.iter().any(is_volatile) {
+        if self.steps.iter().any(Step::is_volatile) {
             needed = needed.without(WEIGHT);
         }
         let rows = try_fn_stream(move |out| async move {
-            let (rows, pending, constants) = (seed.into_rows(), self.all(), cx.ids.end());
-            let mut stack = vec![Frame { rows, parts: Vec::new(), pending, input: None, returned: 0, is_scan: false }];
+            let rows = seed.into_rows_of(cx.batch_rows);
+            let constants = cx.ids.end();
+            let first = Frame {
+                rows,
+                parts: Vec::new(),
+                pending: self.all(),
+                input: None,
+                returned: 0,
+                is_scan: false,
+                _held: None,
+            };
+            let mut stack = vec![first];
             while let (depth, Some(frame)) = (stack.len(), stack.last_mut()) {
                 if let Some(batch) = frame.parts.pop() {
                     let next = self.advance(cx, batch, &frame.pending, &needed).await?;
@@ -61,7 +74,7 @@ impl Join {
                     continue;
                 };
                 frame.returned += batch.len;
-                cx.work(batch.len).await;
+                cx.work(batch.len + batch.columns.len() + batch.bytes() / WIDE_ROW_BYTES).await;
                 match frame.pending.is_empty() {
                     true => out.emit(batch.keep(&needed)).await,
                     // Expressions keep the order of rows.
@@ -78,7 +91,9 @@ impl Join {
     async fn advance<'a>(&'a self, cx: Cx<'a>, batch: Batch, pending: &Bits, needed: &Bits) -> Result<Frame<'a>> {
         let batch = batch.keep(&(needed | &self.mentioned_by(pending)));
         let (bound, len) = (batch.vars(), batch.len);
+        let held = cx.hold_batch(&batch)?;
         let chosen = self.choose(cx, pending, &bound, len as f64);
+        cx.work(cx.effort.renew()).await;
         let step = &self.steps[chosen];
         let is_covered = || matches!(&step.action, Action::Triple(triple) if cx.traversed.covers(triple, &batch));
         let mut is_traversed = is_covered();
@@ -100,9 +115,17 @@ impl Join {
             }
             None => (step.run(cx, batch, needed), Some((chosen, bound, len))),
         };
-        let rows = cx.measure(step.number, coalesce(rows, if cx.reads_all { usize::MAX } else { len }));
-        Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_scan })
+        let rows = cx.measure(step.number, narrowed(cx, coalesce(rows, if cx.reads_all { usize::MAX } else { len })));
+        Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_scan, _held: Some(held) })
     }
+}
+
+/// In a query of very many variables, batches have fewer rows, since any step may give them all those columns.
+fn narrowed<'a>(cx: Cx<'a>, rows: Rows<'a>) -> Rows<'a> {
+    if cx.batch_rows == BATCH_ROWS {
+        return rows;
+    }
+    rows.map_ok(|batch| batch.into_rows_of(cx.batch_rows)).try_flatten().boxed()
 }
 
 impl Step {
@@ -112,9 +135,13 @@ impl Step {
             Action::Triple(triple) => triple.join(cx, batch, needed),
             Action::Path(path) => {
                 let table = Table::new(batch, &on);
-                join_with(path.pairs(cx, table.keys()), table, needed)
+                join_with(cx, path.pairs(cx, table.keys()), table, needed)
             }
-            Action::Values(values) => join_with(values.clone().into_rows(), Table::new(batch, &on), needed),
+            Action::Values(values) => {
+                let starts = (0..values.len).step_by(cx.batch_rows);
+                let rows = starts.map(move |start| Ok(values.slice(start..values.len.min(start + cx.batch_rows))));
+                join_with(cx, stream::iter(rows).boxed(), Table::new(batch, &on), needed)
+            }
             Action::Union(branches) => {
                 let run = move |i: usize| branches[i].run(cx, batch.clone(), needed.clone());
                 stream::iter(0..branches.len()).flat_map(run).boxed()
@@ -123,6 +150,7 @@ impl Step {
             Action::Correlated { pattern, tag, mode } => {
                 correlate(cx, Table::new(batch, &on), pattern, *tag, *mode, needed)
             }
+            Action::Part { join, tag } => part(cx, batch, join, *tag, needed),
             Action::Filter(condition) => stream::once(condition.filter(cx, batch)).boxed(),
             Action::Bind(var, expression) => Box::pin(stream::once(async move {
                 let values = expression.values(cx, &batch).await?;

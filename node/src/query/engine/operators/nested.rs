@@ -1,4 +1,4 @@
-//! Steps that run a pattern of their own: OPTIONAL, EXISTS, MINUS and sub-selects.
+//! Steps that run a pattern of their own: OPTIONAL, EXISTS, MINUS, sub-selects, and the parts of a long join.
 
 use super::cache::{Key, Of};
 use crate::query::engine::Result;
@@ -13,7 +13,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use oxrdf::Literal;
 
 /// Joins a stream with a table. Rows of the stream may leave variables of its key unbound.
-pub fn join_with(mut rows: Rows<'_>, table: Table, needed: Bits) -> Rows<'_> {
+pub fn join_with<'a>(cx: Cx<'a>, mut rows: Rows<'a>, table: Table, needed: Bits) -> Rows<'a> {
     if table.rows.is_unit() {
         return rows;
     }
@@ -22,6 +22,7 @@ pub fn join_with(mut rows: Rows<'_>, table: Table, needed: Bits) -> Rows<'_> {
             for part in batch.split(table.on()) {
                 let on = table.on() & &part.vars();
                 let by_fewer = (on != *table.on()).then(|| Table::new(table.rows.clone(), &on));
+                cx.work(part.len / 4 + by_fewer.as_ref().map_or(0, |table| table.rows.len)).await;
                 for joined in by_fewer.as_ref().unwrap_or(&table).join(&part, &needed) {
                     out.emit(joined).await;
                 }
@@ -66,6 +67,28 @@ pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode
     }))
 }
 
+/// Runs some steps of a long join on the columns that they mention. The other columns wait, and rejoin the rows by their numbers.
+pub fn part<'a>(cx: Cx<'a>, batch: Batch, join: &'a Join, tag: Var, needed: Bits) -> Rows<'a> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let len = batch.len;
+        let (own, waiting): (Vec<_>, _) = batch.columns.into_iter().partition(|(var, _)| join.mentions.contains(*var));
+        let mut waiting = Batch { len, columns: waiting }.keep(&needed);
+        let seed = Batch { len, columns: own }.with(tag, (0..len as u32).collect());
+        let mut rows = join.run(cx, seed, (&needed & &join.mentions).with(tag));
+        let mut next = rows.try_next().await?;
+        while let Some(batch) = next {
+            next = rows.try_next().await?;
+            let numbers = batch.column(tag);
+            // Most parts return each row once, and then nothing has to be copied.
+            let is_same = next.is_none() && numbers.iter().copied().eq(0..len as u32);
+            let others = if is_same { std::mem::take(&mut waiting) } else { waiting.gather(&numbers) };
+            cx.work(others.columns.len()).await;
+            out.emit(batch.keep(&needed).beside(others)).await;
+        }
+        Ok(())
+    }))
+}
+
 impl Subquery {
     pub async fn join<'a>(&'a self, cx: Cx<'a>, step: &Step, batch: Batch, needed: Bits) -> Result<Rows<'a>> {
         let on = &batch.vars() & &step.mentions;
@@ -78,6 +101,7 @@ impl Subquery {
         // In a transaction, keys make a smaller read set.
         let by_keys = on.meets(&self.forced) || cx.reads.is_some() && !pushed.is_empty();
         if !by_keys && !batch.is_unit() {
+            cx.work(cx.effort.renew()).await;
             let costs =
                 (!self.pushable.is_empty()).then(|| self.costs(cx, &on, batch.len as f64).map(|cost| cost.work));
             let key = Key { of: Of::Subquery(step.number), on: on.clone(), vars: vars.clone() };
@@ -86,7 +110,7 @@ impl Subquery {
             }
         }
         let rows = self.run(cx, KeySet::new(&pushed).unseen(&batch), &on, &vars);
-        Ok(join_with(rows, Table::new(batch, &on), needed))
+        Ok(join_with(cx, rows, Table::new(batch, &on), needed))
     }
 
     fn run<'a>(&'a self, cx: Cx<'a>, keys: Batch, on: &Bits, vars: &Bits) -> Rows<'a> {
@@ -94,7 +118,17 @@ impl Subquery {
         match &self.role {
             Role::Plain | Role::Graphs => self.node.run(cx, keys, &vars),
             Role::EachKey => {
-                stream::iter(0..keys.len).flat_map(move |i| self.node.run(cx, keys.slice(i..i + 1), &vars)).boxed()
+                let count = keys.len;
+                let run = move |row: usize| {
+                    let key = keys.slice(row..row + 1);
+                    // DISTINCT and GROUP BY drop the columns that they don't know.
+                    self.node.run(cx, key.clone(), &vars).map_ok(move |batch| {
+                        let dropped = &key.vars() - &batch.vars();
+                        let same = key.gather_only(&vec![0; batch.len], &dropped);
+                        batch.beside(same)
+                    })
+                };
+                stream::iter(0..count).flat_map(run).boxed()
             }
             Role::Overlap(shared) => {
                 let shared = shared & on;

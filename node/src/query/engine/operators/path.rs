@@ -4,10 +4,11 @@ use crate::query::engine::Result;
 use crate::query::engine::batch::{Batch, Rows, Var};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::Cx;
+use crate::query::engine::memory::Held;
 use crate::query::engine::plan::{Edge, Path, Slot, Triple};
 use crate::query::engine::table::KeySet;
 use async_fn_stream::try_fn_stream;
-use futures::stream::{StreamExt, TryStreamExt};
+use futures::stream::{self, StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
 
 /// Walks are made together as long as they find about this many pairs, all of which are remembered.
@@ -66,12 +67,12 @@ impl Path {
             true => vec![(&self.any, false), (&self.any, true)],
             false => self.edges.iter().filter_map(|edge| Some((edge.triple.as_ref()?, edge.inverse))).collect(),
         };
-        let nodes = |(triple, inverse): (&'a Triple, bool)| {
+        let nodes = move |(triple, inverse): (&'a Triple, bool)| {
             let [node, _] = self.sides(inverse);
             let facts = triple.join(cx, keys.clone(), self.carried().with(node));
             facts.map_ok(move |batch| renamed(batch, node, self.origin)).boxed()
         };
-        first.into_iter().map(nodes).reduce(|a, b| a.chain(b).boxed()).expect("a path has a property")
+        stream::iter(first).flat_map(nodes).boxed()
     }
 
     /// The variables of a fact that an edge leads from and to.
@@ -123,19 +124,23 @@ impl Path {
     /// The nodes at the other end, for origins at the end `from`.
     fn walk<'a>(&'a self, cx: Cx<'a>, origins: Batch, from: usize) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
-            let mut walk = Walk { path: self, from, visited: BTreeMap::new(), frontiers: BTreeMap::new() };
+            let mut edges: Vec<&Edge> = self.edges.iter().collect();
+            edges.sort_by_key(|edge| edge.states[from]);
+            cx.work(edges.len()).await;
+            let edges = &edges[..];
+            let mut walk =
+                Walk { path: self, from, edges, visited: BTreeMap::new(), frontiers: BTreeMap::new(), bytes: 0 };
             let (nodes, mut held) = (origins.column(self.origin).into_owned(), cx.memory.hold("the nodes of a path"));
-            walk.arrive(from, &origins.with(self.node, nodes));
+            walk.arrive(cx, &mut held, from, &origins.with(self.node, nodes)).await?;
             while !walk.frontiers.is_empty() {
                 for (state, frontier) in std::mem::take(&mut walk.frontiers) {
                     let mut batches = frontier.into_rows();
                     while let Some(batch) = batches.try_next().await? {
                         cx.work(batch.len).await;
-                        for edge in &self.edges {
-                            let Some(mut reached) = self.follow(cx, edge, from, state, &batch) else { continue };
+                        for edge in leaving(edges, from, state) {
+                            let Some(mut reached) = self.follow(cx, edge, from, &batch) else { continue };
                             while let Some(reached) = reached.try_next().await? {
-                                walk.arrive(edge.states[1 - from], &reached);
-                                held.resize(2 * walk.visited.values().map(KeySet::bytes).sum::<usize>())?;
+                                walk.arrive(cx, &mut held, edge.states[1 - from], &reached).await?;
                             }
                         }
                         if state == 1 - from {
@@ -148,14 +153,14 @@ impl Path {
         }))
     }
 
-    /// The nodes that an edge leads to; none unless it leaves this state by a fact.
-    fn follow<'a>(&'a self, cx: Cx<'a>, edge: &'a Edge, from: usize, state: usize, at: &Batch) -> Option<Rows<'a>> {
-        let triple = edge.triple.as_ref().filter(|_| edge.states[from] == state)?;
+    /// The nodes that an edge leads to; none unless it follows a fact.
+    fn follow<'a>(&'a self, cx: Cx<'a>, edge: &'a Edge, from: usize, at: &Batch) -> Option<Rows<'a>> {
+        let triple = edge.triple.as_ref()?;
         let ([here, there], [_, predicate, _]) = (self.sides(edge.inverse != (from == 1)), self.any.all_vars());
         let facts = triple.join(cx, renamed(at.clone(), self.node, here), self.carried().with(there).with(predicate));
         Some(Box::pin(facts.map_ok(move |batch| {
             let predicates = batch.column(predicate).into_owned();
-            renamed(batch.filter(|row| !edge.except.contains(&predicates[row])), there, self.node)
+            renamed(batch.filter(|row| edge.except.binary_search(&predicates[row]).is_err()), there, self.node)
         })))
     }
 }
@@ -164,6 +169,10 @@ impl Path {
 struct Walk<'a> {
     path: &'a Path,
     from: usize,
+    /// In the order of the states that they leave.
+    edges: &'a [&'a Edge],
+    /// Of `visited`.
+    bytes: usize,
     /// By state.
     visited: BTreeMap<usize, KeySet>,
     frontiers: BTreeMap<usize, Batch>,
@@ -171,25 +180,41 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     /// Adds nodes to a state, and to those that follow without a fact. Only states in which something happens keep them.
-    fn arrive(&mut self, state: usize, nodes: &Batch) {
-        let (mut states, mut passed) = (vec![state], Bits::default());
+    async fn arrive(&mut self, cx: Cx<'_>, held: &mut Held, state: usize, nodes: &Batch) -> Result<()> {
+        let mut states = vec![state];
+        let mut passed = Bits::from_iter([state]);
         while let Some(state) = states.pop() {
-            passed.insert(state);
-            let leaving = self.path.edges.iter().filter(|edge| edge.states[self.from] == state);
-            let free = leaving.clone().filter(|edge| edge.triple.is_none()).map(|edge| edge.states[1 - self.from]);
-            states.extend(free.filter(|next| !passed.contains(*next)));
-            if state == 1 - self.from || leaving.into_iter().any(|edge| edge.triple.is_some()) {
+            let leaving = leaving(self.edges, self.from, state);
+            for next in leaving.iter().filter(|edge| edge.triple.is_none()).map(|edge| edge.states[1 - self.from]) {
+                if !passed.contains(next) {
+                    passed.insert(next);
+                    states.push(next);
+                }
+            }
+            if state == 1 - self.from || leaving.iter().any(|edge| edge.triple.is_some()) {
                 let vars = self.path.carried().with(self.path.node);
-                let new = self.visited.entry(state).or_insert_with(|| KeySet::new(&vars)).unseen(nodes);
+                let visited = self.visited.entry(state).or_insert_with(|| KeySet::new(&vars));
+                let before = visited.bytes();
+                let new = visited.unseen(nodes);
+                self.bytes += visited.bytes() - before;
+                held.resize(2 * self.bytes)?;
                 if new.len > 0 {
                     self.frontiers.entry(state).or_default().append(new);
                 }
             }
+            cx.work(nodes.len / 4 + leaving.len() / 8).await;
         }
+        Ok(())
     }
+}
+
+/// The edges that leave a state, of those that are sorted by the end `from`.
+fn leaving<'a>(edges: &'a [&'a Edge], from: usize, state: usize) -> &'a [&'a Edge] {
+    let rest = &edges[edges.partition_point(|edge| edge.states[from] < state)..];
+    &rest[..rest.partition_point(|edge| edge.states[from] == state)]
 }
 
 fn renamed(mut batch: Batch, from: Var, to: Var) -> Batch {
     batch.columns.iter_mut().filter(|(var, _)| *var == from).for_each(|(var, _)| *var = to);
-    batch
+    Batch::of_columns(batch.len, batch.columns)
 }

@@ -9,8 +9,8 @@ use crate::query::engine::plan::Sort;
 use crate::query::engine::spill::Spilled;
 use crate::query::engine::table::KeySet;
 use crate::query::engine::texts::{Slices, borrow};
-use crate::query::expressions::append_sort_key;
 use async_fn_stream::try_fn_stream;
+use beam_functions::append_sort_key;
 use futures::TryStreamExt;
 use std::ops::Range;
 
@@ -39,7 +39,13 @@ impl Sort {
                     }
                     batch = batch.filter(|row| known[row]);
                 }
-                rows.append(batch.keep(&vars));
+                let batch = batch.keep(&vars);
+                // Each new column is as long as all rows so far.
+                let new_columns = batch.columns.iter().filter(|(var, _)| rows.get(*var).is_none()).count();
+                if rows.len > 0 && new_columns > 0 {
+                    held.resize(2 * (rows.bytes() + new_columns * rows.len * size_of::<u32>()) + rows.len * ROW_BYTES)?;
+                }
+                rows.append(batch);
                 if rows.len / 2 > self.limit.max(2 * BATCH_ROWS) {
                     rows = self.sorted(cx, &rows, self.limit).await?;
                 }

@@ -66,7 +66,7 @@ impl Triple {
                 }
             }
             let table = Table::new(batch, &on);
-            Ok(join_with(self.matches(cx, table.keys(), vars)?, table, needed))
+            Ok(join_with(cx, self.matches(cx, table.keys(), vars)?, table, needed))
         })
     }
 
@@ -74,7 +74,9 @@ impl Triple {
     fn record(&self, cx: Cx<'_>, batch: &Batch) -> Result<()> {
         let Some(reads) = &cx.reads else { return Ok(()) };
         let (read, mut reads) = (self.read(cx, batch)?, lock(reads));
-        for graph in read.graphs.patterns() {
+        // Only a pattern without terms is recorded by its graph.
+        let graphs = if read.given.contains(&true) { 1 } else { usize::MAX };
+        for graph in read.graphs.patterns().into_iter().take(graphs) {
             for key in &read.keys {
                 reads.record(&read.pattern(&cx.ids, key, graph)?);
             }
@@ -92,7 +94,8 @@ impl Triple {
         graphs.dedup();
         let graphs = match graphs.len() {
             1..=GRAPHS_MAX => {
-                let graphs = graphs.into_iter().map(|id| cx.ids.term_id(id)).collect::<Result<Vec<_>>>()?;
+                let mut graphs = graphs.into_iter().map(|id| cx.ids.term_id(id)).collect::<Result<Vec<_>>>()?;
+                graphs.sort_unstable();
                 Graphs::Only(graphs.into_iter().filter(|graph| self.graphs.contains(graph)).collect())
             }
             _ => self.graphs.clone(),

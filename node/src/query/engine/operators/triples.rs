@@ -1,6 +1,6 @@
 //! The triples of CONSTRUCT and DESCRIBE.
 
-use crate::query::engine::batch::{Batch, Rows, Var, coalesce};
+use crate::query::engine::batch::{Batch, Rows, Var, coalesce, rows_for};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::Cx;
 use crate::query::engine::plan::{Slot, Triple};
@@ -13,12 +13,13 @@ use futures::stream::{StreamExt, TryStreamExt};
 pub fn construct<'a>(cx: Cx<'a>, mut input: Rows<'a>, templates: &'a [[Slot; 3]], triple: [Var; 3]) -> Rows<'a> {
     let filled = try_fn_stream(move |out| async move {
         while let Some(batch) = input.try_next().await? {
-            let together = (batch.len / templates.len().max(1)).max(64);
+            let together = (batch.len / templates.len().max(1)).max(rows_for(3 * templates.len()).min(64));
             for first in (0..batch.len).step_by(together) {
                 let mut triples = fill(&batch.slice(first..batch.len.min(first + together)), templates, triple);
                 for (var, is_allowed) in triple.into_iter().zip([is_subject, TermId::is_iri, |_: &TermId| true]) {
                     triples = cx.filter_by_kind(triples, var, is_allowed)?;
                 }
+                cx.work(together.min(batch.len) * templates.len()).await;
                 out.emit(triples).await;
             }
         }

@@ -7,9 +7,11 @@
 //! A piece has no state on a view. A large one is asked for in *shares*, intervals of its subjects' ids, each of which is hedged and
 //! retried like a look-up, whatever the partitions are by then.
 
+mod filter;
 mod run;
 mod star;
 
+pub use filter::filter_text;
 pub use run::execute_piece;
 pub use star::Star;
 

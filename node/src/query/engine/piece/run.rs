@@ -1,6 +1,5 @@
 //! Runs a piece on the data of a view.
 
-use crate::query::QueryError;
 use crate::query::engine::Result;
 use crate::query::engine::batch::{BATCH_ROWS, Batch, KEY, Rows, Var, WEIGHT, coalesce};
 use crate::query::engine::bits::Bits;
@@ -10,7 +9,7 @@ use crate::query::engine::data::{Data, Graphs};
 use crate::query::engine::ids::UNBOUND;
 use crate::query::engine::operators::weights;
 use crate::query::engine::table::KeySet;
-use crate::query::parsed::parse_piece;
+use crate::query::{QueryError, Text};
 use async_fn_stream::try_fn_stream;
 use beam_wire::message::query::{Piece, PieceRows};
 use beam_wire::{CallError, Code, TermId};
@@ -23,9 +22,10 @@ const COUNTED_MAX: usize = 8 * BATCH_ROWS;
 pub fn execute_piece<'a>(piece: &'a Piece, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<PieceRows>> {
     Box::pin(try_fn_stream(move |out| async move {
         let named = piece.named_graphs.clone().map_or(Graphs::Named, Graphs::Only);
+        let query = Text::new(&piece.sparql).piece(&options.limits, &options.env).await?;
         let mut cx = Context::new(data, options, [Graphs::Only(piece.default_graphs.clone()), named]);
         cx.is_piece = true;
-        let compiled = compile(&mut cx, &parse_piece(&piece.sparql)?.0).await?;
+        let compiled = compile(&mut cx, &query.algebra).await?;
         let var = |name: &String| compiled.names.iter().position(|own| own == name).ok_or_else(invalid);
         let returned: Vec<Var> = piece.returned.iter().map(var).collect::<Result<_>>()?;
         let (mut seed, width) = (Batch::of(piece.numbers.len()), piece.given.len());
@@ -34,7 +34,8 @@ pub fn execute_piece<'a>(piece: &'a Piece, data: &'a dyn Data, options: Options)
         }
         for (i, name) in piece.given.iter().enumerate() {
             let terms = piece.keys.as_chunks().0.iter().skip(i).step_by(width).copied().map(TermId);
-            seed.columns.push((var(name)?, cx.ids.number(terms)?));
+            let var = var(name).and_then(|var| if seed.get(var).is_none() { Ok(var) } else { Err(invalid()) })?;
+            seed = seed.with(var, cx.ids.number(terms)?);
         }
         if width > 0 {
             seed = seed.with(KEY, piece.numbers.clone());

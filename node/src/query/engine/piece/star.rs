@@ -1,23 +1,19 @@
 //! Cuts pieces out of a join, and fetches their rows.
 
 use super::ALL_SHARES;
-use crate::query::algebra::rename_expression;
+use super::filter::PIECE_WEIGHT_MAX;
 use crate::query::engine::Result;
 use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, Var, WEIGHT, later};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::Cx;
 use crate::query::engine::cost::key_work;
-use crate::query::engine::expression::Expression;
 use crate::query::engine::operators::{Key, Of, join_with};
 use crate::query::engine::plan::{Action, Join, Mode, Slot, Step, Triple};
 use crate::query::engine::table::Table;
-use crate::query::parse;
 use crate::query::source::Subjects;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use beam_wire::message::query::{Piece, PieceRows};
-use oxrdf::Variable;
-use spargebra::algebra::GraphPattern;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The rows that the first share should have, and later ones at most.
@@ -49,6 +45,8 @@ pub struct Star {
     text: String,
     /// ORDER BY and LIMIT, if the piece is a whole join of which only the first rows are needed.
     top: String,
+    /// Of the filters in its text.
+    weight: usize,
     vars: Bits,
     /// The rows that are expected for a key.
     fanout: f64,
@@ -78,6 +76,7 @@ impl Star {
             has_predicate: triple.slots[1].var().is_none(),
             text,
             top: String::new(),
+            weight: 0,
             vars: triple.vars(),
             fanout,
             facts: triple.facts(cx),
@@ -93,6 +92,9 @@ impl Star {
         star.steps.insert(first);
         let alone = star.text.len();
         for i in pending.without(first).iter() {
+            if star.steps.iter().count() == STEPS_MAX {
+                break;
+            }
             if let Action::Triple(other) = &join.steps[i].action
                 && star.takes(other)
                 && triple.slots[1].var().is_none()
@@ -109,7 +111,10 @@ impl Star {
                 star.add_condition(cx, i, &join.steps[i], bound)?;
             }
         }
-        if let Some(sort) = join.top.as_ref().filter(|_| bound.is_empty() && star.steps == join.all()) {
+        if let Some(sort) = join.top.as_ref().filter(|sort| sort.keys.len() <= STEPS_MAX)
+            && bound.is_empty()
+            && star.steps == join.all()
+        {
             let key =
                 |(var, descends): &(Var, bool)| format!("{}(?{}) ", if *descends { "DESC" } else { "ASC" }, name(*var));
             star.top = format!(" ORDER BY {}LIMIT {}", sort.keys.iter().map(key).collect::<String>(), sort.limit);
@@ -135,7 +140,14 @@ impl Star {
         let others = &step.mentions - &self.vars;
         match &step.action {
             // The step stays pending, for the rows whose terms the view lacks.
-            Action::Filter(condition) if others.is_empty() => drop(filter_text(condition).map(|text| self.add(&text))),
+            Action::Filter(condition) if others.is_empty() => {
+                if let Some(filter) = &condition.for_views
+                    && self.weight + filter.weight <= PIECE_WEIGHT_MAX
+                    && self.add(&filter.text)
+                {
+                    self.weight += filter.weight;
+                }
+            }
             Action::Correlated { pattern, mode: Mode::Exists(exists), .. } if !others.meets(bound) => {
                 let keyword = if *exists { "EXISTS" } else { "NOT EXISTS" };
                 if let [Step { action: Action::Triple(triple), .. }] = &pattern.steps[..]
@@ -164,7 +176,7 @@ impl Star {
                 }
             }
             let table = Table::new(batch, &on);
-            Ok(join_with(self.matches(cx, table.keys(), vars), table, needed))
+            Ok(join_with(cx, self.matches(cx, table.keys(), vars), table, needed))
         })
     }
 
@@ -248,28 +260,8 @@ impl Star {
     }
 }
 
-fn name(var: Var) -> String {
+pub(super) fn name(var: Var) -> String {
     format!("v{var}")
-}
-
-/// None if the view would not read the same expression, or if all filters of a star could exceed the limits of the parser.
-fn filter_text(condition: &Expression) -> Option<String> {
-    let mut expression = Some(condition.source.clone()).filter(|_| !condition.uses.is_local)?;
-    // By way of names that no query has.
-    let interim = |var: &Var| Variable::new_unchecked(format!("_: {var}"));
-    let names = &condition.uses.names;
-    names.iter().for_each(|(old, var)| rename_expression(&mut expression, old, &interim(var)));
-    names
-        .iter()
-        .for_each(|(_, var)| rename_expression(&mut expression, &interim(var), &Variable::new_unchecked(name(*var))));
-    let text = format!("FILTER({expression})");
-    crate::query::syntax::check(&format!("ASK {{ {} }}", text.repeat(2 * STEPS_MAX))).ok()?;
-    let spargebra::Query::Ask { pattern: GraphPattern::Project { inner, .. }, .. } =
-        parse::parse_query(&format!("ASK {{ {text} }}"), None).ok()?.0
-    else {
-        return None;
-    };
-    matches!(*inner, GraphPattern::Filter { expr, .. } if expr == expression).then_some(text)
 }
 
 fn decode(cx: Cx<'_>, chunk: PieceRows, keys: &Batch, returned: &[Var]) -> Result<Batch> {
