@@ -169,6 +169,9 @@ impl Node {
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
         env.tasks().serve("trust.spread", trust.spread(peers.clone())).detach();
+        if topology.nodes.len() == 1 {
+            guard.quarantine.stop_waiting();
+        }
         let spreading = guard.quarantine.clone().spread(env.clone(), node.name.clone(), peers.clone());
         env.tasks().serve("quarantine.spread", spreading).detach();
         let datacenters = topology.datacenters.clone();

@@ -59,11 +59,10 @@ async fn exchange(
     for (node, answer) in join_all(nodes.values().map(ask)).await {
         match answer {
             Ok(reply) => known.merge(reply.suspects, env.unix_time()),
+            // An older release refuses no query.
+            Err(error) if error.code == Code::UnknownKind => {}
             Err(error) => {
-                // An older release refuses no query.
-                if error.code != Code::UnknownKind {
-                    note(format_args!("{node} will learn of the change from other nodes when it is back: {error}"));
-                }
+                note(format_args!("{node} will learn of the change from other nodes when it is back: {error}"));
                 nodes.remove(&node);
             }
         }

@@ -75,6 +75,11 @@ impl Quarantine {
         self.state().suspects.check(fingerprint)
     }
 
+    /// Lets queries run with the list as it is: another node has sent its own, or none will.
+    pub fn stop_waiting(&self) {
+        self.is_waiting.send_if_modified(std::mem::take);
+    }
+
     /// The queries that are refused.
     pub fn quarantined(&self) -> Vec<Suspect> {
         self.state().suspects.to_vec().into_iter().filter(is_quarantined).collect()
@@ -132,7 +137,7 @@ impl Quarantine {
         let mut told: BTreeMap<Name, (u64, u64)> = BTreeMap::new();
         loop {
             if env.now() - began >= FIRST_TIMEOUT {
-                self.is_waiting.send_replace(false);
+                self.stop_waiting();
             }
             let is_waiting = *self.is_waiting.borrow();
             let (list, revision) = {
@@ -161,7 +166,7 @@ impl Quarantine {
         match peer.ask(list, env.now() + SPREAD_TIMEOUT).await {
             Ok(reply) => {
                 self.change(env.unix_time(), |suspects, now| suspects.merge(reply.suspects, now));
-                self.is_waiting.send_replace(false);
+                self.stop_waiting();
                 true
             }
             // An older release, or a tool that uses the certificate of a node.

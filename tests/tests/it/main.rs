@@ -6,6 +6,7 @@ mod backup;
 mod bulk;
 mod certificates;
 mod export;
+mod exposure;
 mod fallback;
 mod follow;
 mod history;
