@@ -51,6 +51,10 @@ pub fn by_iri(iri: &str) -> Option<&'static Function> {
                 iris.insert(format!("{OLD_AFN}{local}"), function);
             }
         }
+        #[cfg(feature = "faults")]
+        iris.extend(
+            crate::library::faults::FUNCTIONS.iter().map(|function| (function.name.as_str().to_owned(), function)),
+        );
         iris
     });
     IRIS.get(iri).copied()

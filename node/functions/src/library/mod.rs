@@ -21,6 +21,8 @@ macro_rules! iri {
 
 pub mod casts;
 mod conditions;
+#[cfg(feature = "faults")]
+pub mod faults;
 mod hashes;
 mod numbers;
 pub mod patterns;
