@@ -1,0 +1,144 @@
+//! Queries that meet a bug, in clusters of real processes. The bugs are functions that only tests have: they abort, spin or allocate.
+
+mod cluster;
+
+use cluster::{API, BOTH, Cluster, VIEW, eventually, fails, succeeds};
+
+const NOT_SENT_ON: &str = "so it was not sent to another node";
+const QUARANTINED: &str = "this query is quarantined";
+
+/// It takes hours, and little memory.
+const ENDLESS: &str = "?a ?b ?c FILTER EXISTS { ?d ?e ?f FILTER EXISTS { ?g ?h ?i FILTER EXISTS { ?j ?k ?l \
+                       FILTER(?c + ?f + ?i + ?l < 0) } } }";
+
+/// A pattern that calls a faulty function for each fact.
+fn calling(function: &str) -> String {
+    format!("?s <urn:p> ?o FILTER(<urn:beam:fault:{function}>(?o))")
+}
+
+fn select(function: &str) -> String {
+    format!("SELECT ?s {{ {} }}", calling(function))
+}
+
+/// Checks that exactly two processes have ended, and starts them again. Returns the id of the text, once it is quarantined.
+#[track_caller]
+fn restart_two(cluster: &mut Cluster, text: &str) -> String {
+    let ended = cluster.ended();
+    assert_eq!(ended.len(), 2, "{ended:?}");
+    ended.into_iter().for_each(|name| cluster.run(name));
+    let find = |cluster: &Cluster| cluster.quarantined().into_iter().find(|cause| cause["query"] == text);
+    eventually("the query is quarantined", || find(cluster).is_some());
+    find(cluster).unwrap()["id"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn a_query_that_aborts_ends_two_views_and_is_refused_until_it_is_allowed() {
+    let views = ["view-1", "view-2", "view-3", "view-4"].map(|name| (name, VIEW, ""));
+    let mut cluster = Cluster::start(&[&views[..], &[("api-1", API, ""), ("api-2", API, "")]].concat());
+    let query = select("abort");
+    fails(&cluster.beam(&["query", &query]), 1, NOT_SENT_ON);
+    succeeds(&cluster.beam(&["query", "ASK { ?s ?p ?o }"]));
+    let id = restart_two(&mut cluster, &query);
+
+    let status = succeeds(&cluster.beam(&["status"]));
+    assert!(status.contains(&query) && status.contains(&format!("beam allow {id}")), "{status}");
+    let status = succeeds(&cluster.beam(&["status", "--client", "reader"]));
+    assert!(status.contains(&id) && !status.contains(&query), "{status}");
+    assert!(cluster.metrics().contains("beam_cluster_quarantined_queries{cluster=\"beam\"} 1"));
+    fails(&cluster.beam(&["query", &query]), 1, QUARANTINED);
+    let (status, problem) = cluster.http("query", &query, 30);
+    assert!(status == 400 && problem.contains(&format!("beam allow {id}")), "{status} {problem}");
+
+    // The only api node is a new one.
+    ["api-1", "api-2"].into_iter().for_each(|name| cluster.kill(name));
+    cluster.delete_data("api-1");
+    cluster.run("api-1");
+    fails(&cluster.beam(&["query", &query]), 1, &format!("api-1: {QUARANTINED}"));
+
+    // Without facts the query is harmless. A node that was down when it was allowed does not bring the quarantine back.
+    succeeds(&cluster.beam(&["update", "CLEAR ALL"]));
+    fails(&cluster.beam(&["allow", &id, "--client", "reader"]), 5, "admin");
+    assert!(succeeds(&cluster.beam(&["allow", &id])).contains("api-2 will learn"));
+    cluster.kill("api-1");
+    cluster.run("api-2");
+    succeeds(&cluster.beam(&["query", &query]));
+    assert_eq!((cluster.quarantined().len(), cluster.ended().len()), (0, 0));
+}
+
+#[test]
+fn nodes_that_are_view_and_api_node_count_once() {
+    let mut cluster = Cluster::start(&["node-1", "node-2", "node-3", "node-4"].map(|name| (name, BOTH, "")));
+    let query = select("abort");
+    let (status, problem) = cluster.http("query", &query, 60);
+    assert!(status == 500 && problem.contains(NOT_SENT_ON), "{status} {problem}");
+    restart_two(&mut cluster, &query);
+
+    cluster.await_views();
+    let update = format!("DELETE {{ ?s <urn:p> ?o }} WHERE {{ {} }}", calling("abort"));
+    fails(&cluster.beam(&["update", &update]), 1, NOT_SENT_ON);
+    restart_two(&mut cluster, &update);
+    fails(&cluster.beam(&["update", &update]), 1, QUARANTINED);
+}
+
+#[test]
+fn a_query_that_allocates_ends_two_nodes_of_three_partitions() {
+    let partitions = [("view-1a", VIEW, "1/3"), ("view-2a", VIEW, "2/3"), ("view-3a", VIEW, "3/3")];
+    let replicas = [("node-1b", BOTH, "1/3"), ("node-2b", BOTH, "2/3"), ("node-3b", BOTH, "3/3")];
+    let mut cluster = Cluster::start(&[partitions, replicas].concat());
+    let query = select("allocate");
+    fails(&cluster.beam(&["query", &query]), 1, NOT_SENT_ON);
+    restart_two(&mut cluster, &query);
+    fails(&cluster.beam(&["query", &query]), 1, QUARANTINED);
+}
+
+#[test]
+fn views_on_which_a_query_spins_end_themselves() {
+    let views = ["view-1", "view-2", "view-3", "view-4"].map(|name| (name, VIEW, ""));
+    let mut cluster = Cluster::start(&[&views[..], &[("api-1", API, ""), ("api-2", API, "")]].concat());
+    let query = select("spin");
+    // A request may or may not have been hedged to a second view.
+    let mut incidents = 0;
+    while incidents < 2 {
+        assert!(!cluster.beam(&["query", "--timeout", "3", &query]).status.success());
+        let mut ended = Vec::new();
+        eventually("a view ends itself", || {
+            ended.extend(cluster.ended());
+            !ended.is_empty()
+        });
+        incidents += ended.len();
+        ended.into_iter().for_each(|name| cluster.run(name));
+    }
+    eventually("the query is quarantined", || !cluster.quarantined().is_empty());
+    assert_eq!(cluster.quarantined()[0]["incidents"][0]["kind"], "hang");
+    fails(&cluster.beam(&["query", &query]), 1, QUARANTINED);
+}
+
+#[test]
+fn a_slow_query_is_not_a_failed_cluster() {
+    let mut cluster = Cluster::start(&[("view", VIEW, ""), ("api", API, "")]);
+    let (query, update) = (format!("ASK {{ {ENDLESS} }}"), format!("INSERT {{ ?a ?b 1 }} WHERE {{ {ENDLESS} }}"));
+    fails(&cluster.beam(&["query", "--timeout", "2", &query]), 4, "the query exceeded its time limit of 2 s");
+    fails(&cluster.beam(&["update", "--timeout", "2", &update]), 1, "the update exceeded its time limit of 2 s");
+    for (operation, text, expected) in [("query", &query, 503), ("update", &update, 504)] {
+        let (status, problem) = cluster.http(operation, text, 2);
+        assert!(status == expected && problem.contains("time limit"), "{status} {problem}");
+    }
+    assert_eq!((cluster.quarantined().len(), cluster.ended().len()), (0, 0));
+
+    cluster.kill("view");
+    fails(&cluster.beam(&["query", "--timeout", "2", &query]), 4, "no api node answered within 2 s");
+}
+
+#[test]
+fn a_frequent_query_is_not_blamed_when_its_node_is_killed() {
+    let mut cluster = Cluster::start(&[("node", BOTH, "")]);
+    let query = "SELECT (SUM(?c * ?f) AS ?n) { ?a ?b ?c VALUES ?f { 1 2 3 4 5 6 7 8 9 } }";
+    for _ in 0..2 {
+        eventually("the query is answered", || cluster.http("query", query, 30).0 == 200);
+        cluster.kill_under_load("node", query);
+        cluster.run("node");
+        cluster.await_views();
+        assert!(!cluster.output_of("node").contains("ended while it ran"));
+    }
+    succeeds(&cluster.beam(&["query", query]));
+}
