@@ -16,6 +16,8 @@ mod function;
 mod library;
 mod regex;
 mod table;
+#[cfg(test)]
+mod tests;
 mod values;
 
 pub use budget::{Budget, Context, Error, Stopped, TERM_BYTES_MAX, TRIPLE_DEPTH_MAX, Unlimited};

@@ -5,7 +5,7 @@ use super::texts::copied;
 use crate::Name;
 use crate::budget::{Budget, Error, OrTypeError};
 use crate::function::{Function, Implementation};
-use crate::values::{Cell, Number, Value, XSD, is_in_range};
+use crate::values::{Cell, DIGIT_STEPS, DIGITS_MAX, Exact, Number, Value, XSD, is_in_range};
 use oxrdf::vocab::xsd;
 use oxrdf::{Literal, NamedNode, TermRef};
 use std::borrow::Cow;
@@ -48,9 +48,6 @@ const INTEGER: &str = "the same without a fraction, if it is in the range of the
 const MOMENT: &str = "that value, from a text, a dateTime or a date";
 const DURATION: &str = "that value, from a text or a duration";
 
-/// The steps for each byte of a text that is read as a value, up to the longest number.
-const PARSE_STEPS: usize = 32;
-
 const fn to(datatype: Name, summary: &'static str) -> Function {
     Function::new(datatype, 1..=1, summary, Implementation::Cast)
 }
@@ -58,8 +55,9 @@ const fn to(datatype: Name, summary: &'static str) -> Function {
 /// Casts to the datatype with this IRI.
 pub fn cast<'a>(cell: &Cell<'a>, datatype: &str, budget: &dyn Budget) -> Result<Cell<'a>, Error> {
     let typed = |text: String| Cell::Owned(Literal::new_typed_literal(text, NamedNode::new_unchecked(datatype)).into());
-    budget.work(cell.simple().map_or(0, |text| text.len().min(crate::values::DIGITS_MAX as usize) * PARSE_STEPS))?;
-    match &datatype[XSD.len()..] {
+    budget.work(cell.simple().map_or(0, |text| text.len().min(DIGITS_MAX as usize) * DIGIT_STEPS))?;
+    let name = &datatype[XSD.len()..];
+    match name {
         "string" => copied(&to_text(cell)?, budget),
         "anyURI" => match cell.term() {
             Some(TermRef::NamedNode(iri)) => Ok(typed(collapse_spaces(iri.as_str(), budget)?)),
@@ -68,19 +66,18 @@ pub fn cast<'a>(cell: &Cell<'a>, datatype: &str, budget: &dyn Budget) -> Result<
             }
             _ => Err(Error::Type),
         },
-        derived
-            if derived != "integer"
-                && FUNCTIONS.iter().any(|f| f.summary == INTEGER && f.name.as_str() == datatype) =>
-        {
-            match to_value(cell, "integer") {
-                Some(Value::Number(Number::Integer(integer))) if is_in_range(derived, &integer) == Some(true) => {
-                    Ok(typed(integer.to_string()))
-                }
-                _ => Err(Error::Type),
+        _ if is_derived_from_integer(name) => match to_value(cell, "integer") {
+            Some(Value::Number(Number::Integer(integer))) if is_in_range(name, &integer) == Some(true) => {
+                Ok(typed(integer.to_string()))
             }
-        }
-        name => Ok(to_value(cell, name).or_type_error()?.into()),
+            _ => Err(Error::Type),
+        },
+        _ => Ok(to_value(cell, name).or_type_error()?.into()),
     }
+}
+
+fn is_derived_from_integer(name: &str) -> bool {
+    is_in_range(name, &Exact::ZERO).is_some()
 }
 
 /// The text of `xsd:string(cell)`.

@@ -5,7 +5,7 @@ use crate::Name::Keyword;
 use crate::Volatility::Volatile;
 use crate::budget::{Context, Error, OrTypeError};
 use crate::function::Function;
-use crate::values::{Cell, Exact, Half, Number, Value};
+use crate::values::{Cell, DIGIT_STEPS, Exact, Half, Number, Value};
 
 pub static FUNCTIONS: &[Function] = &[
     plain(Keyword("ABS"), 1..=1, "the absolute value", absolute),
@@ -39,9 +39,6 @@ pub static FUNCTIONS: &[Function] = &[
 
 const ROUND: &str = "the number rounded to that many digits after the point, or to none";
 const DOUBLE: &str = "a double; angles are in radians, and `math:log` is the natural logarithm";
-
-/// The steps for each digit to which a number is rounded.
-const DIGIT_STEPS: usize = 32;
 
 fn number(cell: &Cell<'_>) -> Result<Number, Error> {
     cell.number().or_type_error()

@@ -67,7 +67,8 @@ impl Purpose {
     }
 
     fn compile(self, pattern: &str, flags: Flags, budget: &dyn Budget) -> Result<Regex, Error> {
-        budget.reserve(size_of::<Regex>())?;
+        // An `Arc` adds two counters.
+        budget.reserve(size_of::<Regex>() + 2 * size_of::<usize>())?;
         let regex = Regex::new(pattern, flags, budget)?;
         if self == Purpose::Replace {
             regex.check_for_replace(pattern, budget)?;

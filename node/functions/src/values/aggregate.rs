@@ -9,7 +9,7 @@ use super::number::Number;
 use super::operator::{Operator, arithmetic};
 use super::value::Value;
 use crate::budget::{Budget, Error, make_room};
-use oxrdf::{BaseDirection, Literal, Term};
+use oxrdf::Term;
 use std::cmp::Ordering;
 
 /// An aggregate function.
@@ -32,7 +32,7 @@ impl Aggregate {
             Aggregate::Min => State::Extreme(Extreme { order: Ordering::Less, best: None }),
             Aggregate::Max => State::Extreme(Extreme { order: Ordering::Greater, best: None }),
             Aggregate::GroupConcat(separator) => {
-                State::Concat(Concat { separator: separator.clone(), text: String::new(), language: None })
+                State::Concat(Concat { separator: separator.clone(), text: String::new(), is_first: true })
             }
         })
     }
@@ -78,7 +78,7 @@ impl Accumulator {
                 Some(arithmetic(Operator::Divide, &total, &Value::Number(Number::integer(count)))?.to_term())
             }
             State::Extreme(extreme) => extreme.best.map(|(_, term)| term),
-            State::Concat(concat) => Some(concat.finish().into()),
+            State::Concat(concat) => Some(Cell::from(concat.text).into_term()),
             State::Unbound => None,
         }
     }
@@ -88,9 +88,7 @@ impl Accumulator {
         match &self.0 {
             State::Sum(sum) | State::Average(sum) => sum.total.as_ref().map_or(0, Value::digits),
             State::Extreme(Extreme { best: Some((key, term)), .. }) => key.capacity() + term_bytes(term.as_ref()),
-            State::Concat(Concat { separator, text, language }) => {
-                separator.len() + text.capacity() + language.iter().flatten().map(|(tag, _)| tag.len()).sum::<usize>()
-            }
+            State::Concat(concat) => concat.separator.len() + concat.text.capacity(),
             State::Extreme(_) | State::Unbound => 0,
         }
     }
@@ -141,41 +139,25 @@ impl Extreme {
     }
 }
 
-type Language = Option<(String, Option<BaseDirection>)>;
-
+/// GROUP_CONCAT. Its result has no language, whatever the elements have (SPARQL 1.1, 18.5.1.7).
 struct Concat {
     separator: String,
     text: String,
-    /// The language that all texts so far have, if there are any.
-    language: Option<Language>,
+    is_first: bool,
 }
 
 impl Concat {
     fn add(&mut self, element: &Term, budget: &dyn Budget) -> Result<(), Error> {
-        let (text, language) = match element {
-            Term::Literal(literal) => (literal.value(), literal.language().map(|tag| (tag, literal.direction()))),
-            Term::NamedNode(iri) => (iri.as_str(), None),
+        let text = match element {
+            Term::Literal(literal) => literal.value(),
+            Term::NamedNode(iri) => iri.as_str(),
             _ => return Err(Error::Type),
         };
-        let separator = if self.language.is_some() { self.separator.as_str() } else { "" };
+        let separator = if self.is_first { "" } else { self.separator.as_str() };
         budget.work(separator.len())?;
         make_room(&mut self.text, separator.len() + text.len(), budget)?;
         self.text.extend([separator, text]);
-        match &self.language {
-            None => self.language = Some(language.map(|(tag, direction)| (tag.to_owned(), direction))),
-            Some(Some((tag, direction))) if language != Some((tag, *direction)) => self.language = Some(None),
-            Some(_) => {}
-        }
+        self.is_first = false;
         Ok(())
-    }
-
-    fn finish(self) -> Literal {
-        match self.language.flatten() {
-            None => Literal::from(self.text),
-            Some((tag, None)) => Literal::new_language_tagged_literal_unchecked(self.text, tag),
-            Some((tag, Some(direction))) => {
-                Literal::new_directional_language_tagged_literal_unchecked(self.text, tag, direction)
-            }
-        }
     }
 }

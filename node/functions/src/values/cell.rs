@@ -128,8 +128,13 @@ impl<'a> Cell<'a> {
         match (self, self.term()) {
             (Cell::Computed(value), _) => value.steps(),
             (_, None) => 1,
-            (_, Some(TermRef::Literal(literal))) if !is_text(literal) => {
-                term_bytes(literal.into()) + literal.value().len().min(DIGITS_MAX as usize) * DIGIT_STEPS
+            (_, Some(TermRef::Literal(literal))) => {
+                let bytes = literal.value().len();
+                match literal.language() {
+                    Some(language) => bytes + language.len(),
+                    None if literal.datatype() == xsd::STRING => bytes,
+                    None => bytes + literal.datatype().as_str().len() + bytes.min(DIGITS_MAX as usize) * DIGIT_STEPS,
+                }
             }
             (_, Some(term)) => term_bytes(term),
         }

@@ -123,7 +123,10 @@ fn place_key(place: i128) -> String {
 
 /// Sign, power of ten and digits. For negative numbers, all of them are reversed.
 fn number_key(number: &Number) -> String {
-    let Some(exact) = number.to_exact() else {
+    // `<` promotes a float to a double, and the float 0.1 is greater than the double 0.1.
+    let exact =
+        if let Number::Float(_) = number { Number::Double(number.to_double()).to_exact() } else { number.to_exact() };
+    let Some(exact) = exact else {
         let double = number.to_double();
         let place = if double.is_nan() {
             'e'

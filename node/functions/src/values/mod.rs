@@ -18,7 +18,7 @@ pub use aggregate::{Accumulator, Aggregate};
 pub use cell::{Cell, term_bytes};
 pub use compare::{append_sort_key, sort_key};
 pub use list::List;
-pub use number::{DIGITS_MAX, Exact, Half, Number};
+pub use number::{DIGIT_STEPS, DIGITS_MAX, Exact, Half, Number};
 pub use operator::{Operator, binary, minus, plus};
 pub use time::{Duration, Moment};
 pub use value::{Operand, Value, XSD, is_in_range};

@@ -219,6 +219,8 @@ pub struct Exact {
 }
 
 impl Exact {
+    pub const ZERO: Exact = Exact { digits: BigInt::ZERO, scale: 0 };
+
     /// A lexical form of `xsd:integer`.
     pub fn parse(lexical: &str) -> Option<Self> {
         if let Ok(small) = lexical.parse::<i64>() {
