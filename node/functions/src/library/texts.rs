@@ -50,6 +50,9 @@ const AFTER: &str = "the first text after the first occurrence of the second";
 /// The steps for each byte that is searched or searched for, at worst.
 pub const SEARCH_STEPS: usize = 2;
 
+/// A text of this length is too short for vector instructions, and is searched fastest by a plain loop.
+const SHORT_BYTES: usize = 24;
+
 /// The positions that are searched between two calls of [`Budget::work`].
 const SEARCH_WINDOW: usize = 1 << 20;
 
@@ -104,9 +107,8 @@ fn find(text: &str, part: &str, budget: &dyn Budget) -> Result<Option<usize>, St
     if part.len() > text.len() {
         return Ok(None);
     }
-    // Preparing a finder takes longer than searching a short text.
-    if text.len() < 64 {
-        return Ok(memchr::memmem::find(text.as_bytes(), part.as_bytes()));
+    if text.len() <= SHORT_BYTES {
+        return Ok(search_short(text.as_bytes(), part.as_bytes()));
     }
     budget.work(part.len() * SEARCH_STEPS)?;
     search(text.as_bytes(), &Finder::new(part), budget)
@@ -115,6 +117,10 @@ fn find(text: &str, part: &str, budget: &dyn Budget) -> Result<Option<usize>, St
 /// The offset of the first occurrence of a part. It takes linear time, in windows that overlap by the length of the part.
 #[inline]
 pub fn search(text: &[u8], part: &Finder<'_>, budget: &dyn Budget) -> Result<Option<usize>, Stopped> {
+    if text.len() <= SHORT_BYTES {
+        budget.work(SHORT_BYTES)?;
+        return Ok(search_short(text, part.needle()));
+    }
     let overlap = part.needle().len();
     let stride = SEARCH_WINDOW.max(overlap);
     let mut start = 0;
@@ -127,6 +133,12 @@ pub fn search(text: &[u8], part: &Finder<'_>, budget: &dyn Budget) -> Result<Opt
         }
         start += stride;
     }
+}
+
+#[inline]
+fn search_short(text: &[u8], part: &[u8]) -> Option<usize> {
+    let Some(first) = part.first() else { return Some(0) };
+    text.windows(part.len()).position(|window| window[0] == *first && window == part)
 }
 
 /// The characters at the positions `p` with `round(start) <= p < round(start) + round(length)`.

@@ -89,7 +89,7 @@ impl Dfa {
         from: usize,
         budget: &dyn Budget,
     ) -> Result<Option<bool>, Error> {
-        let before = self.side(Side::before(text, from));
+        let before = if self.has_looks || from == 0 { Side::before(text, from) } else { Side::Other };
         if self.starts[before as usize] == UNKNOWN {
             self.starts[before as usize] = self.row(before, &[]);
         }

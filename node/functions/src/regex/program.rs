@@ -223,9 +223,11 @@ impl Program {
     /// An offset before which no match begins.
     pub fn earliest_start(&self, text: &[u8]) -> usize {
         let Some(characters) = self.longest_suffix else { return 0 };
-        let is_ascii = text.get(text.len().saturating_sub(characters)..).is_some_and(<[u8]>::is_ascii);
-        let bytes = if is_ascii { characters } else { characters.saturating_mul(size_of::<char>()) };
-        character_start(text, text.len().saturating_sub(bytes))
+        let start = text.len().saturating_sub(characters);
+        if text[start..].is_ascii() {
+            return start;
+        }
+        character_start(text, text.len().saturating_sub(characters.saturating_mul(size_of::<char>())))
     }
 
     /// The first offset at `from` or later at which a match might begin.

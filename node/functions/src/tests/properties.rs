@@ -1,7 +1,7 @@
 //! What holds for all arguments, tried with seeded random ones.
 
 use super::{Counter, call, function, term};
-use crate::{Cell, Error, List, Name, Operator, Unlimited, Value, Volatility, all, binary, minus, sort_key};
+use crate::{Cell, Error, List, Name, Number, Operator, Unlimited, Value, Volatility, all, binary, minus, sort_key};
 use oxrdf::{Literal, Term};
 use rand::prelude::*;
 use spargebra::algebra::Expression;
@@ -161,6 +161,13 @@ fn departure(name: &str, arguments: &[Term]) -> Option<&'static str> {
         _ if values.iter().any(|value| matches!(value, Value::Moment(_)) && !is_date_time(value)) => "it has no dates",
         "SUBSTR" if cells[1..].iter().any(|cell| cell.integer().is_none_or(|n| n < 1)) => {
             "it takes only positive integers, where XPath takes all numbers"
+        }
+        "OBJECT" if arguments[0].to_string().contains("1.0") => "it forgets lexical forms in triple terms, too",
+        "xsd:decimal" if has_value(|value| matches!(value, Value::Number(Number::Float(_)))) => {
+            "it takes 18 digits of a float, where we take the fewest that stand for it"
+        }
+        _ if name.starts_with("xsd:") && cells[0].simple().is_some_and(|text| text != text.trim()) => {
+            "it does not remove the spaces around a lexical form"
         }
         "xsd:string" if cells[0].text().is_none() && values.is_empty() => "it casts no unknown datatypes",
         _ => return None,
