@@ -5,7 +5,7 @@ use super::encoding::Coding;
 use super::exchange::Exchange;
 use super::negotiate::{GRAPHS, essence, list};
 use super::problem::Problem;
-use crate::rdf::read::{Allowance, Encoding, Format, Options, Quad};
+use crate::rdf::read::{Allowance, Encoding, Format, Options, Quad, ReadError};
 use beam_client::{Builder, BulkTransaction};
 use beam_wire::{Code, Term};
 use bytes::{Buf, Bytes};
@@ -14,6 +14,8 @@ use mime::Mime;
 use std::io::{self, Read};
 use std::path::Path;
 use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use tokio::sync::mpsc;
 
 /// Chunks that wait for the parser, and batches that wait for the transaction: enough to keep both busy.
@@ -21,10 +23,14 @@ const WAITING_MAX: usize = 4;
 /// The size of a batch of facts.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// The text that the parser may hold is this fraction of a token's memory, which leaves room for its facts. Parsers read
-/// ahead, so it is never less than the minimum.
-const HELD_ONE_IN: u64 = 8;
-const HELD_BYTES_MIN: u64 = 1 << 20;
+/// The memory for parsing, if the caller has no limit of its own: the default of a query.
+const MEMORY_BYTES: u64 = 512 << 20;
+
+/// How many times the limit of a body its facts may have, with all names written out. Otherwise, long prefixes would evade that limit.
+const EXPANSION_MAX: u64 = 100;
+
+/// What the parser of forms may buffer: the text before a file, and its headers. It searches all of that again for each chunk.
+const FORM_BUFFER_BYTES_MAX: usize = 2 << 20;
 
 /// Where facts go.
 pub enum Destination {
@@ -65,8 +71,11 @@ impl<'e> Upload<'e> {
             None => Content::Document(Syntax::of(media_type.as_ref(), None)?),
         };
         let limit = SizeLimit { bytes: exchange.caller.limits.body_bytes, advice: "split it, or use `beam load`" };
-        let reader =
-            Reader { exchange, limit, allowance: Allowance::new(limit.bytes).holding(held_bytes_max(exchange)) };
+        let allowance = match exchange.caller.limits.memory_bytes {
+            Some(memory_bytes) => Allowance::new(limit.bytes, memory_bytes).holding_little_text(),
+            None => Allowance::new(limit.bytes, MEMORY_BYTES),
+        };
+        let reader = Reader { exchange, limit, allowance, fact_bytes: Arc::default() };
         Ok(Upload { reader, content, chunks: body::chunks(body, limit)?.boxed() })
     }
 
@@ -85,11 +94,15 @@ impl<'e> Upload<'e> {
                 Content::Document(syntax) => return reader.insert("body", syntax, chunks, to, transaction).await,
                 Content::Multipart(boundary) => boundary,
             };
-            let (mut form, mut facts) = (multer::Multipart::new(one_at_a_time(chunks), boundary), 0);
+            let buffered = AtomicUsize::new(0);
+            let mut form = multer::Multipart::new(one_at_a_time(bounded(chunks, &buffered)), boundary);
+            let mut facts = 0;
             while let Some(file) = form.next_field().await.map_err(invalid_form)? {
                 let syntax = Syntax::of(file.content_type(), file.file_name())?;
                 let name = file.file_name().or(file.name()).unwrap_or("body").to_owned();
-                facts += reader.insert(&name, syntax, file.map_err(invalid_form), to, transaction).await?;
+                let chunks = file.inspect(|_| buffered.store(0, Relaxed)).map_err(invalid_form);
+                facts += reader.insert(&name, syntax, chunks, to, transaction).await?;
+                buffered.store(0, Relaxed);
             }
             Ok(facts)
         };
@@ -97,8 +110,21 @@ impl<'e> Upload<'e> {
     }
 }
 
-fn held_bytes_max(exchange: &Exchange<'_>) -> u64 {
-    exchange.caller.limits.memory_bytes.map_or(u64::MAX, |bytes| (bytes / HELD_ONE_IN).max(HELD_BYTES_MIN))
+/// Fails if the chunks exceed [`FORM_BUFFER_BYTES_MAX`] before `buffered` is reset.
+fn bounded<'a>(
+    chunks: BoxStream<'a, Result<Bytes, Problem>>,
+    buffered: &'a AtomicUsize,
+) -> impl Stream<Item = Result<Bytes, Problem>> + Send + Unpin + 'a {
+    chunks.map(|chunk| {
+        let chunk = chunk?;
+        if buffered.fetch_add(chunk.len(), Relaxed) + chunk.len() > FORM_BUFFER_BYTES_MAX {
+            let detail = format!(
+                "the form has more than {FORM_BUFFER_BYTES_MAX} bytes outside of its files: check its boundary"
+            );
+            return Err(Problem::of_code(Code::TooLarge, detail));
+        }
+        Ok(chunk)
+    })
 }
 
 /// The parser of forms buffers all chunks that are at hand, and may overlook a first boundary that arrives together with the end.
@@ -136,6 +162,15 @@ struct Reader<'e> {
     exchange: &'e Exchange<'e>,
     limit: SizeLimit,
     allowance: Allowance,
+    /// The size of the facts so far.
+    fact_bytes: Arc<AtomicU64>,
+}
+
+/// The parser has a thread of its own, which would go on after the request has timed out or its client has left.
+impl Drop for Reader<'_> {
+    fn drop(&mut self) {
+        self.allowance.cancel();
+    }
 }
 
 impl Reader<'_> {
@@ -172,6 +207,8 @@ impl Reader<'_> {
                     transaction.insert(fact, graph).await?;
                     facts += 1;
                 }
+                // While batches wait, nothing else would let this thread serve other requests.
+                tokio::task::yield_now().await;
             }
             Ok(facts)
         };
@@ -192,14 +229,26 @@ impl Reader<'_> {
         };
         let options = Options { format: None, encoding: syntax.encoding, base: Some(base), graph };
         let (load, allowance) = (self.exchange.env().random_u64(), self.allowance.clone());
+        let (fact_bytes, fact_bytes_max) = (self.fact_bytes.clone(), self.limit.bytes.saturating_mul(EXPANSION_MAX));
         let parse = move || {
-            let mut quads = options.read_body(input, &name, syntax.format, load, allowance.clone())?;
+            let problem = |error: ReadError| match allowance.is_exceeded() {
+                true => Problem::of_code(Code::TooLarge, format!("{error}. Nothing was changed")),
+                false => error.into(),
+            };
+            let mut quads = options.read_body(input, &name, syntax.format, load, allowance.clone()).map_err(problem)?;
             loop {
                 let (mut batch, mut bytes) = (Vec::new(), 0);
                 while bytes < BATCH_BYTES
-                    && let Some(quad) = quads.next().transpose()?
+                    && let Some(quad) = quads.next().transpose().map_err(problem)?
                 {
-                    bytes += size_of::<Quad>() + Builder::bytes_of(&quad.fact, quad.graph.as_ref());
+                    let own_bytes = Builder::bytes_of(&quad.fact, quad.graph.as_ref());
+                    if fact_bytes.fetch_add(own_bytes as u64, Relaxed) > fact_bytes_max {
+                        let detail = format!(
+                            "with all names written out, the facts exceed {EXPANSION_MAX} times the limit of the body: split it"
+                        );
+                        return Err(Problem::of_code(Code::TooLarge, detail));
+                    }
+                    bytes += size_of::<Quad>() + own_bytes;
                     batch.push(quad);
                     allowance.release();
                 }
@@ -214,7 +263,7 @@ impl Reader<'_> {
         if self.allowance.holds_too_much() {
             let detail = format!(
                 "a statement or a JSON-LD document exceeds the {} bytes that the memory limit allows: split it, or send N-Quads",
-                held_bytes_max(self.exchange)
+                self.allowance.held_bytes_max()
             );
             return Err(Problem::of_code(Code::TooLarge, detail));
         }

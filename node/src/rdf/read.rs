@@ -1,27 +1,29 @@
 //! Reads facts from files as a stream, whatever program has saved them.
 //!
 //! A file is decompressed (`read/compression.rs`), decoded (`encoding.rs`) and parsed in parts: lines (`lines.rs`), statements
-//! (`turtle.rs`), descriptions (`xml.rs`) or the whole document (`jsonld.rs`). So an invalid part costs only itself, and memory is bounded by the
-//! largest part. Then blank nodes get new labels (`labels.rs`).
+//! (`turtle.rs`), descriptions (`xml.rs`) or nodes (`jsonld.rs`). So an invalid part costs only itself, and memory is bounded by the
+//! largest part; `budget.rs` bounds what a part expands to. Then blank nodes get new labels (`labels.rs`).
 
 use super::convert;
 pub use super::format::Format;
 pub use allowance::Allowance;
 use beam_wire::command::{self, Builder};
 use beam_wire::term::{Term, TermError};
+use budget::Budget;
 pub use encoding::Encoding;
 pub use labels::FileNumber;
 use labels::Labels;
+use oxiri::Iri;
 use oxrdfio::RdfFormat;
-use oxttl::TriGParser;
 pub use progress::Progress;
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 use text::Place;
 use url::Url;
 
 mod allowance;
+mod budget;
 mod compression;
 mod encoding;
 mod jsonld;
@@ -30,6 +32,7 @@ mod lines;
 mod nesting;
 mod plain;
 mod progress;
+mod shape;
 mod statements;
 mod text;
 mod turtle;
@@ -203,37 +206,38 @@ impl Options {
     ) -> Result<Quads, ReadError> {
         let progress = Progress::default();
         let (path, allowance) = match origin {
-            Origin::File(path) => (Some(path), None),
-            Origin::Stream => (None, None),
-            Origin::Body(allowance) => (None, Some(allowance)),
+            Origin::File(path) => (Some(path), Allowance::of_file()),
+            Origin::Stream => (None, Allowance::of_file()),
+            Origin::Body(allowance) => (None, allowance),
         };
-        let encoding_example = if allowance.is_some() {
+        let encoding_example = if allowance.memory_bytes().is_some() {
             "with `; charset=windows-1252` in Content-Type"
         } else {
             "--encoding windows-1252"
         };
-        let text = compression::decompressed(progress.count(input))
-            .map(|text| match allowance {
-                Some(allowance) => allowance.limit(text),
-                None => text,
-            })
+        let text = compression::decompressed(progress.count(input), &allowance)
+            .map(|text| BufReader::new(allowance.until_cancelled(allowance.limit(text))))
             .and_then(|text| encoding::decoded(text, self.encoding, format == Format::RdfXml))
             .map_err(|error| failure(file, error.to_string()))?;
-        if let Some(Err(error)) = self.base.as_ref().map(|base| TriGParser::new().with_base_iri(base)) {
-            return Err(failure(file, format!("the base IRI is invalid: {error}")));
-        }
+        let parse_base =
+            |base| Iri::parse(base).map_err(|error| failure(file, format!("the base IRI is invalid: {error}")));
+        self.base.clone().map(parse_base).transpose()?;
         let directory = path.as_deref().and_then(Path::parent);
         let url = |path: &Path| Url::from_file_path(path).ok().map(String::from);
         let base = self.base.clone().or_else(|| path.as_deref().and_then(url));
         let may_be_relative = !matches!(format, Format::NTriples | Format::NQuads);
         let lacks_base = base.is_none() && may_be_relative;
+        let budget = Budget::new(allowance);
         let parser: Box<dyn Parser> = match format {
             Format::NTriples => Box::new(lines::Lines::new(RdfFormat::NTriples, text)),
             Format::NQuads => Box::new(lines::Lines::new(RdfFormat::NQuads, text)),
-            Format::Turtle => Box::new(turtle::Turtle::new(false, base, text)),
-            Format::TriG => Box::new(turtle::Turtle::new(true, base, text)),
-            Format::RdfXml => Box::new(xml::Xml::new(base, text)),
-            Format::JsonLd => Box::new(jsonld::JsonLd::new(base, directory.map(Path::to_owned), text)),
+            Format::Turtle => Box::new(turtle::Turtle::new(false, base, text, budget)),
+            Format::TriG => Box::new(turtle::Turtle::new(true, base, text, budget)),
+            Format::RdfXml => Box::new(xml::Xml::new(base, text, budget)),
+            Format::JsonLd => {
+                let base = base.map(parse_base).transpose()?;
+                Box::new(jsonld::JsonLd::new(base, directory.map(Path::to_owned), text, budget))
+            }
         };
         Ok(Quads {
             file: file.into(),
@@ -339,6 +343,11 @@ pub(super) fn fact_too_large(quad: &Quad, bytes: usize) -> String {
 /// The message for a part above the limit.
 fn too_large(part: &str) -> String {
     format!("this {part} has more than {} MiB", PART_BYTES_MAX >> 20)
+}
+
+/// The beginning of a part that is too large to be reported whole.
+fn excerpt(part: &[u8]) -> &[u8] {
+    &part[..EXCERPT_BYTES.min(part.len())]
 }
 
 /// The library's message without the position at its beginning, which is written in another way.

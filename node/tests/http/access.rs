@@ -99,6 +99,25 @@ fn tokens_have_roles_and_limits_until_they_are_revoked() {
 }
 
 #[test]
+fn what_an_upload_expands_to_counts_against_the_limits_of_its_token() {
+    let home = Home::small();
+    let small = home.token("small --role writer --memory-mib 8 --body-mib 0.1");
+    let other = home.token("other --role writer");
+    let (_cluster, beam) = (home.dev(), home.gateway("--tokens tokens.json"));
+    let prefix = format!("@prefix p: <urn:{}> .\n", "x".repeat(8000));
+    let list = format!("{prefix}<urn:s> <urn:p> ({}) .", "p:a ".repeat(10_000));
+    beam.put("default", list).bearer_auth(&small).refused(413, "8 MiB of memory");
+    let statements = format!("{prefix}{}", "p:a p:a p:a .\n".repeat(1000));
+    beam.put("default", statements).bearer_auth(&small).refused(413, "100 times the limit of the body");
+    let form = "multipart/form-data; boundary=b";
+    beam.post("/store?default", form, "x".repeat(2_200_000)).bearer_auth(&other).refused(413, "outside of its files");
+    assert_eq!(beam.query(EVERYTHING).bearer_auth(&other).rows(), "");
+    let file = format!("<urn:s> <urn:p> 1 .{}", format!("#{}\n", "x".repeat(99)).repeat(50_000));
+    let body = format!("--b\r\nContent-Disposition: form-data; name=f; filename=a.ttl\r\n\r\n{file}\r\n--b--\r\n");
+    beam.post("/store?default", form, body).bearer_auth(&other).expect(204);
+}
+
+#[test]
 fn the_memory_of_a_token_bounds_what_an_upload_holds_and_not_its_size() {
     let home = Home::small();
     let (small, other) = (home.token("small --role writer --memory-mib 1"), home.token("other --role writer"));

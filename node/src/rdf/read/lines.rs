@@ -5,20 +5,27 @@ use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, c
 use oxrdfio::{RdfFormat, RdfParser};
 use std::io::Read;
 
+/// Lines that are parsed at a time. A short one takes a hundred times its size as a fact or an error.
+const LINES_MAX: usize = 4096;
+
 pub(super) struct Lines {
     text: Text,
+    /// How much of the text consists of complete lines.
+    complete_bytes: usize,
     parser: RdfParser,
 }
 
 impl Lines {
     pub(super) fn new(format: RdfFormat, text: Box<dyn Read + Send>) -> Lines {
-        Lines { text: Text::new(text), parser: RdfParser::from_format(format) }
+        Lines { text: Text::new(text), complete_bytes: 0, parser: RdfParser::from_format(format) }
     }
 
-    /// Parses complete lines.
-    fn parse(&self, lines: &[u8], first: Place) -> Vec<Found> {
+    /// Parses some of the complete lines, and passes them.
+    fn parse(&mut self) -> Vec<Found> {
+        let (lines, mut end) = (&self.text.bytes()[..self.complete_bytes], 0);
         let (mut found, has_graphs) = (Vec::with_capacity(PART_BYTES / 128), self.parser.format().supports_datasets());
-        for (line, number) in split(lines).zip(first.line..) {
+        for (line, number) in split(lines).zip(self.text.place().line..).take(LINES_MAX) {
+            end += line.len();
             let short = str::from_utf8(line).ok().filter(|line| line.len() < PART_BYTES);
             if let Some(quad) = short.and_then(|line| plain::parse(line, has_graphs)) {
                 found.push(Ok(quad));
@@ -33,6 +40,8 @@ impl Lines {
                 }
             }
         }
+        self.text.pass(end);
+        self.complete_bytes -= end;
         found
     }
 
@@ -80,17 +89,15 @@ fn split(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {
 impl Parser for Lines {
     fn next(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
         let mut wanted = PART_BYTES;
-        loop {
+        while self.complete_bytes == 0 {
             self.text.fill(wanted);
             let bytes = self.text.bytes();
-            let end = match self.text.has_ended() && !self.text.has_failed() {
+            self.complete_bytes = match self.text.has_ended() && !self.text.has_failed() {
                 true => bytes.len(),
                 false => last_end(bytes),
             };
-            if end > 0 {
-                let place = self.text.place();
-                let lines = self.text.take(end);
-                return Ok(Some(self.parse(&lines, place)));
+            if self.complete_bytes > 0 {
+                break;
             }
             if self.text.has_ended() {
                 return self.text.end();
@@ -102,6 +109,7 @@ impl Parser for Lines {
             }
             wanted = (2 * wanted).min(PART_BYTES_MAX);
         }
+        Ok(Some(self.parse()))
     }
 }
 

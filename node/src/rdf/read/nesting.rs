@@ -1,13 +1,13 @@
 //! Rejects triple terms that are nested so deeply that the parser would overflow the stack (dropping a term with a million levels
-//! aborts the process). It sees only bytes, so it also counts brackets in strings. That is why its limit is far above that of
-//! terms, and the count restarts after each full stop.
+//! aborts the process). In a line of N-Triples it sees only bytes, so it also counts brackets in strings. That is why its limit is far
+//! above that of terms, and the count restarts after each full stop.
 
 use beam_wire::term::DEPTH_MAX;
 
 /// Safe for the parser, and more than strings contain by chance before a full stop.
 const OPEN_MAX: usize = 1000;
 
-/// Whether the text must not be given to a parser.
+/// Whether a line of N-Triples or N-Quads must not be given to a parser.
 pub(super) fn is_deep(text: &[u8]) -> bool {
     let mut open = 0;
     for at in 2..text.len() {

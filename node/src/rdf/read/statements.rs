@@ -1,13 +1,24 @@
 //! Finds where the statements of Turtle and TriG end, without parsing them: so that a file can be parsed in parts, and after an error from the
-//! next statement on.
+//! next statement on. On the way, it notes their [`Shape`].
 //!
 //! A statement ends with a full stop that white space, a comment or a brace follows. So do the parts of a TriG graph: `GRAPH <g> {`,
 //! its triples and `}`. In a valid file no other full stop or brace looks like that, except within strings, IRIs and comments.
 
+use super::shape::{Purpose, Shape};
 use std::sync::Arc;
 
 /// What precedes the brace of a TriG graph, such as `GRAPH <g>`.
 pub(super) type Graph = Arc<[u8]>;
+
+/// The bytes that begin a token which ends a statement, hides such a token, or is a bracket.
+const MATTERS: [bool; 256] = {
+    let (mut table, mut bytes) = ([false; 256], b"#<>\"'\\.{|}[]()".as_slice());
+    while let [byte, rest @ ..] = bytes {
+        table[*byte as usize] = true;
+        bytes = rest;
+    }
+    table
+};
 
 /// How far a text was searched.
 #[derive(Clone, Debug, Default)]
@@ -21,6 +32,11 @@ pub(super) struct Statements {
     graph: Option<Graph>,
     /// The statement is a graph that must not be divided: its name is a new blank node.
     whole_graph: bool,
+    shape: Shape,
+    /// The purpose of the next IRI. It is noted before a comment, too, which may separate the IRI from its keyword.
+    purpose: Purpose,
+    /// Where the last IRI begins.
+    iri_begin: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -37,9 +53,11 @@ enum Token {
 }
 
 impl Statements {
-    /// For a text that begins within a graph.
+    /// For a text that begins within a graph. What precedes its brace is parsed again with the text, so it counts for the shape.
     pub(super) fn within(graph: Option<Graph>) -> Statements {
-        Statements { graph, ..Statements::default() }
+        let mut before = Statements::default();
+        while graph.as_ref().is_some_and(|name| before.next(name, true).is_some()) {}
+        Statements { graph, shape: before.shape, ..Statements::default() }
     }
 
     /// The graph at the end that was found last.
@@ -47,10 +65,16 @@ impl Statements {
         self.graph.as_ref()
     }
 
+    /// The shape of all that was searched.
+    pub(super) fn shape(&self) -> Shape {
+        self.shape
+    }
+
     /// The first bytes of the text were removed.
     pub(super) fn removed(&mut self, count: usize) {
         self.at = self.at.saturating_sub(count);
         self.begin = self.begin.saturating_sub(count);
+        self.iri_begin = self.iri_begin.saturating_sub(count);
     }
 
     /// The end of the next statement; none if the text ends before. Called again with more text, it goes on.
@@ -58,8 +82,12 @@ impl Statements {
         while self.at < text.len() {
             let rest = &text[self.at..];
             match self.token {
-                Token::Comment => self.seek(rest, |c| matches!(c, b'\n' | b'\r'), Token::Other),
-                Token::Iri => self.seek(rest, |c| c == b'>', Token::Other),
+                Token::Comment => _ = self.pass(rest, memchr::memchr2(b'\n', b'\r', rest)),
+                Token::Iri => {
+                    if self.pass(rest, memchr::memchr(b'>', rest)) {
+                        self.shape.iri(std::mem::take(&mut self.purpose), &text[self.iri_begin..self.at]);
+                    }
+                }
                 Token::String { quote, long } => {
                     // A line break ends an invalid string, so that it spoils no more than two statements.
                     let ends = |c| c == quote || c == b'\\' || !long && matches!(c, b'\n' | b'\r');
@@ -82,8 +110,7 @@ impl Statements {
                     }
                 }
                 Token::Other => {
-                    let decides = |c| matches!(c, b'#' | b'<' | b'"' | b'\'' | b'\\' | b'.' | b'{' | b'|' | b'}');
-                    let Some(at) = rest.iter().position(|c| decides(*c)) else {
+                    let Some(at) = rest.iter().position(|c| MATTERS[usize::from(*c)]) else {
                         self.at = text.len();
                         return None;
                     };
@@ -102,11 +129,13 @@ impl Statements {
         None
     }
 
-    fn seek(&mut self, rest: &[u8], ends: impl Fn(u8) -> bool, then: Token) {
-        match rest.iter().position(|c| ends(*c)) {
-            Some(at) => (self.at, self.token) = (self.at + at + 1, then),
-            None => self.at += rest.len(),
+    /// Passes the rest of a comment or an IRI. Returns whether it has ended.
+    fn pass(&mut self, rest: &[u8], end: Option<usize>) -> bool {
+        self.at += end.map_or(rest.len(), |at| at + 1);
+        if end.is_some() {
+            self.token = Token::Other;
         }
+        end.is_some()
     }
 
     /// Passes a token that `rest` begins with. Returns whether it ends a statement.
@@ -114,19 +143,26 @@ impl Statements {
         let (length, token) = match *rest {
             [b'#', ..] => (1, Token::Comment),
             // Triple terms, an escaped character of a name, the braces of an annotation.
-            [b'<', b'<', ..] | [b'\\', _, ..] | [b'{', b'|', ..] | [b'|', b'}', ..] => (2, Token::Other),
+            [b'<', b'<', ..] | [b'>', b'>', ..] | [b'\\', _, ..] | [b'{', b'|', ..] | [b'|', b'}', ..] => {
+                (2, Token::Other)
+            }
             [b'<', ..] => (1, Token::Iri),
             [quote @ (b'"' | b'\''), b, c, ..] if quote == b && b == c => (3, Token::String { quote, long: true }),
             [quote @ (b'"' | b'\''), b, ..] if quote == b => (2, Token::Other),
             [quote @ (b'"' | b'\''), ..] => (1, Token::String { quote, long: false }),
             _ => (1, Token::Other),
         };
+        if matches!(token, Token::Comment | Token::Iri) && self.purpose == Purpose::Term {
+            self.purpose = Purpose::after(&text[self.begin..self.at]);
+        }
+        self.shape.bracket(rest);
+        self.iri_begin = self.at;
         self.at += length;
         self.token = token;
         match *rest {
             [b'.'] => !self.whole_graph,
             [b'.', next, ..] => !self.whole_graph && (next.is_ascii_whitespace() || matches!(next, b'#' | b'}')),
-            [b'{', ..] if length == 1 => {
+            [b'{', ..] if length == 1 && !self.whole_graph => {
                 let name = &text[self.begin..self.at - 1];
                 self.whole_graph = name.contains(&b'[');
                 self.graph = (!self.whole_graph).then(|| name.into());

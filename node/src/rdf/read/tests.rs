@@ -2,6 +2,7 @@ use super::*;
 use std::io::Write;
 
 mod invalid;
+mod limits;
 mod xml;
 
 fn quads(text: impl Into<Vec<u8>>, format: Format) -> Result<Vec<Quad>, ReadError> {

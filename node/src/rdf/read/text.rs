@@ -33,8 +33,10 @@ impl Place {
 /// The text from the place where parsing goes on.
 pub(super) struct Text {
     input: Box<dyn Read + Send>,
-    bytes: Vec<u8>,
-    /// Of the first byte.
+    buffer: Vec<u8>,
+    /// How much of the buffer was passed.
+    passed: usize,
+    /// Of the first byte after that.
     place: Place,
     ended: bool,
     failed: Option<io::Error>,
@@ -42,14 +44,15 @@ pub(super) struct Text {
 
 impl Text {
     pub(super) fn new(input: Box<dyn Read + Send>) -> Text {
-        Text { input, bytes: Vec::new(), place: Place::START, ended: false, failed: None }
+        Text { input, buffer: Vec::new(), passed: 0, place: Place::START, ended: false, failed: None }
     }
 
     /// Reads until `count` bytes are here, or there are no more.
     pub(super) fn fill(&mut self, count: usize) {
-        while !self.ended && self.bytes.len() < count {
-            let missing = (count - self.bytes.len()) as u64;
-            match self.input.by_ref().take(missing).read_to_end(&mut self.bytes) {
+        while !self.ended && self.bytes().len() < count {
+            self.buffer.drain(..std::mem::take(&mut self.passed));
+            let missing = (count - self.buffer.len()) as u64;
+            match self.input.by_ref().take(missing).read_to_end(&mut self.buffer) {
                 Ok(read) => self.ended = (read as u64) < missing,
                 // What was read before the error can be used.
                 Err(error) => (self.ended, self.failed) = (true, Some(error)),
@@ -58,7 +61,7 @@ impl Text {
     }
 
     pub(super) fn bytes(&self) -> &[u8] {
-        &self.bytes
+        &self.buffer[self.passed..]
     }
 
     pub(super) fn place(&self) -> Place {
@@ -80,28 +83,27 @@ impl Text {
         match self.failed.take() {
             None => Ok(None),
             Some(error) => {
-                let place = self.place.after(&self.bytes);
+                let place = self.place.after(self.bytes());
                 Err(Invalid::fatal(Some(place), format!("reading failed: {error}")))
             }
         }
     }
 
     /// Removes the first bytes.
-    pub(super) fn take(&mut self, count: usize) -> Vec<u8> {
-        let rest = self.bytes.split_off(count);
-        let taken = std::mem::replace(&mut self.bytes, rest);
-        self.place = self.place.after(&taken);
-        if taken.ends_with(b"\r") && !self.bytes.starts_with(b"\n") {
+    pub(super) fn pass(&mut self, count: usize) {
+        let (passed, rest) = self.buffer[self.passed..].split_at(count);
+        self.place = self.place.after(passed);
+        if passed.ends_with(b"\r") && !rest.starts_with(b"\n") {
             self.place.line += 1;
         }
-        taken
+        self.passed += count;
     }
 
     /// Drops text until `end` finds the place to go on. What it has seen before is not given to it again.
     pub(super) fn skip_until(&mut self, mut end: impl FnMut(&[u8], bool) -> Option<usize>) {
         loop {
-            let found = end(&self.bytes, self.ended);
-            self.take(found.unwrap_or(self.bytes.len()));
+            let found = end(self.bytes(), self.ended);
+            self.pass(found.unwrap_or(self.bytes().len()));
             if found.is_some() || self.ended {
                 return;
             }
@@ -133,7 +135,7 @@ mod tests {
         let mut text = Text::new(Box::new(b"one\ntwo".chain(Broken)));
         text.fill(100);
         assert!(text.has_ended() && text.has_failed());
-        assert_eq!(text.take(4), b"one\n");
+        text.pass(4);
         assert_eq!((text.bytes(), text.place()), (&b"two"[..], Place { line: 2, column: 1 }));
         let error = text.end::<()>().unwrap_err();
         assert_eq!(

@@ -1,16 +1,22 @@
 //! Turtle and TriG, some statements at a time.
+//!
+//! Many statements are parsed together, because each parser must be given all prefixes. If one of them is invalid, or they need too
+//! much memory together, the next part has one statement, and each part after it twice as many as the one before.
 
+use super::budget::{Budget, Excess, Facts, PART_MEMORY_BYTES};
+use super::shape::{Declared, PREFIX_BYTES, Shape};
 use super::statements::{Graph, Statements};
 use super::text::{Place, Text};
 use super::unnamed::Unnamed;
-use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, Quad, check, nesting, too_large};
+use super::{Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, check, excerpt, nesting, too_large};
+use beam_wire::term::DEPTH_MAX;
 use oxttl::TriGParser;
+use oxttl::trig::SliceTriGParser;
 use std::borrow::Cow;
 use std::io::Read;
 
 pub(super) struct Turtle {
     text: Text,
-    statements: Statements,
     /// The graph that the text is in, in TriG.
     graph: Option<Graph>,
     /// The name of the graph is invalid, so its triples are skipped.
@@ -19,182 +25,249 @@ pub(super) struct Turtle {
     has_graphs: bool,
     context: Context,
     unnamed: Unnamed,
+    budget: Budget,
+    /// How many statements the next part may have.
+    statements_max: usize,
 }
 
 /// What the statements before have declared.
-#[derive(Clone)]
 struct Context {
     base: Option<String>,
     prefixes: Vec<(String, String)>,
+    sizes: Declared,
+}
+
+/// Complete statements at the beginning of the text.
+struct Part {
+    bytes: usize,
+    statements: usize,
+    shape: Shape,
+    /// The graph that is open after them.
+    graph_after: Option<Graph>,
 }
 
 /// Why a part can't be parsed.
-struct Fault {
-    place: Place,
-    message: String,
-    /// The error is in the name of the graph, before the part.
-    in_graph: bool,
-}
-
-impl Turtle {
-    pub(super) fn new(has_graphs: bool, base: Option<String>, text: Box<dyn Read + Send>) -> Turtle {
-        Turtle {
-            text: Text::new(text),
-            statements: Statements::default(),
-            graph: None,
-            graph_is_invalid: false,
-            has_graphs,
-            context: Context { base, prefixes: Vec::new() },
-            unnamed: Unnamed::default(),
-        }
-    }
-
-    /// Parses complete statements together, because that is faster; if one is invalid, each on its own.
-    fn parse(&mut self, part: &[u8], place: Place, graph_after: Option<Graph>) -> Vec<Found> {
-        let graph = std::mem::replace(&mut self.graph, graph_after);
-        if !self.graph_is_invalid {
-            let (parsed, context) = self.parse_whole(part, place, graph.as_ref(), self.graph.is_some());
-            if let Ok(quads) = parsed {
-                self.context = context;
-                return self.numbered(quads, part);
-            }
-        }
-        let (mut found, mut begin, mut place) = (Vec::new(), 0, place);
-        let (mut statements, mut graph) = (Statements::within(graph.clone()), graph);
-        while begin < part.len() {
-            let end = statements.next(part, true).unwrap_or(part.len());
-            let statement = part[begin..end].trim_ascii_start();
-            place = place.after(&part[begin..end - statement.len()]);
-            let graph_after = statements.graph().cloned();
-            if !self.graph_is_invalid && !statement.is_empty() {
-                let (parsed, context) = self.parse_whole(statement, place, graph.as_ref(), graph_after.is_some());
-                self.context = context;
-                match parsed {
-                    Ok(quads) => found.extend(self.numbered(quads, statement)),
-                    Err(fault) => {
-                        // The name was valid if triples of the graph were.
-                        self.graph_is_invalid = graph_after.is_some() && (graph.is_none() || fault.in_graph);
-                        let skipped = if self.graph_is_invalid { " (its graph is skipped)" } else { "" };
-                        let message = format!("{}{skipped}", fault.message);
-                        found.push(Err(Invalid::part(fault.place, message, statement)));
-                    }
-                }
-            }
-            self.graph_is_invalid &= graph_after.is_some();
-            (begin, place, graph) = (end, place.after(statement), graph_after);
-        }
-        found
-    }
-
-    fn numbered(&mut self, mut quads: Vec<Quad>, part: &[u8]) -> Vec<Found> {
-        self.unnamed.number(&mut quads, part);
-        quads.into_iter().map(Ok).collect()
-    }
-
-    /// The facts if all are valid, and what was declared, also before an error. `is_open`: the part ends within a graph.
-    fn parse_whole(
-        &self,
-        part: &[u8],
+enum Fault {
+    Invalid {
         place: Place,
-        graph: Option<&Graph>,
-        is_open: bool,
-    ) -> (Result<Vec<Quad>, Fault>, Context) {
-        let fault = |place, message| Err(Fault { place, message, in_graph: false });
-        if nesting::is_deep(part) {
-            return (fault(place, nesting::message()), self.context.clone());
-        }
-        let before = graph.map_or(Vec::new(), |graph| [graph, &b"{\n"[..]].concat());
-        let after: &[u8] = if is_open { b"\n}" } else { b"" };
-        let text = match before.is_empty() && !is_open {
-            true => Cow::Borrowed(part),
-            false => [&before, part, after].concat().into(),
-        };
-        let lines_before = Place::START.after(&before).line - 1;
-        let parser = match self.context.parser() {
-            Ok(parser) => parser,
-            Err(message) => return (fault(place, message), self.context.clone()),
-        };
-        let (mut parser, mut quads) = (parser.for_slice(text.as_ref()), Vec::new());
-        let parsed = loop {
-            match parser.next() {
-                None => break Ok(quads),
-                Some(Ok(quad)) => match check(quad) {
-                    Ok(quad) if quad.graph.is_some() && !self.has_graphs => {
-                        break fault(place, "Turtle has no graphs: use --format trig".into());
-                    }
-                    Ok(quad) => quads.push(quad),
-                    Err(message) => break fault(place, message),
-                },
-                Some(Err(error)) => {
-                    let at = error.location().start;
-                    let place = match at.line.checked_sub(lines_before) {
-                        // The part may begin within a line.
-                        Some(0) => Place { line: place.line, column: place.column + at.column },
-                        line => Place { line: place.line + line.unwrap_or(0), column: at.column + 1 },
-                    };
-                    break Err(Fault { place, message: error.message().to_owned(), in_graph: at.line < lines_before });
-                }
-            }
-        };
-        let declared = |(name, iri): (&str, &str)| (name.to_owned(), iri.to_owned());
-        let prefixes = parser.prefixes().map(declared).collect();
-        (parsed, Context { base: parser.base_iri().map(str::to_owned), prefixes })
-    }
+        message: String,
+        /// The error is in the name of the graph, before the part.
+        in_graph: bool,
+    },
+    Excess(Excess),
 }
 
-impl Context {
-    fn parser(&self) -> Result<TriGParser, String> {
-        let parser = self.base.iter().try_fold(TriGParser::new(), |parser, base| parser.with_base_iri(base));
-        let with_prefixes = parser.and_then(|parser| {
-            self.prefixes.iter().try_fold(parser, |parser, (name, iri)| parser.with_prefix(name, iri))
-        });
-        with_prefixes.map_err(|error| error.to_string())
+impl From<Excess> for Fault {
+    fn from(excess: Excess) -> Fault {
+        Fault::Excess(excess)
     }
 }
 
 impl Parser for Turtle {
     fn next(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
-        let mut wanted = PART_BYTES;
-        loop {
-            self.text.fill(wanted);
-            let (bytes, is_all) = (self.text.bytes(), self.text.has_ended());
-            let mut end = 0;
-            while let Some(at) = self.statements.next(bytes, is_all) {
-                end = at;
-            }
-            if is_all && !self.text.has_failed() {
-                end = bytes.len();
-            }
-            if end > 0 {
-                let (place, graph_after) = (self.text.place(), self.statements.graph().cloned());
-                let part = self.text.take(end);
-                self.statements.removed(end);
-                return Ok(Some(self.parse(&part, place, graph_after)));
-            }
-            if is_all {
-                return match self.graph.take() {
-                    Some(_) if !self.text.has_failed() => {
-                        let message = "the file ends within a graph: its closing brace is missing".into();
-                        Ok(Some(vec![Err(Invalid::part(self.text.place(), message, b""))]))
-                    }
-                    _ => self.text.end(),
-                };
-            }
-            if bytes.len() >= PART_BYTES_MAX {
-                let statement = bytes.trim_ascii_start();
-                let place = self.text.place().after(&bytes[..bytes.len() - statement.len()]);
-                let excerpt = &statement[..EXCERPT_BYTES.min(statement.len())];
-                let error = Invalid::part(place, too_large("statement"), excerpt);
-                let statements = &mut self.statements;
-                self.text.skip_until(|bytes, is_all| {
-                    let end = statements.next(bytes, is_all);
-                    statements.removed(end.unwrap_or(bytes.len()));
-                    end
-                });
-                self.graph = self.statements.graph().cloned();
-                return Ok(Some(vec![Err(error)]));
-            }
-            wanted = (2 * wanted).min(PART_BYTES_MAX);
+        // With many prefixes, parts must be long enough to pay for their parsers.
+        let part_bytes = PART_BYTES.max(self.context.sizes.prefixes / 8);
+        if self.text.bytes().len() < part_bytes / 2 {
+            self.text.fill(part_bytes);
         }
+        let mut statements = Statements::within(self.graph.clone());
+        loop {
+            if let Some(part) = self.find_part(&mut statements, part_bytes) {
+                return self.read(part).map(Some);
+            }
+            if self.text.has_ended() {
+                return self.end();
+            }
+            let bytes = self.text.bytes().len();
+            if bytes >= PART_BYTES_MAX {
+                return Ok(Some(vec![Err(self.skip_statement(statements))]));
+            }
+            self.text.fill((bytes + PART_BYTES).min(PART_BYTES_MAX));
+        }
+    }
+}
+
+impl Turtle {
+    pub(super) fn new(has_graphs: bool, base: Option<String>, text: Box<dyn Read + Send>, budget: Budget) -> Turtle {
+        Turtle {
+            text: Text::new(text),
+            graph: None,
+            graph_is_invalid: false,
+            has_graphs,
+            context: Context::new(base, Vec::new()),
+            unnamed: Unnamed::default(),
+            budget,
+            statements_max: usize::MAX,
+        }
+    }
+
+    /// None if the text that was read has no complete statement.
+    fn find_part(&self, statements: &mut Statements, part_bytes: usize) -> Option<Part> {
+        let (text, is_all) = (self.text.bytes(), self.text.has_ended());
+        let (mut bytes, mut count) = (0, 0);
+        // The search may have seen the beginning of a further statement, which must not count.
+        let mut shape = Shape::default();
+        while count < self.statements_max
+            && bytes < part_bytes
+            && let Some(end) = statements.next(text, is_all)
+        {
+            bytes = end;
+            count += 1;
+            shape = statements.shape();
+        }
+        if count == 0 && is_all && !self.text.has_failed() {
+            (bytes, count, shape) = (text.len(), 1, statements.shape());
+        }
+        let graph_after = statements.graph().cloned();
+        (bytes > 0).then_some(Part { bytes, statements: count, shape, graph_after })
+    }
+
+    /// Parses a part and passes it. If it has several statements and fails, it stays, and nothing is returned.
+    fn read(&mut self, part: Part) -> Result<Vec<Found>, Invalid> {
+        if self.graph_is_invalid {
+            self.pass(part);
+            return Ok(Vec::new());
+        }
+        let whole = &self.text.bytes()[..part.bytes];
+        let text = whole.trim_ascii_start();
+        let place = self.text.place().after(&whole[..whole.len() - text.len()]);
+        let mut context = None;
+        let found = match self.parse(text, place, &part, &mut context) {
+            Ok(facts) => {
+                let has_room = facts.has_room();
+                let mut quads = facts.into_quads();
+                if has_room {
+                    self.statements_max = self.statements_max.saturating_mul(2);
+                }
+                self.unnamed.number(&mut quads, text);
+                quads.into_iter().map(Ok).collect()
+            }
+            Err(Fault::Excess(excess @ (Excess::Work | Excess::Cancelled))) => {
+                return Err(Invalid::fatal(Some(place), self.budget.refuse(excess, "statement")));
+            }
+            Err(_) if part.statements > 1 => {
+                self.statements_max = 1;
+                return Ok(Vec::new());
+            }
+            Err(fault) => {
+                // The name was valid if triples of the graph were.
+                let may_be_in_name = self.graph.is_none() || matches!(fault, Fault::Invalid { in_graph: true, .. });
+                self.graph_is_invalid = part.graph_after.is_some() && may_be_in_name;
+                self.statements_max = 1;
+                let (place, message, text) = match fault {
+                    Fault::Invalid { place, message, .. } => (place, message, text),
+                    Fault::Excess(excess) => (place, self.budget.refuse(excess, "statement"), excerpt(text)),
+                };
+                let skipped = if self.graph_is_invalid { " (its graph is skipped)" } else { "" };
+                vec![Err(Invalid::part(place, format!("{message}{skipped}"), text))]
+            }
+        };
+        if let Some(context) = context {
+            self.context = context;
+        }
+        self.pass(part);
+        Ok(found)
+    }
+
+    fn pass(&mut self, part: Part) {
+        self.text.pass(part.bytes);
+        self.graph_is_invalid &= part.graph_after.is_some();
+        self.graph = part.graph_after;
+    }
+
+    /// The facts of the part with this text, if all are valid. `context` is set if it declares something, also before an error.
+    fn parse(&self, text: &[u8], place: Place, part: &Part, context: &mut Option<Context>) -> Result<Facts<'_>, Fault> {
+        let invalid = |message| Fault::Invalid { place, message, in_graph: false };
+        let before = self.graph.as_ref().map_or(Vec::new(), |graph| [graph, &b"{\n"[..]].concat());
+        let after: &[u8] = if part.graph_after.is_some() { b"\n}" } else { b"" };
+        let text = match before.is_empty() && after.is_empty() {
+            true => Cow::Borrowed(text),
+            false => [&before, text, after].concat().into(),
+        };
+        if part.shape.triple_depth() > DEPTH_MAX {
+            return Err(invalid(nesting::message()));
+        }
+        let mut facts = Facts::begin(&self.budget, part.shape.cost(&text, self.context.sizes), self.memory_max(part))?;
+        let mut parser = self.context.parser(&self.budget, invalid)?.for_slice(text.as_ref());
+        let parsed = parser.try_for_each(|quad| match quad {
+            Ok(quad) => match check(quad).map_err(invalid)? {
+                quad if quad.graph.is_some() && !self.has_graphs => {
+                    Err(invalid("Turtle has no graphs: use --format trig".into()))
+                }
+                quad => Ok(facts.push(quad)?),
+            },
+            Err(error) => {
+                let (at, lines_before) = (error.location().start, Place::START.after(&before).line - 1);
+                let place = match at.line.checked_sub(lines_before) {
+                    // The part may begin within a line.
+                    Some(0) => Place { line: place.line, column: place.column + at.column },
+                    line => Place { line: place.line + line.unwrap_or(0), column: at.column + 1 },
+                };
+                Err(Fault::Invalid { place, message: error.message().to_owned(), in_graph: at.line < lines_before })
+            }
+        });
+        *context = part.shape.declares().then(|| Context::of(&parser));
+        parsed.map(|()| facts)
+    }
+
+    /// One statement may take all memory. Several are rather parsed in smaller parts.
+    fn memory_max(&self, part: &Part) -> usize {
+        let all = self.budget.memory_max(part.bytes);
+        if part.statements == 1 { all } else { all.min(PART_MEMORY_BYTES + 16 * self.context.sizes.prefixes) }
+    }
+
+    /// Skips a statement that is too long to be held, of which `statements` has seen the beginning.
+    fn skip_statement(&mut self, mut statements: Statements) -> Invalid {
+        let bytes = self.text.bytes();
+        let statement = bytes.trim_ascii_start();
+        let place = self.text.place().after(&bytes[..bytes.len() - statement.len()]);
+        let error = Invalid::part(place, too_large("statement"), excerpt(statement));
+        self.text.skip_until(|bytes, is_all| {
+            let end = statements.next(bytes, is_all);
+            statements.removed(end.unwrap_or(bytes.len()));
+            end
+        });
+        self.graph = statements.graph().cloned();
+        self.graph_is_invalid &= self.graph.is_some();
+        error
+    }
+
+    fn end(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
+        match self.graph.take() {
+            Some(_) if !self.text.has_failed() => {
+                let message = "the file ends within a graph: its closing brace is missing".into();
+                Ok(Some(vec![Err(Invalid::part(self.text.place(), message, b""))]))
+            }
+            _ => self.text.end(),
+        }
+    }
+}
+
+impl Context {
+    fn new(base: Option<String>, prefixes: Vec<(String, String)>) -> Context {
+        let sizes = Declared {
+            base: base.as_ref().map_or(0, String::len),
+            longest_prefix: prefixes.iter().map(|(_, iri)| iri.len()).max().unwrap_or(0),
+            prefixes: prefixes.iter().map(|(name, iri)| PREFIX_BYTES + name.len() + iri.len()).sum(),
+        };
+        Context { base, prefixes, sizes }
+    }
+
+    fn of(parser: &SliceTriGParser<'_>) -> Context {
+        let prefixes = parser.prefixes().map(|(name, iri)| (name.to_owned(), iri.to_owned()));
+        Context::new(parser.base_iri().map(str::to_owned), prefixes.collect())
+    }
+
+    fn parser(&self, budget: &Budget, invalid: impl Fn(String) -> Fault) -> Result<TriGParser, Fault> {
+        let mut parser = TriGParser::new();
+        if let Some(base) = &self.base {
+            budget.spend(base.len())?;
+            parser = parser.with_base_iri(base).map_err(|error| invalid(error.to_string()))?;
+        }
+        for (name, iri) in &self.prefixes {
+            budget.spend(iri.len())?;
+            parser = parser.with_prefix(name, iri).map_err(|error| invalid(error.to_string()))?;
+        }
+        Ok(parser)
     }
 }

@@ -1,14 +1,17 @@
 //! RDF/XML, some descriptions at a time: the elements directly below `rdf:RDF`.
 //!
 //! The parser of the library gets a simpler text than the file has. Comments and processing instructions are left out, and CDATA sections
-//! become text, so that text is in one piece; `xml:lang=""`, which the library refuses, becomes [`NO_LANGUAGE`]. After an error, the
+//! become text, so that text is in one piece; `xml:lang=""`, which the library refuses, becomes [`NO_LANGUAGE`]; line ends and
+//! attribute values are normalised, which the library omits. `xml/scope.rs` estimates what it will need. After an error, the
 //! library can't go on. So the property that is invalid is cut out of its description, which is then parsed again.
 //!
 //! Not checked: whether two descriptions have the same `rdf:ID`.
 
 mod description;
 mod entities;
+mod scope;
 
+use super::budget::{Budget, Cost, Excess, Facts, PART_MEMORY_BYTES};
 use super::text::Place;
 use super::unnamed::Unnamed;
 use super::{Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, Quad, check, nesting, too_large};
@@ -19,12 +22,19 @@ use oxrdf::GraphName;
 use oxrdfxml::RdfXmlParser;
 use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
+use scope::Scopes;
+use std::borrow::Cow;
+use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read};
 
 /// The language of text that has none, within this module.
 const NO_LANGUAGE: &str = "x-beam-none";
 /// Each error needs another pass over its description.
 const ERRORS_MAX: usize = 100;
+/// The library should take no more steps between two reads of its input, where it notices a cancellation.
+const STEPS_PER_READ: usize = 1 << 22;
+/// The shortest element: `<a/>`.
+const ELEMENT_BYTES_MIN: usize = 4;
 
 pub(super) struct Xml {
     reader: Reader<Placed>,
@@ -35,8 +45,14 @@ pub(super) struct Xml {
     entities: Entities,
     root: Root,
     elements: Elements,
+    scopes: Scopes,
+    /// What `before` costs, again for each part.
+    cost_before: Cost,
     base: Option<String>,
     unnamed: Unnamed,
+    budget: Budget,
+    /// Descriptions that are parsed one at a time, because they have failed together.
+    alone: VecDeque<Description>,
     /// What follows the descriptions that were read.
     next: Next,
 }
@@ -49,6 +65,19 @@ enum Root {
     After,
 }
 
+/// Why a text can't be parsed.
+enum Fault {
+    /// With the place of the first error, in bytes. None: in the tag of `rdf:RDF`.
+    Invalid(Option<usize>, String),
+    Excess(Excess),
+}
+
+impl From<Excess> for Fault {
+    fn from(excess: Excess) -> Fault {
+        Fault::Excess(excess)
+    }
+}
+
 enum Next {
     Begin,
     Descriptions,
@@ -57,17 +86,21 @@ enum Next {
 }
 
 impl Xml {
-    pub(super) fn new(base: Option<String>, text: Box<dyn Read + Send>) -> Xml {
+    pub(super) fn new(base: Option<String>, text: Box<dyn Read + Send>, budget: Budget) -> Xml {
         let input = BufReader::with_capacity(super::BUFFER_BYTES, text);
         Xml {
-            reader: Reader::from_reader(Placed { input, place: Place::START }),
+            reader: Reader::from_reader(Placed { input, place: Place::START, event_bytes: 0 }),
             before: Vec::new(),
             after: Vec::new(),
             entities: Entities::default(),
             root: Root::Before,
             elements: Elements::default(),
+            scopes: Scopes::new(base.as_ref().map_or(0, String::len)),
+            cost_before: Cost::default(),
             base,
             unnamed: Unnamed::default(),
+            budget,
+            alone: VecDeque::new(),
             next: Next::Begin,
         }
     }
@@ -90,51 +123,69 @@ impl Xml {
             let mut place = self.reader.get_ref().place;
             // The reader has passed the `<` after a text.
             place.column -= u64::from(after_text);
+            self.reader.get_mut().event_bytes = 0;
             let event = self.reader.read_event_into(&mut buffer);
             let event = event.map_err(|error| Invalid::fatal(Some(place), error.to_string()))?;
             after_text = matches!(event, Event::Text(_));
             let (is_between, is_root) = (self.elements.is_empty(), self.root != Root::Within);
+            let fatal = |message: String| Invalid::fatal(Some(place), message);
             match event {
                 Event::Eof if is_between && is_root => return Ok(None),
                 Event::Eof => return Err(Invalid::fatal(Some(place), "the file ends before its last end tag".into())),
                 Event::Decl(_) | Event::PI(_) | Event::Comment(_) => {}
+                Event::DocType(_) if self.root != Root::Before => {
+                    return Err(fatal("a DOCTYPE must precede the first element".into()));
+                }
                 Event::DocType(text) => {
+                    let text = with_line_feeds(&text);
                     let message = || format!("these entities stand for more than {} MiB", ENTITIES_BYTES_MAX >> 20);
                     self.entities = Entities::of(&text).ok_or_else(|| Invalid::fatal(Some(place), message()))?;
                     self.before = tag("<!DOCTYPE ", &text, ">");
+                    self.cost_before = scope::cost_of_text(self.before.len() + self.entities.bytes());
                 }
                 Event::Start(_) | Event::Empty(_) if is_between && self.root == Root::After => {
                     return Err(Invalid::fatal(Some(place), "another document follows: split the file".into()));
                 }
                 Event::Start(start) if is_between && is_root && start.local_name().as_ref() == b"RDF" => {
+                    self.cost_before += self.scopes.start(&start, &self.entities).map_err(fatal)?;
                     self.before.extend(tag("<", &with_language(&start), ">"));
                     self.after = tag("</", start.name().as_ref(), ">");
                     self.root = Root::Within;
                 }
                 Event::Empty(start) if is_between && is_root && start.local_name().as_ref() == b"RDF" => {}
                 Event::Start(start) => {
+                    description.add(self.scopes.start(&start, &self.entities).map_err(fatal)?);
                     if is_between && is_root {
-                        self.check_root(&start, place)?;
+                        self.check_root(&start, &description, place)?;
                         self.root = Root::After;
                     }
-                    let text = if self.elements.is_literal() { start.to_vec() } else { with_language(&start) };
+                    let text = if self.elements.is_literal() { with_spaces(&start) } else { with_language(&start) };
                     self.elements.start(&mut description, &start, &tag("<", &text, ">"), place);
-                    if self.elements.triples() > DEPTH_MAX {
+                    if self.scopes.triple_depth() > DEPTH_MAX {
                         return Err(Invalid::fatal(Some(place), nesting::message()));
                     }
                 }
                 Event::Empty(start) => {
-                    let text = if self.elements.is_literal() { start.to_vec() } else { with_language(&start) };
+                    description.add(self.scopes.start(&start, &self.entities).map_err(fatal)?);
+                    self.scopes.end();
+                    let text = if self.elements.is_literal() { with_spaces(&start) } else { with_language(&start) };
                     self.elements.start(&mut description, &start, &tag("<", &text, "/>"), place);
                     self.elements.end(&mut description, &[], place);
                 }
                 Event::End(_) if is_between => self.root = Root::After,
-                Event::End(end) => self.elements.end(&mut description, &tag("</", &end, ">"), place),
-                Event::Text(text) => self.elements.text(&mut description, &text, place),
+                Event::End(end) => {
+                    self.scopes.end();
+                    self.elements.end(&mut description, &tag("</", &end, ">"), place);
+                }
+                Event::Text(text) => self.add_text(&mut description, &text, place),
                 Event::CData(text) => {
                     let text = text.escape().map_err(|error| Invalid::fatal(Some(place), error.to_string()))?;
-                    self.elements.text(&mut description, &text, place);
+                    self.add_text(&mut description, &text, place);
                 }
+            }
+            let memory_max = self.budget.memory_max(description.text.len());
+            if description.cost.memory > memory_max {
+                return Err(self.refuse(Excess::Memory(memory_max), description.place()));
             }
             if description.text.len() > PART_BYTES_MAX {
                 return Err(Invalid::fatal(Some(description.place()), too_large("description")));
@@ -145,38 +196,57 @@ impl Xml {
         }
     }
 
-    /// Without `rdf:RDF`, the root is a description. If it is none, it would be read to its end before that is noticed.
-    fn check_root(&self, start: &BytesStart<'_>, place: Place) -> Result<(), Invalid> {
-        let whole = [tag("<", &with_language(start), ">"), tag("</", start.name().as_ref(), ">")].concat();
-        self.parse_text(&whole).map(drop).map_err(|(_, message)| Invalid::fatal(Some(place), message))
+    fn add_text(&mut self, description: &mut Description, text: &[u8], place: Place) {
+        let is_between = self.elements.is_empty();
+        if !is_between || !text.iter().all(u8::is_ascii_whitespace) {
+            description.add(scope::cost_of_text(self.entities.expanded(text)));
+            self.elements.text(description, &with_line_feeds(text), place);
+        }
     }
 
-    /// Parses descriptions together, because that is faster; if one is invalid, each on its own.
-    fn parse(&mut self, descriptions: Vec<Description>) -> Result<Vec<Found>, Invalid> {
-        let text: Vec<u8> = descriptions.iter().flat_map(|description| &description.text).copied().collect();
-        if let Ok(quads) = self.parse_text(&text) {
-            return Ok(self.numbered(quads, &text));
+    /// Without `rdf:RDF`, the root is a description. If it is none, it would be read to its end before that is noticed.
+    fn check_root(&self, start: &BytesStart<'_>, description: &Description, place: Place) -> Result<(), Invalid> {
+        let whole = [tag("<", &with_language(start), ">"), tag("</", start.name().as_ref(), ">")].concat();
+        match self.parse_text(&whole, std::slice::from_ref(description)) {
+            Ok(_) => Ok(()),
+            Err(Fault::Invalid(_, message)) => Err(Invalid::fatal(Some(place), message)),
+            Err(Fault::Excess(excess)) => Err(self.refuse(excess, place)),
         }
-        let mut found = Vec::new();
-        for mut description in descriptions {
-            let mut errors = 0;
-            while !description.text.is_empty() {
-                match self.parse_text(&description.text) {
-                    Ok(quads) => {
-                        found.extend(self.numbered(quads, &description.text));
-                        break;
-                    }
-                    Err((None, message)) => return Err(Invalid::fatal(Some(description.place()), message)),
-                    Err((Some(at), message)) => {
-                        errors += 1;
-                        let (place, left_out) = description.leave_out(at, errors == ERRORS_MAX);
-                        let more = if errors == ERRORS_MAX { "; all of this description is skipped" } else { "" };
-                        found.push(Err(Invalid::part(place, format!("{message}{more}"), &left_out)));
-                    }
-                }
+    }
+
+    /// Parses descriptions together, because that is faster. If that fails, it leaves them to [`Xml::parse_alone`].
+    fn parse(&mut self, descriptions: Vec<Description>) -> Vec<Found> {
+        let text: Vec<u8> = descriptions.iter().flat_map(|description| &description.text).copied().collect();
+        match self.parse_text(&text, &descriptions) {
+            Ok(quads) => self.numbered(quads, &text),
+            Err(_) => {
+                self.alone = descriptions.into();
+                Vec::new()
             }
         }
-        Ok(found)
+    }
+
+    /// The facts of a description, or its next error. What is left of it after an error is parsed next.
+    fn parse_alone(&mut self, mut description: Description) -> Result<Vec<Found>, Invalid> {
+        match self.parse_text(&description.text, std::slice::from_ref(&description)) {
+            Ok(quads) => Ok(self.numbered(quads, &description.text)),
+            Err(Fault::Excess(excess)) => Err(self.refuse(excess, description.place())),
+            Err(Fault::Invalid(None, message)) => Err(Invalid::fatal(Some(description.place()), message)),
+            Err(Fault::Invalid(Some(at), message)) => {
+                description.errors += 1;
+                let is_last = description.errors == ERRORS_MAX;
+                let (place, left_out) = description.leave_out(at, is_last);
+                if !description.text.is_empty() {
+                    self.alone.push_front(description);
+                }
+                let more = if is_last { "; all of this description is skipped" } else { "" };
+                Ok(vec![Err(Invalid::part(place, format!("{message}{more}"), &left_out))])
+            }
+        }
+    }
+
+    fn refuse(&self, excess: Excess, place: Place) -> Invalid {
+        Invalid::fatal(Some(place), self.budget.refuse(excess, "description"))
     }
 
     fn numbered(&mut self, mut quads: Vec<Quad>, text: &[u8]) -> Vec<Found> {
@@ -184,29 +254,41 @@ impl Xml {
         quads.into_iter().map(Ok).collect()
     }
 
-    /// The facts if all are valid, or where the first error is, in bytes, and its message. None: in the tag of `rdf:RDF`.
-    fn parse_text(&self, text: &[u8]) -> Result<Vec<Quad>, (Option<usize>, String)> {
+    /// The facts of a text, if all are valid. It costs as much as these descriptions.
+    fn parse_text(&self, text: &[u8], descriptions: &[Description]) -> Result<Vec<Quad>, Fault> {
         let document = [&self.before, text, &self.after].concat();
         if self.entities.expanded(&document) - document.len() > PART_BYTES_MAX {
-            return Err((None, too_large("description, with its entities,")));
+            return Err(Fault::Invalid(None, too_large("description, with its entities,")));
         }
+        let mut cost = self.cost_before;
+        descriptions.iter().for_each(|description| cost += description.cost);
+        let memory_max = self.budget.memory_max(text.len());
+        if cost.memory > memory_max {
+            return Err(Excess::Memory(memory_max).into());
+        }
+        // The estimate includes the facts, which are counted again as they come.
+        let mut facts = Facts::begin(&self.budget, Cost { memory: 0, steps: cost.steps }, memory_max)?;
+
+        let slowest_steps = descriptions.iter().map(|description| description.slowest_steps).fold(1, usize::max);
+        let portions = Portions { text: &document, bytes: ELEMENT_BYTES_MIN * (STEPS_PER_READ / slowest_steps).max(1) };
         let parser = self.base.iter().try_fold(RdfXmlParser::new(), |parser, base| parser.with_base_iri(base));
-        let mut parser = parser.map_err(|error| (None, error.to_string()))?.for_slice(&document);
-        let mut quads = Vec::new();
+        let parser = parser.map_err(|error| Fault::Invalid(None, error.to_string()))?;
+        let mut parser = parser.for_reader(self.budget.allowance().until_cancelled(portions));
         while let Some(triple) = parser.next() {
             let triple = triple.map_err(|error| error.to_string());
             match triple.and_then(|triple| check(triple.in_graph(GraphName::DefaultGraph))) {
                 Ok(mut quad) => {
                     without_language(&mut quad.fact[2]);
-                    quads.push(quad);
+                    facts.push(quad)?;
                 }
+                Err(_) if self.budget.allowance().is_cancelled() => return Err(Excess::Cancelled.into()),
                 Err(message) => {
                     let at = (parser.buffer_position() as usize).checked_sub(self.before.len()).filter(|at| *at > 0);
-                    return Err((at, message));
+                    return Err(Fault::Invalid(at, message));
                 }
             }
         }
-        Ok(quads)
+        Ok(facts.into_quads())
     }
 }
 
@@ -214,17 +296,33 @@ fn tag(open: &str, text: &[u8], close: &str) -> Vec<u8> {
     [open.as_bytes(), text, close.as_bytes()].concat()
 }
 
-/// A start tag without its brackets, where text without a language has [`NO_LANGUAGE`].
+/// The text with LF for each CR LF and each other CR (XML 1.0, 2.11).
+fn with_line_feeds(text: &[u8]) -> Cow<'_, [u8]> {
+    if memchr::memchr(b'\r', text).is_none() {
+        return Cow::Borrowed(text);
+    }
+    let mut lines = text.split(|c| *c == b'\r');
+    let mut normalised = lines.next().unwrap_or_default().to_vec();
+    for line in lines {
+        normalised.push(b'\n');
+        normalised.extend_from_slice(line.strip_prefix(b"\n").unwrap_or(line));
+    }
+    Cow::Owned(normalised)
+}
+
+/// A start tag with a space for each line end and tab, as the values of attributes have them (XML 1.0, 3.3.3).
+fn with_spaces(start: &[u8]) -> Vec<u8> {
+    with_line_feeds(start).iter().map(|c| if matches!(c, b'\n' | b'\t') { b' ' } else { *c }).collect()
+}
+
+/// A normalised start tag without its brackets, where text without a language has [`NO_LANGUAGE`].
 fn with_language(start: &BytesStart<'_>) -> Vec<u8> {
-    let mut text = start.to_vec();
     let mut attributes = start.attributes();
     let empty = attributes.with_checks(false).flatten().find(|a| a.key.as_ref() == b"xml:lang" && a.value.is_empty());
-    if let Some(attribute) = empty {
-        // The value is a part of the tag.
-        let at = attribute.value.as_ptr() as usize - start.as_ptr() as usize;
-        text.splice(at..at, NO_LANGUAGE.bytes());
-    }
-    text
+    let Some(attribute) = empty else { return with_spaces(start) };
+    // The value is a part of the tag.
+    let at = attribute.value.as_ptr() as usize - start.as_ptr() as usize;
+    with_spaces(&[&start[..at], NO_LANGUAGE.as_bytes(), &start[at..]].concat())
 }
 
 fn without_language(term: &mut Term) {
@@ -239,32 +337,51 @@ fn without_language(term: &mut Term) {
 
 impl Parser for Xml {
     fn next(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
+        if let Some(description) = self.alone.pop_front() {
+            return self.parse_alone(description).map(Some);
+        }
         match std::mem::replace(&mut self.next, Next::End) {
             Next::Begin => self.check_begin()?,
             Next::Descriptions => {}
             Next::Error(error) => return Err(error),
             Next::End => return Ok(None),
         }
-        let (mut descriptions, mut bytes) = (Vec::new(), 0);
+        let (mut descriptions, mut bytes, mut memory) = (Vec::new(), 0, 0);
+        let memory_wanted = PART_MEMORY_BYTES.min(self.budget.memory_max(0) / 4);
         self.next = Next::Descriptions;
-        while bytes < PART_BYTES && matches!(self.next, Next::Descriptions) {
+        while bytes < PART_BYTES && memory < memory_wanted && matches!(self.next, Next::Descriptions) {
             match self.description() {
                 Ok(Some(description)) => {
                     bytes += self.entities.expanded(&description.text);
+                    memory += description.cost.memory;
                     descriptions.push(description);
                 }
                 Ok(None) => self.next = Next::End,
                 Err(error) => self.next = Next::Error(error),
             }
         }
-        self.parse(descriptions).map(Some)
+        Ok(Some(self.parse(descriptions)))
     }
 }
 
-/// Knows the place of what was read.
+/// Gives the library a few bytes with each read.
+struct Portions<'a> {
+    text: &'a [u8],
+    bytes: usize,
+}
+
+impl Read for Portions<'_> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        let count = into.len().min(self.bytes);
+        self.text.read(&mut into[..count])
+    }
+}
+
+/// Knows the place of what was read, and bounds the tag, text or comment that is being read.
 struct Placed {
     input: BufReader<Box<dyn Read + Send>>,
     place: Place,
+    event_bytes: usize,
 }
 
 impl Read for Placed {
@@ -277,11 +394,15 @@ impl Read for Placed {
 
 impl BufRead for Placed {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
+        if self.event_bytes > PART_BYTES_MAX {
+            return Err(io::Error::other(too_large("tag, text or comment")));
+        }
         self.input.fill_buf()
     }
 
     fn consume(&mut self, count: usize) {
         self.place = self.place.after(&self.input.buffer()[..count]);
+        self.event_bytes += count;
         self.input.consume(count);
     }
 }

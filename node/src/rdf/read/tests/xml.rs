@@ -142,3 +142,17 @@ fn entities_do_not_grow_without_limit() {
     assert!(read(8, 1).unwrap_err().to_string().contains("these entities stand for more than 1 MiB"));
     assert!(read(4, 1000).unwrap_err().to_string().contains("with its entities"));
 }
+
+#[test]
+fn line_ends_are_normalised_unless_they_are_references() {
+    assert_eq!(value("<e:p>a\r\nb\rc\n\r\r\nd&#13;\ne</e:p>"), r#""a\nb\nc\n\n\nd\r\ne"@en"#);
+    assert_eq!(value("<e:p><![CDATA[a\r\nb]]></e:p>"), r#""a\nb"@en"#);
+    assert!(value("<e:p rdf:parseType='Literal'>a\r\n<b c='d\r\ne'/></e:p>").starts_with(r#""a\n<b c=\"d e\""#));
+    let text = document("<rdf:Description\r\nrdf:about='urn:a' e:p='a\r\n b\tc&#10;&#9;' xml:lang=''/>");
+    assert_eq!(facts(text, Format::RdfXml).unwrap(), [r#"<urn:a> <urn:e:p> "a  b c\n\t""#]);
+    let text = format!(
+        "<!DOCTYPE r [<!ENTITY t \"a\r\nb\">]>{}",
+        document("<rdf:Description><e:p>&t;</e:p></rdf:Description>")
+    );
+    assert_eq!(facts(text, Format::RdfXml).unwrap(), [r#"[] <urn:e:p> "a\nb"@en"#]);
+}

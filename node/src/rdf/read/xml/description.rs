@@ -1,6 +1,6 @@
 //! A description and the places of its tags and texts, so that an invalid part can be left out.
 
-use super::Place;
+use super::{Cost, Place};
 use quick_xml::events::BytesStart;
 
 /// An element that is not a property of another, with all that it contains.
@@ -8,6 +8,12 @@ use quick_xml::events::BytesStart;
 pub(super) struct Description {
     pub text: Vec<u8>,
     pieces: Vec<Piece>,
+    /// What parsing it takes.
+    pub cost: Cost,
+    /// The most steps that one of its tags or texts takes.
+    pub slowest_steps: usize,
+    /// How many parts of it were left out.
+    pub errors: usize,
 }
 
 /// A tag or a text.
@@ -24,6 +30,12 @@ struct Piece {
 }
 
 impl Description {
+    /// Adds the cost of a tag or a text.
+    pub(super) fn add(&mut self, cost: Cost) {
+        self.cost += cost;
+        self.slowest_steps = self.slowest_steps.max(cost.steps);
+    }
+
     fn push(&mut self, text: &[u8], place: Place, part: Option<usize>) {
         let begin = self.text.len();
         self.text.extend_from_slice(text);
@@ -69,8 +81,6 @@ fn placeholder(property: &[u8]) -> Vec<u8> {
 #[derive(Default)]
 pub(super) struct Elements {
     open: Vec<Element>,
-    /// How many of them are triple terms.
-    triples: usize,
 }
 
 struct Element {
@@ -103,11 +113,6 @@ impl Elements {
         self.open.last().is_some_and(|element| element.kind == Kind::Literal)
     }
 
-    /// How many triple terms are nested here.
-    pub(super) fn triples(&self) -> usize {
-        self.triples
-    }
-
     /// `text` is the whole tag.
     pub(super) fn start(&mut self, description: &mut Description, tag: &BytesStart<'_>, text: &[u8], place: Place) {
         let piece = description.pieces.len();
@@ -119,13 +124,11 @@ impl Elements {
         };
         description.push(text, place, part);
         self.open.push(Element { kind, piece, part });
-        self.triples += usize::from(kind == Kind::Triple);
     }
 
     /// `tag` is empty if the start tag was also the end.
     pub(super) fn end(&mut self, description: &mut Description, tag: &[u8], place: Place) {
         if let Some(element) = self.open.pop() {
-            self.triples -= usize::from(element.kind == Kind::Triple);
             description.push(tag, place, element.part);
             description.pieces[element.piece].end = description.text.len();
         }
@@ -133,9 +136,6 @@ impl Elements {
 
     pub(super) fn text(&mut self, description: &mut Description, text: &[u8], place: Place) {
         let outer = self.open.last();
-        if outer.is_none() && text.iter().all(u8::is_ascii_whitespace) {
-            return;
-        }
         let part = match outer {
             // Only white space is allowed here.
             Some(Element { kind: Kind::Properties, .. }) => Some(description.pieces.len()),

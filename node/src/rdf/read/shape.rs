@@ -1,0 +1,157 @@
+//! What the Turtle library holds and does besides making facts, estimated from the tokens of a text.
+//!
+//! It keeps all prefixes, a subject and a predicate for each open bracket, and reserves room for the base in each IRI. Any of these
+//! may be as long as the longest namespace, and a relative `@base` makes the base longer each time.
+
+use super::budget::Cost;
+use memchr::memmem;
+
+/// The library's states for one open bracket, in vectors that grow by doubling.
+const LEVEL_BYTES: usize = 1024;
+
+/// The entry of a prefix in a hash table, without its strings.
+pub(super) const PREFIX_BYTES: usize = 128;
+
+/// A prefix is held by the library, and in the contexts before and after a part.
+const PREFIX_COPIES: usize = 3;
+
+/// The library replaces each occurrence of this word in an error message by the token, also within a name that the message quotes.
+const PLACEHOLDER: &[u8] = b"TOKEN";
+
+/// A namespace up to this length holds too few placeholders to matter.
+const SHORT_NAMESPACE_BYTES: usize = 256;
+
+/// What an IRI in angle brackets is for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Purpose {
+    #[default]
+    Term,
+    Base,
+    Prefix,
+}
+
+impl Purpose {
+    /// The purpose of an IRI that follows this text. It errs towards declarations.
+    pub(super) fn after(text: &[u8]) -> Purpose {
+        let text = text.trim_ascii_end();
+        let is_in_name = |c: &u8| c.is_ascii_alphanumeric() || matches!(c, b':' | b'_' | b'-');
+        match text.split_last_chunk::<4>() {
+            _ if text.ends_with(b":") => Purpose::Prefix,
+            Some((before, word)) if word.eq_ignore_ascii_case(b"base") && !before.last().is_some_and(is_in_name) => {
+                Purpose::Base
+            }
+            _ => Purpose::Term,
+        }
+    }
+}
+
+/// The sizes of what was declared before a text, in bytes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Declared {
+    pub base: usize,
+    pub longest_prefix: usize,
+    /// All prefixes, each with [`PREFIX_BYTES`].
+    pub prefixes: usize,
+}
+
+/// Counts of the tokens of some statements.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Shape {
+    brackets: Depth,
+    triple_terms: Depth,
+    iris: usize,
+    prefixes: usize,
+    /// The IRIs of all prefixes together, as they are written.
+    prefix_bytes: usize,
+    longest_prefix_bytes: usize,
+    longest_base_bytes: usize,
+    /// All relative bases together: each extends the one before.
+    relative_base_bytes: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Depth {
+    open: usize,
+    deepest: usize,
+}
+
+impl Depth {
+    fn open(&mut self) {
+        self.open += 1;
+        self.deepest = self.deepest.max(self.open);
+    }
+
+    fn close(&mut self) {
+        self.open = self.open.saturating_sub(1);
+    }
+}
+
+impl Shape {
+    /// Notes the token that `rest` begins with, if it is a bracket.
+    pub(super) fn bracket(&mut self, rest: &[u8]) {
+        match rest {
+            // `(` and `>>` follow as tokens of their own, and count as brackets.
+            [b'<', b'<', b'(', ..] => self.triple_terms.open(),
+            [b')', b'>', b'>', ..] => self.triple_terms.close(),
+            [b'[' | b'(', ..] | [b'<', b'<', ..] | [b'{', b'|', ..] => self.brackets.open(),
+            [b']' | b')', ..] | [b'>', b'>', ..] | [b'|', b'}', ..] => self.brackets.close(),
+            _ => {}
+        }
+    }
+
+    /// Notes an IRI, as it is written with its brackets.
+    pub(super) fn iri(&mut self, purpose: Purpose, iri: &[u8]) {
+        let bytes = iri.len();
+        let is_absolute = || iri.iter().skip(1).find(|c| !c.is_ascii_alphabetic()) == Some(&b':');
+        self.iris += 1;
+        match purpose {
+            Purpose::Term => {}
+            Purpose::Base if is_absolute() => self.longest_base_bytes = self.longest_base_bytes.max(bytes),
+            Purpose::Base => self.relative_base_bytes += bytes,
+            Purpose::Prefix => {
+                self.prefixes += 1;
+                self.prefix_bytes += bytes;
+                self.longest_prefix_bytes = self.longest_prefix_bytes.max(bytes);
+            }
+        }
+    }
+
+    /// How deep triple terms are nested.
+    pub(super) fn triple_depth(&self) -> usize {
+        self.triple_terms.deepest
+    }
+
+    /// Whether the statements may change the base or a prefix.
+    pub(super) fn declares(&self) -> bool {
+        self.prefixes > 0 || self.longest_base_bytes > 0 || self.relative_base_bytes > 0
+    }
+
+    /// The cost of `text`, which has this shape, without its facts.
+    pub(super) fn cost(&self, text: &[u8], before: Declared) -> Cost {
+        let base = before.base.max(self.longest_base_bytes) + self.relative_base_bytes;
+        let namespace = before.longest_prefix.max(base + self.longest_prefix_bytes);
+        let prefixes = before.prefixes + self.prefix_bytes + self.prefixes * (PREFIX_BYTES + base);
+        let levels = (self.brackets.deepest + 1) * (LEVEL_BYTES + 2 * namespace);
+        let memory = text.len() + PREFIX_COPIES * prefixes + levels + message_bytes(text, namespace);
+        Cost { memory, steps: text.len() + PREFIX_COPIES * prefixes + self.iris * base }
+    }
+}
+
+/// The longest message that the library may make about a prefixed name of this text.
+fn message_bytes(text: &[u8], namespace_bytes: usize) -> usize {
+    if namespace_bytes <= SHORT_NAMESPACE_BYTES && memmem::find(text, PLACEHOLDER).is_none() {
+        return 0;
+    }
+    let mut is_escaped = false;
+    let ends_name = |c: &u8| {
+        let is_in_name = is_escaped || c.is_ascii_alphanumeric() || !c.is_ascii() || b":._-%\\".contains(c);
+        is_escaped = !is_escaped && *c == b'\\';
+        !is_in_name
+    };
+    let message = |name: &[u8]| {
+        let in_name = name.windows(PLACEHOLDER.len()).filter(|word| *word == PLACEHOLDER).count();
+        // The message has the name twice.
+        name.len() * (2 * in_name + namespace_bytes / PLACEHOLDER.len())
+    };
+    text.split(ends_name).filter(|word| word.contains(&b':')).map(message).max().unwrap_or(0)
+}
