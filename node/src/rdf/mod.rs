@@ -1,7 +1,7 @@
 //! RDF and SPARQL result formats: reading files, writing results.
 //!
 //! `read.rs` reads facts from N-Triples, N-Quads, Turtle, TriG, RDF/XML and JSON-LD, plain or compressed, as a stream; `batch.rs` splits
-//! the stream into transactions; `write.rs` writes rows and triples in the SPARQL result formats, and `readable.rs` terms for people;
+//! the stream into transactions; `write.rs` writes rows and triples in the SPARQL result formats (`rdfxml.rs` in RDF/XML), and `readable.rs` terms for people;
 //! `quads.rs` writes facts of any graph, with the prefixes that `namespaces.rs` chooses; `prefixes.rs` has common ones; `format.rs` has the
 //! names of formats; `convert.rs` converts between the parsers' terms and Beam's.
 //!
@@ -17,6 +17,7 @@ pub mod format;
 mod namespaces;
 pub mod prefixes;
 pub mod quads;
+mod rdfxml;
 pub mod read;
 pub mod readable;
 pub mod write;

@@ -2,6 +2,7 @@
 
 use super::convert;
 use super::format::Format;
+use super::rdfxml::RdfXml;
 use beam_wire::term::{Term, TermError};
 use oxrdf::Variable;
 use oxrdfio::{JsonLdProfileSet, RdfFormat, RdfSerializer, WriterQuadSerializer};
@@ -66,7 +67,7 @@ impl RowFormat {
 pub struct Rows<W: Write> {
     variables: Vec<Variable>,
     is_xml: bool,
-    output: WriterSolutionsSerializer<W>,
+    output: WriterSolutionsSerializer<Escaping<W>>,
 }
 
 impl<W: Write> Rows<W> {
@@ -78,8 +79,10 @@ impl<W: Write> Rows<W> {
         let variable =
             |name: &String| Variable::new(name).map_err(|e| WriteError::Row(format!("variable {name:?}: {e}")));
         let variables: Vec<Variable> = variables.iter().map(variable).collect::<Result<_, _>>()?;
-        let output = format.serializer().serialize_solutions_to_writer(output, variables.clone())?;
-        Ok(Rows { variables, is_xml: format == RowFormat::Xml, output })
+        let is_xml = format == RowFormat::Xml;
+        let output =
+            format.serializer().serialize_solutions_to_writer(Escaping { output, is_xml }, variables.clone())?;
+        Ok(Rows { variables, is_xml, output })
     }
 
     /// Writes rows: for each variable of the head, a term or nothing.
@@ -112,29 +115,30 @@ impl<W: Write> Rows<W> {
     /// # Errors
     /// If the output fails.
     pub fn finish(self) -> Result<W, WriteError> {
-        Ok(self.output.finish()?)
+        Ok(self.output.finish()?.output)
     }
 }
 
 /// Writes triples, a chunk at a time. Give it a buffered output: it writes in small pieces.
-pub struct Triples<W: Write> {
-    is_xml: bool,
-    output: WriterQuadSerializer<W>,
+pub struct Triples<W: Write>(Serializer<W>);
+
+enum Serializer<W: Write> {
+    Xml(RdfXml<Escaping<W>>),
+    Other(Box<WriterQuadSerializer<W>>),
 }
 
 impl<W: Write> Triples<W> {
     /// Writes nothing yet.
     pub fn start(format: Format, output: W) -> Self {
-        let is_xml = format == Format::RdfXml;
         let format = match format {
             Format::NTriples => RdfFormat::NTriples,
             Format::Turtle => RdfFormat::Turtle,
             Format::NQuads => RdfFormat::NQuads,
             Format::TriG => RdfFormat::TriG,
-            Format::RdfXml => RdfFormat::RdfXml,
+            Format::RdfXml => return Triples(Serializer::Xml(RdfXml::new(Escaping { output, is_xml: true }))),
             Format::JsonLd => RdfFormat::JsonLd { profile: JsonLdProfileSet::empty() },
         };
-        Triples { is_xml, output: RdfSerializer::from_format(format).for_writer(output) }
+        Triples(Serializer::Other(Box::new(RdfSerializer::from_format(format).for_writer(output))))
     }
 
     /// Writes triples: subject, predicate, object.
@@ -143,11 +147,14 @@ impl<W: Write> Triples<W> {
     /// If RDF does not allow a term at its position, or the output fails.
     pub fn write(&mut self, triples: &[[Term; 3]]) -> Result<(), WriteError> {
         for [subject, predicate, object] in triples {
-            if self.is_xml {
-                check_xml(object)?;
-            }
             let triple = convert::to_triple(subject, predicate, object)?;
-            self.output.serialize_triple(&triple)?;
+            match &mut self.0 {
+                Serializer::Xml(output) => {
+                    [subject, predicate, object].into_iter().try_for_each(check_xml)?;
+                    output.write(&triple)?;
+                }
+                Serializer::Other(output) => output.serialize_triple(&triple)?,
+            }
         }
         Ok(())
     }
@@ -168,7 +175,37 @@ impl<W: Write> Triples<W> {
     /// # Errors
     /// If the output fails.
     pub fn finish(self) -> Result<W, WriteError> {
-        Ok(self.output.finish()?)
+        Ok(match self.0 {
+            Serializer::Xml(output) => output.finish()?.output,
+            Serializer::Other(output) => output.finish()?,
+        })
+    }
+}
+
+/// Writes each carriage return in XML as a reference: readers turn a plain one into a line feed (XML 1.0, 2.11).
+struct Escaping<W> {
+    output: W,
+    is_xml: bool,
+}
+
+impl<W: Write> Write for Escaping<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.write_all(bytes).map(|()| bytes.len())
+    }
+
+    fn write_all(&mut self, mut bytes: &[u8]) -> io::Result<()> {
+        while self.is_xml
+            && let Some(at) = memchr::memchr(b'\r', bytes)
+        {
+            self.output.write_all(&bytes[..at])?;
+            self.output.write_all(b"&#13;")?;
+            bytes = &bytes[at + 1..];
+        }
+        self.output.write_all(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.output.flush()
     }
 }
 
@@ -176,16 +213,18 @@ impl<W: Write> Triples<W> {
 fn check_xml(term: &Term) -> Result<(), WriteError> {
     let is_forbidden =
         |c: &char| matches!(c, '\0'..='\x08' | '\x0B' | '\x0C' | '\x0E'..='\x1F' | '\u{FFFE}' | '\u{FFFF}');
+    let check = |what: &str, text: &str| match text.chars().find(is_forbidden) {
+        Some(c) => {
+            Err(WriteError::Row(format!("{what} has the character U+{:04X}, which XML does not allow", c as u32)))
+        }
+        None => Ok(()),
+    };
     match term {
-        Term::Literal { lexical, .. } | Term::LangLiteral { lexical, .. } => match lexical.chars().find(is_forbidden) {
-            Some(c) => Err(WriteError::Row(format!(
-                "a literal has the character U+{:04X}, which XML does not allow",
-                c as u32
-            ))),
-            None => Ok(()),
-        },
-        Term::Triple(parts) => check_xml(&parts[2]),
-        Term::Iri(_) | Term::Blank(_) => Ok(()),
+        Term::Iri(iri) => check("an IRI", iri),
+        Term::Literal { lexical, datatype } => check("a literal", lexical).and_then(|()| check("an IRI", datatype)),
+        Term::LangLiteral { lexical, .. } => check("a literal", lexical),
+        Term::Triple(parts) => parts.iter().try_for_each(check_xml),
+        Term::Blank(_) => Ok(()),
     }
 }
 
@@ -230,6 +269,56 @@ mod tests {
         let mut rows = Rows::start(RowFormat::Csv, Vec::new(), &["a".to_string()]).unwrap();
         assert!(matches!(rows.write(&[vec![]]), Err(WriteError::Row(_))));
         assert!(matches!(Rows::start(RowFormat::Csv, Vec::new(), &["a b".to_string()]), Err(WriteError::Row(_))));
+    }
+
+    fn xml(triples: &[[Term; 3]]) -> Result<String, WriteError> {
+        let mut output = Triples::start(Format::RdfXml, Vec::new());
+        output.write(triples)?;
+        Ok(String::from_utf8(output.finish()?).unwrap())
+    }
+
+    #[test]
+    fn a_carriage_return_is_a_reference_in_xml() {
+        let text = Term::string("one\r\ntwo\rthree");
+        let mut rows = Rows::start(RowFormat::Xml, Vec::new(), &["a".to_string()]).unwrap();
+        rows.write(&[vec![Some(text.clone())]]).unwrap();
+        let rows = String::from_utf8(rows.finish().unwrap()).unwrap();
+        for written in [rows, xml(&[[Term::Iri("x:s".into()), Term::Iri("x:p".into()), text]]).unwrap()] {
+            assert!(written.contains(">one&#13;\ntwo&#13;three<") && !written.contains('\r'), "{written}");
+        }
+    }
+
+    #[test]
+    fn rdf_xml_has_only_names_that_xml_allows() {
+        const RDF: &str = "http://www.w3.org/1999/02/22-rdf-syntax-ns#";
+        let iri = |text: &str| Term::Iri(text.into());
+        let language = |direction| Term::LangLiteral { lexical: " <a> ".into(), language: "ar".into(), direction };
+        let triples = [
+            [iri("x:s?a&b"), iri(&format!("{RDF}type")), iri("http://example.org/id/73211009")],
+            [iri("x:s?a&b"), iri("http://a/?a&b=1st.näme"), language(None)],
+            [iri("x:t"), iri("http://www.w3.org/2000/xmlns/ab"), language(Some(beam_wire::term::Direction::Rtl))],
+            [iri("x:t"), iri(&format!("{RDF}_1")), Term::Literal { lexical: String::new(), datatype: "x:&".into() }],
+            [iri("x:t"), iri("x:p"), Term::Triple(Box::new([iri("x:s"), iri("y:q"), Term::string("")]))],
+        ];
+        let read = |text: String| -> Vec<[Term; 3]> {
+            let quads = super::super::read::read(io::Cursor::new(text), "answer", Format::RdfXml, 1).unwrap();
+            quads.map(|quad| quad.unwrap().fact).collect()
+        };
+        let text = xml(&triples).unwrap();
+        assert!(text.contains(r#"<rdf:type rdf:resource="http://example.org/id/73211009"/>"#), "{text}");
+        assert_eq!(read(text), triples);
+        assert!(read(xml(&[]).unwrap()).is_empty());
+
+        let blank = || Term::Blank("4dd7-1".into());
+        let back = read(xml(&[[blank(), iri("x:p"), blank()]]).unwrap());
+        assert!(matches!(&back[0], [subject @ Term::Blank(_), _, object] if subject == object));
+
+        for property in ["http://a/42", "http://a/p/", "urn:p:1", &format!("{RDF}li"), "x:\u{FFFF}p"] {
+            let within = Term::Triple(Box::new([iri("x:s"), iri(property), iri("x:o")]));
+            for triple in [[iri("x:s"), iri(property), iri("x:o")], [iri("x:s"), iri("x:p"), within]] {
+                assert!(matches!(xml(&[triple]), Err(WriteError::Row(_))), "{property}");
+            }
+        }
     }
 
     #[test]
