@@ -80,6 +80,8 @@ impl ClientOptions {
 pub struct Client {
     inner: Arc<Inner>,
     timeout: Duration,
+    /// The size of the query or update that the calls of this clone send.
+    pub(crate) text_bytes: usize,
     /// The deadline of the call that the calls of this clone belong to.
     ends: Option<Instant>,
     /// The query or update that the calls of this clone belong to.
@@ -146,7 +148,7 @@ impl Client {
             newest,
             certificate: Mutex::default(),
         };
-        Ok(Client { inner: Arc::new(inner), timeout, ends: None, request: None })
+        Ok(Client { inner: Arc::new(inner), timeout, text_bytes: 0, ends: None, request: None })
     }
 
     /// The same client with another timeout per call, which includes all retries. It shares the connections.
@@ -182,6 +184,12 @@ impl Client {
     /// A clone whose calls end at this deadline, if not before.
     pub(crate) fn ending(&self, deadline: Instant) -> Client {
         Client { ends: Some(deadline), ..self.clone() }
+    }
+
+    /// A clone for the calls that send this text, if it is not too long.
+    pub(crate) fn for_text(&self, sparql: &str) -> Result<Client, ClientError> {
+        crate::TextTooLong::check(sparql.len())?;
+        Ok(Client { text_bytes: sparql.len(), ..self.clone() })
     }
 
     /// The deadline of a call that starts now.

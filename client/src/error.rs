@@ -9,6 +9,7 @@ pub use kind::ErrorKind;
 use beam_wire::command::{self, CommandError};
 use beam_wire::quic::{DiscoveryError, EndpointError};
 use beam_wire::term::TermError;
+use beam_wire::text::TextTooLong;
 use beam_wire::{CallError, Code, Name, TransactionId, Version};
 use std::time::Duration;
 
@@ -123,6 +124,9 @@ pub enum ClientError {
     /// The transaction exceeds a size limit. It was not sent.
     #[error(transparent)]
     TooLarge(#[from] command::TooLarge),
+    /// The text of a query or an update exceeds [`crate::TEXT_BYTES_MAX`]. It was not sent.
+    #[error(transparent)]
+    TextTooLong(#[from] TextTooLong),
     /// The transaction is closed: it was used after it had been committed or rolled back.
     #[error("the transaction is closed: it was already committed or rolled back")]
     Over,
@@ -193,7 +197,7 @@ impl ClientError {
             ClientError::Term(_) | ClientError::Command(_) => false,
             // Only after an upgrade.
             ClientError::NodeTooOld { .. } => false,
-            ClientError::TooLarge(_) | ClientError::Over => false,
+            ClientError::TooLarge(_) | ClientError::TextTooLong(_) | ClientError::Over => false,
         }
     }
 
@@ -249,7 +253,7 @@ impl ClientError {
             ClientError::Refused { error, .. } | ClientError::EpochChanged { error, .. } => Some(error.code),
             ClientError::BrokenOff { error, .. } | ClientError::Conflicts { error, .. } => Some(error.code),
             ClientError::NodeTooOld { .. } => Some(Code::UnknownKind),
-            ClientError::TooLarge(_) => Some(Code::TooLarge),
+            ClientError::TooLarge(_) | ClientError::TextTooLong(_) => Some(Code::TooLarge),
             ClientError::Over => Some(Code::Invalid),
             ClientError::NoApiNode(_) => Some(Code::Unavailable),
             ClientError::Unavailable { last, .. } => Some(last.as_ref().map_or(Code::Unavailable, |last| last.1.code)),
@@ -267,7 +271,7 @@ mod tests {
     use beam_wire::{Epoch, LogIndex};
 
     /// The number of variants. A new one needs a number and a case below.
-    const VARIANTS: usize = 15;
+    const VARIANTS: usize = 16;
 
     fn variant(error: &ClientError) -> usize {
         match error {
@@ -281,6 +285,7 @@ mod tests {
             ClientError::Conflicts { .. } => 7,
             ClientError::TooLarge(_) => 8,
             ClientError::Over => 9,
+            ClientError::TextTooLong(_) => 15,
             ClientError::BrokenOff { .. } => 10,
             ClientError::Term(_) => 11,
             ClientError::Command(_) => 12,
@@ -337,6 +342,7 @@ mod tests {
                 Some(Code::Conflict),
             ),
             (command::TooLarge { what: "bytes", count: 2, max: 1 }.into(), false, Some(Code::TooLarge)),
+            (TextTooLong.into(), false, Some(Code::TooLarge)),
             (ClientError::Over, false, Some(Code::Invalid)),
             (ClientError::Unavailable { after: Duration::ZERO, last: None }, true, Some(Code::Unavailable)),
             (

@@ -95,6 +95,7 @@ pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
 pub use beam_wire::quic::TraceContext;
 pub use beam_wire::term::Term;
+pub use beam_wire::text::{TEXT_BYTES_MAX, TextTooLong};
 pub use beam_wire::topology::TopologyDns;
 
 use beam_wire::message::view::{ViewState, ViewStatusReply};

@@ -28,6 +28,14 @@ const HEDGES: BudgetOptions = BudgetOptions { per_thousand: 100, per_second: 0, 
 /// The interval for checking whether other calls have earned a hedged request.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
+/// The time that sending and parsing one MiB of a text may take without a hedged request: a link of 20 Mbit/s.
+const DELAY_PER_MIB: Duration = Duration::from_millis(500);
+
+/// What a text of this size adds to the hedge delay. That time is no part of the usual latency. Zero below 64 KiB.
+pub(crate) fn text_delay(text_bytes: usize) -> Duration {
+    DELAY_PER_MIB / 16 * (text_bytes >> 16) as u32
+}
+
 /// The measured latencies, and the remaining budgets. Times are durations since the start of the client.
 #[derive(Debug)]
 pub(crate) struct Pace {
@@ -110,6 +118,11 @@ mod tests {
         assert_eq!(pace.hedge_delay(false), HEDGE.min);
         (0..300).for_each(|_| pace.answered(false, ms(4000)));
         assert_eq!(pace.hedge_delay(false), HEDGE.max);
+    }
+
+    #[test]
+    fn only_long_texts_delay_a_hedged_request() {
+        assert_eq!([60_000, 1 << 20, 16 << 20].map(text_delay), [ms(0), ms(500), ms(8000)]);
     }
 
     #[test]

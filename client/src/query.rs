@@ -47,12 +47,15 @@ impl Client {
     /// # Errors
     /// As [`Client::query`]; [`ClientError::NodeTooOld`] if it has a scope, and no api node supports that.
     pub async fn query_statement(&self, statement: &Statement, position: Position) -> Result<Answer, ClientError> {
+        let client = self.for_text(&statement.sparql)?;
         let query = ApiQuery { sparql: statement.sparql.clone(), base_iri: statement.base_iri.clone(), position };
         match statement.is_scoped() {
             true => {
-                self.answer(&ApiQueryScoped { query, scope: statement.scope.clone() }, position, Replies::Scoped).await
+                client
+                    .answer(&ApiQueryScoped { query, scope: statement.scope.clone() }, position, Replies::Scoped)
+                    .await
             }
-            false => self.answer(&query, position, Replies::Query).await,
+            false => client.answer(&query, position, Replies::Query).await,
         }
     }
 
@@ -134,7 +137,8 @@ impl Client {
 
     async fn plan(&self, sparql: &str, position: Position, analyze: bool) -> Result<QueryPlan, ClientError> {
         let request = &ApiExplain { query: ApiQuery { sparql: sparql.into(), base_iri: None, position }, analyze };
-        self.for_one_request()
+        self.for_text(sparql)?
+            .for_one_request()
             .anywhere(Kind::ApiExplain, Changes::Nothing, |peer, deadline| {
                 Box::pin(async move { peer.ask(request, deadline).await })
             })

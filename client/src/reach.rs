@@ -10,7 +10,7 @@
 use crate::client::{Client, Inner, lock};
 use crate::error::{ClientError, time_limit};
 use crate::exposure::End;
-use crate::pace::Extra;
+use crate::pace::{Extra, text_delay};
 use crate::request::Request;
 use beam_wire::error::Retry;
 use beam_wire::message::Kind;
@@ -116,7 +116,7 @@ impl Client {
                     Some(address) => match self.may_start(started, running.is_empty()) {
                         Ok(()) => {
                             started += 1;
-                            wake = env.now() + self.hedge_delay(&address.node, changes);
+                            wake = env.now() + self.hedge_delay(&address.node, changes) + text_delay(self.text_bytes);
                             asked.push_back(address.node.clone());
                             running.push(Box::pin(self.attempt(address, deadline, &evaluating, &call)));
                         }
@@ -156,7 +156,7 @@ impl Client {
             let error = match outcome {
                 Ok(answer) => {
                     self.request().inspect(|request| request.exposure().answered(&node));
-                    lock(pace).answered(changes.any(), took);
+                    lock(pace).answered(changes.any(), took.saturating_sub(text_delay(self.text_bytes)));
                     let mut known = lock(known);
                     known.answered(&node, kind, env.now());
                     // Nodes that were tried before this one and have not answered yet count as failed. Those that were tried after

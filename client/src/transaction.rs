@@ -299,6 +299,7 @@ impl Transaction {
     async fn read_once(client: Client, sparql: &str, position: Position) -> Result<(QueryResult, Reads), ClientError> {
         let request = ApiRead { sparql: sparql.to_owned(), base_iri: None, position };
         let answer = client
+            .for_text(sparql)?
             .anywhere(Kind::ApiRead, Changes::Nothing, |peer, deadline| {
                 let (request, env) = (request.clone(), client.env().clone());
                 Box::pin(async move {

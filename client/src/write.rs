@@ -138,6 +138,7 @@ impl Client {
             false => Kind::ApiUpdate,
         };
         let updated = self
+            .for_text(&statement.sparql)?
             .for_one_request()
             .anywhere(kind, Changes::Planned(key.id()), |peer, deadline| {
                 sent.fetch_add(1, Ordering::Relaxed);

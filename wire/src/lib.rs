@@ -21,6 +21,7 @@ pub mod resilience;
 pub mod set_hash;
 pub mod space;
 pub mod term;
+pub mod text;
 pub mod topology;
 
 pub use error::{CallError, Code, Retry};

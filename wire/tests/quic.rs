@@ -6,12 +6,13 @@ use beam_certs::{Authority, days};
 use beam_wire::env::Env;
 use beam_wire::ids::LogIndex;
 use beam_wire::message::Kind;
-use beam_wire::message::api::ApiStatus;
+use beam_wire::message::api::{ApiQuery, ApiRead, ApiStatus};
 use beam_wire::message::hello::{Greeting, Hello};
 use beam_wire::message::log::{LogAppend, LogInfo, LogRead, LogTail, Proposal, Proposals};
 use beam_wire::message::view::{ViewStatus, ViewVerdict};
 use beam_wire::quic::{CallOptions, FRAME_BYTES_MAX, Lane, Target, TraceContext};
-use beam_wire::{CallError, Code, Retry, Role, codec};
+use beam_wire::text::TEXT_BYTES_MAX;
+use beam_wire::{CallError, Code, Position, Retry, Role, codec};
 use common::{Cluster, NoDns, Node, identity, name, version};
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -457,7 +458,11 @@ async fn malformed_calls_get_an_error_and_the_connection_stays_open() {
     assert!(error.message.contains("1 trailing bytes"), "{error}");
 
     let too_long = [&((FRAME_BYTES_MAX + 1) as u32).to_le_bytes()[..], &[1]].concat();
-    let error = raw.error(&too_long).await;
+    let error = raw.error(&[0, 0, 0, 2, 1]).await;
+    assert_eq!((error.code, error.message.contains("split it")), (Code::TooLarge, true), "{error}");
+
+    // Only a text may make a request long.
+    let error = raw.error(&raw::open(tail_kind, &" ".repeat(FRAME_BYTES_MAX))).await;
     assert_eq!(error.code, Code::TooLarge, "{error}");
 
     let error = raw.error(&[0, 0, 0, 0, 77]).await;
@@ -481,6 +486,33 @@ async fn malformed_calls_get_an_error_and_the_connection_stays_open() {
 
     let (tag, reply) = raw.call(&raw::open(tail_kind, &tail())).await;
     assert_eq!((tag, codec::decode(&reply)), (4, Ok(version(7))));
+}
+
+#[tokio::test]
+async fn long_texts_of_a_peer_count_until_their_calls_end() {
+    let env = env();
+    let cluster = Cluster::new(&env);
+    let (api, client) = (cluster.node(&env.child("api"), ANY, API_VA), cluster.node(&env.child("ann"), ANY, READER));
+    let peer = client.dial(&api).await.unwrap();
+    let query = |bytes| ApiQuery { sparql: " ".repeat(bytes), base_iri: None, position: Position::Latest };
+    let running = async |count| api.until(|| api.seen.running.load(Ordering::SeqCst) == count).await;
+    let (longest, mut calls) = (query(TEXT_BYTES_MAX), Vec::new());
+    for _ in 0..4 {
+        calls.push(peer.call(&longest, CallOptions::default()).await.unwrap());
+    }
+    running(4).await;
+    assert_eq!(peer.ask(&longest, client.soon()).await.unwrap_err().code, Code::Overloaded);
+    let _usual = peer.call(&query(FRAME_BYTES_MAX / 2), CallOptions::default()).await.unwrap();
+    running(5).await;
+    calls.clear();
+    running(1).await;
+    let _again = peer.call(&longest, CallOptions::default()).await.unwrap();
+    running(2).await;
+
+    let error = peer.ask(&query(TEXT_BYTES_MAX + 1), client.soon()).await.unwrap_err();
+    assert!(error.code == Code::TooLarge && error.message.contains("17 MiB"), "{error}");
+    let read = ApiRead { sparql: " ".repeat(2 << 20), base_iri: None, position: Position::Latest };
+    assert_eq!(peer.ask(&read, client.soon()).await.unwrap_err().code, Code::UnknownKind);
 }
 
 #[tokio::test]

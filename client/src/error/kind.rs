@@ -23,7 +23,7 @@ pub enum ErrorKind {
     LocalEndpoint,
     /// Discovery found no api node: DNS lists none, or did not answer.
     NoApiNode,
-    /// An api node rejected the request. [`ClientError::code`] has the reason.
+    /// An api node rejected the request, or its text is too long to be sent. [`ClientError::code`] has the reason.
     RequestRejected,
     /// Other clients wrote data that the transaction had read. Nothing was committed.
     Conflict,
@@ -86,7 +86,7 @@ impl ClientError {
             ClientError::Endpoint(_) => ErrorKind::LocalEndpoint,
             ClientError::NoApiNode(_) => ErrorKind::NoApiNode,
             ClientError::Refused { error, .. } if error.code == Code::Conflict => ErrorKind::Conflict,
-            ClientError::Refused { .. } => ErrorKind::RequestRejected,
+            ClientError::Refused { .. } | ClientError::TextTooLong(_) => ErrorKind::RequestRejected,
             ClientError::EpochChanged { .. } => ErrorKind::EpochChanged,
             ClientError::NodeTooOld { .. } => ErrorKind::Unsupported,
             ClientError::Unavailable { .. } => ErrorKind::Unavailable,

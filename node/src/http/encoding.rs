@@ -1,6 +1,6 @@
 //! Content codings: gzip and zstd, at their fastest levels.
 
-use super::body::{Response, SizeLimit, header, whole};
+use super::body::{Response, header, whole};
 use super::negotiate::{best, qualities};
 use super::problem::Problem;
 use beam_wire::Code;
@@ -35,17 +35,17 @@ impl Coding {
         known.map(|(_, coding)| *coding).ok_or_else(unknown)
     }
 
-    /// Decompresses a whole body.
-    pub fn decode(self, body: Vec<u8>, limit: SizeLimit) -> Result<Vec<u8>, Problem> {
+    /// Decompresses a whole body, or as much of it as gives this many bytes.
+    pub fn decode(self, body: &[u8], bytes_max: u64) -> Result<Vec<u8>, Problem> {
         let damaged = |error| Problem::invalid(format!("the body cannot be decompressed: {error}"));
         let reader: Box<dyn Read> = match self {
-            Coding::Identity => return Ok(body),
-            Coding::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(&body[..])),
-            Coding::Zstd => Box::new(zstd::Decoder::with_buffer(&body[..]).map_err(damaged)?),
+            Coding::Identity => Box::new(body),
+            Coding::Gzip => Box::new(flate2::bufread::MultiGzDecoder::new(body)),
+            Coding::Zstd => Box::new(zstd::Decoder::with_buffer(body).map_err(damaged)?),
         };
         let mut text = Vec::new();
-        reader.take(limit.bytes + 1).read_to_end(&mut text).map_err(damaged)?;
-        limit.check(text.len() as u64).map(|()| text)
+        reader.take(bytes_max).read_to_end(&mut text).map_err(damaged)?;
+        Ok(text)
     }
 
     /// A whole response, compressed if that pays.

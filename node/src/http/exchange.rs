@@ -17,6 +17,10 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 /// Uploads at once. Each takes one of the threads that may block.
 pub const UPLOADS_MAX: usize = 64;
 
+/// Requests at once whose query or update is longer than usual. Each holds its text several times, and an api node takes no more of
+/// the longest from one gateway.
+pub const LONG_TEXTS_MAX: usize = 4;
+
 /// A request of a known caller.
 pub struct Exchange<'g> {
     pub cluster: &'g Client,
@@ -24,6 +28,8 @@ pub struct Exchange<'g> {
     pub parsers: &'g Semaphore,
     /// The memory of the texts that all requests are checking.
     pub texts: &'g Pool,
+    /// [`LONG_TEXTS_MAX`] for all requests.
+    pub long_texts: &'g Semaphore,
     pub head: Parts,
     pub parameters: Parameters,
     pub caller: Arc<Caller>,
@@ -31,7 +37,7 @@ pub struct Exchange<'g> {
     pub base: &'g str,
 }
 
-impl Exchange<'_> {
+impl<'g> Exchange<'g> {
     pub fn env(&self) -> &Env {
         self.cluster.env()
     }
@@ -75,6 +81,15 @@ impl Exchange<'_> {
         }
         let detail = "writes do not support If-Match and If-None-Match: put the condition into the WHERE of an update";
         Err(Problem::new(StatusCode::PRECONDITION_FAILED, "precondition_failed", detail))
+    }
+
+    /// Waits until the request may hold a long text.
+    pub async fn long_text(&self) -> Result<SemaphorePermit<'g>, Problem> {
+        let permit = self.env().timeout(self.timeout()?, self.long_texts.acquire()).await;
+        permit.ok().and_then(Result::ok).ok_or_else(|| {
+            let detail = format!("too many requests: {LONG_TEXTS_MAX} with texts above 1 MiB run on this gateway");
+            Problem::of_code(Code::Overloaded, detail)
+        })
     }
 
     /// Admits an upload.

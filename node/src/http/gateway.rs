@@ -2,7 +2,7 @@
 
 use super::access::{Access, Limits};
 use super::body::{Request, Response, header, whole};
-use super::exchange::{Exchange, UPLOADS_MAX};
+use super::exchange::{Exchange, LONG_TEXTS_MAX, UPLOADS_MAX};
 use super::monitor::Monitor;
 use super::page::{self, Controls};
 use super::parameters::Parameters;
@@ -111,6 +111,7 @@ pub async fn start(upstream: Upstream, options: GatewayOptions) -> Result<Server
         controls,
         parsers: Semaphore::new(UPLOADS_MAX),
         texts: Pool::default(),
+        long_texts: Semaphore::new(LONG_TEXTS_MAX),
     });
     let handler = Arc::new(move |request, connection| gateway.clone().answer(request, connection).boxed());
     Server::start(&env, listen, tls, handler).await.map_err(|error| GatewayError::Listen(listen, error))
@@ -125,6 +126,7 @@ struct Gateway {
     controls: Option<Controls>,
     parsers: Semaphore,
     texts: Pool,
+    long_texts: Semaphore,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -194,6 +196,7 @@ impl Gateway {
             cluster: &self.client,
             parsers: &self.parsers,
             texts: &self.texts,
+            long_texts: &self.long_texts,
             head,
             parameters,
             caller,

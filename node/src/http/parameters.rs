@@ -1,7 +1,11 @@
 //! Parameters in the URL and in forms. Unknown ones are ignored: clients add their own.
 
 use super::problem::Problem;
+use beam_wire::Code;
 use percent_encoding::percent_decode;
+
+/// More than the graphs that fit into a request to an api node. A short parameter takes some thirty times its size.
+const PARAMETERS_MAX: usize = 100_000;
 
 /// Names and values, in their order.
 #[derive(Default)]
@@ -11,9 +15,14 @@ impl Parameters {
     /// Adds those of a query string or a form. What is not UTF-8 is refused, since replacing it would change the data.
     pub fn add(&mut self, encoded: &[u8]) -> Result<(), Problem> {
         for pair in encoded.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
+            if self.0.len() == PARAMETERS_MAX {
+                let detail = format!("the request has more than {PARAMETERS_MAX} parameters: send fewer");
+                return Err(Problem::of_code(Code::TooLarge, detail));
+            }
             let mut parts = pair.splitn(2, |byte| *byte == b'=');
             let name = String::from_utf8_lossy(&decode(parts.next().unwrap_or_default())).into_owned();
             let value = String::from_utf8(decode(parts.next().unwrap_or_default())).map_err(|_| {
+                let name: String = name.chars().take(100).collect();
                 Problem::invalid(format!(
                     "the parameter {name:?} is not UTF-8: encode it as UTF-8, then with percent signs"
                 ))
@@ -21,6 +30,10 @@ impl Parameters {
             self.0.push((name, value));
         }
         Ok(())
+    }
+
+    pub fn append(&mut self, other: Parameters) {
+        self.0.extend(other.0);
     }
 
     pub fn push(&mut self, name: &str, value: String) {
@@ -63,5 +76,6 @@ mod tests {
         assert!(parameters.add(form).is_ok());
         assert_eq!(parameters.0, url::form_urlencoded::parse(form).into_owned().collect::<Vec<_>>());
         assert!(parameters.add(b"a=%E9").is_err());
+        assert!(parameters.add(&b"a&".repeat(PARAMETERS_MAX)).is_err());
     }
 }

@@ -4,19 +4,25 @@ use super::access::Slot;
 use super::body::{self, Incoming, Response, SizeLimit, empty, header, json};
 use super::encoding::Coding;
 use super::exchange::Exchange;
+use super::parameters::Parameters;
 use super::problem::Problem;
 use super::version::{Reading, Session};
 use super::{description, results};
 use crate::query::{Control, Limits, MEMORY_BYTES, QueryError, Request, Text, decode};
-use beam_client::{ClientError, Dataset, Scope, Statement};
+use beam_client::{ClientError, Dataset, Scope, Statement, TEXT_BYTES_MAX, TextTooLong};
 use beam_wire::{ClientRole, Code};
-use futures::TryStreamExt;
+use bytes::Bytes;
+use futures::{Stream, StreamExt, TryStreamExt};
 use hyper::header::CONTENT_TYPE;
 use hyper::{HeaderMap, Method, StatusCode};
 use serde_json::json;
+use tokio::sync::SemaphorePermit;
 
-/// A query or an update travels in one frame.
-const TEXT_BYTES_MAX: u64 = 1_000_000;
+/// A longer body or text needs a place of its own at the gateway, and is too long to be searched on the threads of the network.
+const SHORT_BYTES_MAX: usize = 1 << 20;
+
+/// What a form may have in addition to its text.
+const FORM_BYTES_MAX: usize = 1 << 20;
 
 /// The media types of bodies, and the parameters that they stand for.
 const BODIES: [(&str, Option<&str>); 3] = [
@@ -31,11 +37,11 @@ const VOLATILE: [&str; 4] = ["now", "rand", "uuid", "struuid"];
 /// Answers a request to the SPARQL endpoint.
 pub async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let slot = exchange.caller.enter()?;
-    match exchange.head.method {
-        Method::GET | Method::HEAD => {}
+    let _long_text = match exchange.head.method {
+        Method::GET | Method::HEAD => None,
         Method::POST => read_body(exchange, body).await?,
         _ => return Err(Problem::method("GET, HEAD, POST")),
-    }
+    };
     let is_post = exchange.head.method == Method::POST;
     match operation(exchange)? {
         Some((Request::Query, text)) => query(exchange, text, slot).await,
@@ -49,25 +55,72 @@ pub async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Respon
 /// Parses a query or an update without running it.
 pub async fn check(mut exchange: Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let _slot = exchange.caller.enter()?;
-    read_body(&mut exchange, body).await?;
+    let _long_text = read_body(&mut exchange, body).await?;
     let (request, text) = operation(&exchange)?.ok_or_else(no_operation)?;
     parse(&exchange, request, text).await.map(|()| empty(StatusCode::NO_CONTENT))
 }
 
-/// Adds the body to the parameters.
-async fn read_body(exchange: &mut Exchange<'_>, body: Incoming) -> Result<(), Problem> {
+/// Adds the body to the parameters. Returns the place of a long one, which must be held as long as its text.
+async fn read_body<'g>(exchange: &mut Exchange<'g>, body: Incoming) -> Result<Option<SemaphorePermit<'g>>, Problem> {
     let parameter = parameter_of(&exchange.head.headers)?;
     // A form may have three bytes for each one of the text.
-    let bytes = TEXT_BYTES_MAX * if parameter.is_some() { 1 } else { 3 };
-    let limit =
-        SizeLimit { bytes: bytes.min(exchange.caller.limits.body_bytes), advice: "split it, or send data to /store" };
+    let bytes = if parameter.is_some() { TEXT_BYTES_MAX } else { 3 * TEXT_BYTES_MAX + FORM_BYTES_MAX } as u64;
+    let advice = "split it, send data to /store, or use `beam load`";
+    let limit = SizeLimit { bytes: bytes.min(exchange.caller.limits.body_bytes), advice };
     let coding = Coding::of_request(&exchange.head.headers)?;
-    let reading = body::chunks(body, limit)?.map_ok(Vec::from).try_concat();
-    let content = coding.decode(exchange.receive(exchange.timeout()?, reading).await?, limit)?;
-    let Some(parameter) = parameter else { return exchange.parameters.add(&content) };
+    let (mut chunks, mut content) = (body::chunks(body, limit)?.fuse(), Vec::new());
+    receive(exchange, &mut chunks, &mut content, SHORT_BYTES_MAX).await?;
+    if content.len() <= SHORT_BYTES_MAX {
+        if coding == Coding::Identity {
+            exchange.parameters.append(parameters_of(content, parameter)?);
+            return Ok(None);
+        }
+        let short = coding.decode(&content, SHORT_BYTES_MAX as u64 + 1)?;
+        limit.check(short.len() as u64)?;
+        if short.len() <= SHORT_BYTES_MAX {
+            exchange.parameters.append(parameters_of(short, parameter)?);
+            return Ok(None);
+        }
+    }
+    let place = exchange.long_text().await?;
+    receive(exchange, &mut chunks, &mut content, usize::MAX).await?;
+    let decode = move || {
+        let content = if coding == Coding::Identity { content } else { coding.decode(&content, limit.bytes + 1)? };
+        limit.check(content.len() as u64)?;
+        parameters_of(content, parameter)
+    };
+    let parameters = exchange.env().blocking(decode).await?;
+    exchange.parameters.append(parameters);
+    Ok(Some(place))
+}
+
+/// Adds chunks to the content until they end, or it has more than this many bytes.
+async fn receive(
+    exchange: &Exchange<'_>,
+    chunks: &mut (impl Stream<Item = Result<Bytes, Problem>> + Unpin),
+    content: &mut Vec<u8>,
+    until_bytes: usize,
+) -> Result<(), Problem> {
+    let receiving = async {
+        while content.len() <= until_bytes
+            && let Some(chunk) = chunks.try_next().await?
+        {
+            content.extend_from_slice(&chunk);
+        }
+        Ok(())
+    };
+    exchange.receive(exchange.timeout()?, receiving).await
+}
+
+/// The parameters of a form, or the one whose value the body is.
+fn parameters_of(content: Vec<u8>, parameter: Option<&str>) -> Result<Parameters, Problem> {
+    let mut parameters = Parameters::default();
     let not_text = |line| Problem::invalid(format!("line {line}: this is not UTF-8 text. Send it as UTF-8"));
-    exchange.parameters.push(parameter, decode(content).map_err(not_text)?);
-    Ok(())
+    match parameter {
+        Some(parameter) => parameters.push(parameter, decode(content).map_err(not_text)?),
+        None => parameters.add(&content)?,
+    }
+    Ok(parameters)
 }
 
 /// The parameter whose value the body is; none if it is a form.
@@ -91,7 +144,9 @@ fn parameter_of(headers: &HeaderMap) -> Result<Option<&'static str>, Problem> {
 }
 
 fn operation<'e>(exchange: &'e Exchange<'_>) -> Result<Option<(Request, &'e str)>, Problem> {
-    match (exchange.parameters.one("query")?, exchange.parameters.one("update")?) {
+    let (query, update) = (exchange.parameters.one("query")?, exchange.parameters.one("update")?);
+    TextTooLong::check(query.or(update).map_or(0, str::len)).map_err(ClientError::from)?;
+    match (query, update) {
         (Some(_), Some(_)) => Err(Problem::invalid("the request has a query and an update: send only one")),
         (Some(query), None) => Ok(Some((Request::Query, query))),
         (None, update) => Ok(update.map(|update| (Request::Update, update))),
@@ -106,7 +161,8 @@ fn no_operation() -> Problem {
 
 async fn query(exchange: &Exchange<'_>, text: &str, slot: Slot) -> Result<Response, Problem> {
     let statement = statement(exchange, text, "default-graph-uri", "named-graph-uri");
-    let reading = Reading::of(exchange, (!is_volatile(text)).then_some((text, &statement.scope.dataset))).await?;
+    let may_be_cached = text.len() <= SHORT_BYTES_MAX && !is_volatile(text);
+    let reading = Reading::of(exchange, may_be_cached.then_some((text, &statement.scope.dataset))).await?;
     if let Some(response) = reading.not_modified(exchange).await? {
         return Ok(response);
     }

@@ -7,6 +7,32 @@ use std::net::TcpStream;
 const VALUES: &str = "SELECT ?o { ?s <urn:p> ?o }";
 
 #[test]
+fn texts_of_16_mib_are_taken_in_every_form_and_longer_ones_are_refused() {
+    let home = Home::small();
+    let (_cluster, beam) = (home.dev(), home.gateway(""));
+    let padded = |text: &str, bytes: usize| format!("{text} #{}", "%".repeat(bytes - text.len() - 2));
+    let form =
+        |name: &str, text: &str| url::form_urlencoded::Serializer::new(String::new()).append_pair(name, text).finish();
+    let (form_type, query_type) = ("application/x-www-form-urlencoded", "application/sparql-query");
+    let (update, query) = (padded("INSERT DATA { <urn:s> <urn:p> 1 }", 16 << 20), padded(VALUES, 16 << 20));
+    beam.post("/sparql", form_type, form("update", &update)).expect(204);
+    assert_eq!(beam.post("/sparql", query_type, &*query).rows(), "1");
+    let compressed = zstd::encode_all(query.as_bytes(), 1).unwrap();
+    beam.post("/api/check", query_type, compressed).header("content-encoding", "zstd").expect(204);
+    std::fs::write(home.path("long.rq"), &query).unwrap();
+    assert_eq!(home.run("query --format tsv @long.rq").as_deref(), Ok("?o\n1"));
+
+    let too_long = format!("{VALUES} #{}", "x".repeat(17 << 20));
+    for path in ["/sparql", "/api/check"] {
+        beam.post(path, form_type, form("query", &too_long)).refused(413, "beam load");
+        let compressed = zstd::encode_all(too_long.as_bytes(), 1).unwrap();
+        beam.post(path, query_type, compressed).header("content-encoding", "zstd").refused(413, "beam load");
+    }
+    std::fs::write(home.path("long.rq"), &too_long).unwrap();
+    assert!(home.run("query @long.rq").unwrap_err().contains("limit of 17 MiB: split it"));
+}
+
+#[test]
 fn versions_can_be_read_again_and_cached() {
     let home = Home::small();
     let beam = home.dev();
@@ -57,7 +83,6 @@ fn invalid_requests_are_explained_and_change_nothing() {
     beam.post("/sparql", "application/sparql-query; charset=UTF-16", VALUES).refused(415, "as UTF-8");
     beam.post("/sparql?using-graph-uri=urn:g", "application/sparql-update", "MOVE DEFAULT TO <urn:h>")
         .refused(400, "MOVE");
-    beam.update(&format!("INSERT DATA {{ {} }}", numbers(40_000))).refused(413, "/store");
     beam.update("INSERT DATA { <urn:a> <urn:p> 1 }").header("if-match", "\"1\"").refused(412, "WHERE");
     beam.get("/query").refused(404, "/sparql");
     assert_eq!(beam.query(VALUES).rows(), "");

@@ -20,6 +20,7 @@ mod sdk;
 mod sessions;
 mod simulation;
 mod status;
+mod texts;
 mod tidy;
 mod transactions;
 mod truncation;

@@ -1,7 +1,10 @@
 //! The client side of a call.
 
-use super::frame::{self, CallHeader, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason};
+use super::frame::{
+    self, CallHeader, FRAME_BYTES_MAX, FrameError, FrameReader, FrameWriter, Tag, TraceContext, reason,
+};
 use super::stream::{Input, Output};
+use crate::codec;
 use crate::env::Env;
 use crate::error::{CallError, Code};
 use crate::message::Call;
@@ -37,6 +40,8 @@ pub struct ReplyReader<C: Call> {
     reader: FrameReader,
     /// The last frame was received, or an error occurred.
     over: bool,
+    /// The request exceeds the limit of earlier releases.
+    is_long: bool,
     clock: Deadline,
     call: PhantomData<fn(C)>,
 }
@@ -55,14 +60,23 @@ impl<C: Call> Caller<C> {
         let (send, receive) = clock.within(streams).await??;
         let call = PhantomData;
         let mut items = ItemWriter { writer: FrameWriter::new(send), finished: false, clock: clock.clone(), call };
-        let replies = ReplyReader { reader: FrameReader::of_replies(receive), over: false, clock, call };
         items.writer.push(Tag::Open, &(header, request))?;
-        if TypeId::of::<C::Item>() == TypeId::of::<()>() {
-            items.finish().await?;
-        } else {
-            items.flush().await?;
+        let payload = items.writer.queued_payload();
+        let is_long = payload.len() > FRAME_BYTES_MAX;
+        if is_long {
+            let (_, request) = codec::take::<CallHeader>(payload)?;
+            frame::check_request(C::KIND as u16, request, payload.len())?;
         }
-        Ok(Self { items, replies })
+        let mut replies = ReplyReader { reader: FrameReader::of_replies(receive), over: false, is_long, clock, call };
+        let has_items = TypeId::of::<C::Item>() != TypeId::of::<()>();
+        match if has_items { items.flush().await } else { items.finish().await } {
+            Ok(()) => Ok(Self { items, replies }),
+            // The peer refuses a long request by its length, stops the stream, and says why.
+            Err(error) if is_long && error.code == Code::Disconnected => {
+                Err(replies.next().await.err().unwrap_or(error))
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// The next reply; none after the last one. Cancel-safe: no reply is lost.
@@ -142,6 +156,7 @@ impl<C: Call> ReplyReader<C> {
                 frame::read::<()>(&payload)?;
                 Ok(None)
             }
+            Some((Tag::Error, payload)) if self.is_long => Err(refusal_of_long(frame::read(&payload)?)),
             Some((Tag::Error, payload)) => Err(frame::read::<CallError>(&payload)?),
             Some((found, _)) => Err(FrameError::Unexpected { found }.into()),
             None => Err(FrameError::Truncated.into()),
@@ -163,6 +178,15 @@ impl<C: Call> Drop for ReplyReader<C> {
             self.reader.stop(reason::CANCELLED)
         }
     }
+}
+
+/// Earlier releases refuse a long text as too large a frame. That is a call which they don't support, and other nodes may.
+fn refusal_of_long(error: CallError) -> CallError {
+    let is_of_frame = error.message.starts_with("a frame of ") && error.message.ends_with(" the limit of 1048576");
+    if error.code == Code::TooLarge && is_of_frame {
+        return CallError::never(Code::UnknownKind, "its release takes texts of at most 1 MiB");
+    }
+    error
 }
 
 /// The deadline of a call, with its clock.

@@ -12,6 +12,8 @@
 use super::stream::{Input, Output};
 use crate::codec::{self, DecodeError};
 use crate::error::{CallError, Code};
+use crate::message::Kind;
+use crate::text::{TEXT_BYTES_MAX, TextTooLong, text_bytes};
 use bytes::{Buf, Bytes, BytesMut};
 use quinn::{ConnectionError, VarInt};
 use serde::de::DeserializeOwned;
@@ -25,7 +27,14 @@ pub const FRAME_BYTES_MAX: usize = 1 << 20;
 /// The same for replies, which may hold a term of the maximum size. Only callers accept such frames.
 pub const REPLY_BYTES_MAX: usize = 18 << 20;
 
-/// The memory for incomplete requests and items of one peer, over all its connections, in bytes. They are outside of the windows
+/// The same for the first frame of a call, if all but [`FRAME_BYTES_MAX`] of it is the text of a query or an update.
+pub(super) const OPEN_BYTES_MAX: usize = TEXT_BYTES_MAX + FRAME_BYTES_MAX;
+
+/// The memory for such long requests of one peer, in bytes: four of the longest. Each counts until its call ends, because the handler
+/// holds the text.
+const LONG_REQUESTS_BYTES_MAX: usize = 4 * (HEAD_BYTES + OPEN_BYTES_MAX);
+
+/// The memory for other incomplete requests and items of one peer, over all its connections, in bytes. They are outside of the windows
 /// of QUIC, which ends where a frame is assembled.
 pub(super) const REQUESTS_BYTES_MAX: usize = 64 << 20;
 
@@ -97,6 +106,8 @@ pub(super) enum FrameError {
     TooLarge { bytes: usize, max: usize },
     #[error("the requests that this peer has begun to send exceed {REQUESTS_BYTES_MAX} bytes")]
     TooMany,
+    #[error("the long texts that this peer has in flight exceed {} MiB", LONG_REQUESTS_BYTES_MAX >> 20)]
+    TooManyLong,
     #[error("unknown frame tag {0}")]
     UnknownTag(u8),
     #[error("unexpected {found:?} frame")]
@@ -119,6 +130,7 @@ impl From<FrameError> for CallError {
         match e {
             FrameError::TooLarge { .. } => CallError::never(Code::TooLarge, text),
             FrameError::TooMany => CallError::later(Code::Overloaded, 100, text),
+            FrameError::TooManyLong => CallError::later(Code::Overloaded, 1000, text),
             FrameError::UnknownTag(_) | FrameError::Unexpected { .. } | FrameError::Malformed(_) => {
                 CallError::never(Code::Invalid, text)
             }
@@ -129,35 +141,48 @@ impl From<FrameError> for CallError {
     }
 }
 
-/// The memory that is left for the incomplete requests of a peer.
+/// The memory that is left for the requests of a peer. Long ones have their own, so that they never block others.
 #[derive(Debug)]
 pub(super) struct Budget {
     left: AtomicUsize,
+    left_for_long: AtomicUsize,
 }
 
 /// A part of a [`Budget`], until this is dropped.
-struct Reserved {
+pub(super) struct Reserved {
     budget: Arc<Budget>,
     bytes: usize,
 }
 
 impl Default for Budget {
     fn default() -> Self {
-        Self { left: AtomicUsize::new(REQUESTS_BYTES_MAX) }
+        Self { left: REQUESTS_BYTES_MAX.into(), left_for_long: LONG_REQUESTS_BYTES_MAX.into() }
     }
 }
 
 impl Budget {
     fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reserved, FrameError> {
         let take = |left: usize| left.checked_sub(bytes);
-        let taken = self.left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take);
-        taken.map(|_| Reserved { budget: self.clone(), bytes }).map_err(|_| FrameError::TooMany)
+        match self.left_for(bytes).fetch_update(Ordering::Relaxed, Ordering::Relaxed, take) {
+            Ok(_) => Ok(Reserved { budget: self.clone(), bytes }),
+            Err(_) if is_long(bytes) => Err(FrameError::TooManyLong),
+            Err(_) => Err(FrameError::TooMany),
+        }
     }
+
+    fn left_for(&self, frame_bytes: usize) -> &AtomicUsize {
+        if is_long(frame_bytes) { &self.left_for_long } else { &self.left }
+    }
+}
+
+/// Whether a frame of this size, with its head, exceeds the usual limit.
+fn is_long(frame_bytes: usize) -> bool {
+    frame_bytes > HEAD_BYTES + FRAME_BYTES_MAX
 }
 
 impl Drop for Reserved {
     fn drop(&mut self) {
-        self.budget.left.fetch_add(self.bytes, Ordering::Relaxed);
+        self.budget.left_for(self.bytes).fetch_add(self.bytes, Ordering::Relaxed);
     }
 }
 
@@ -176,6 +201,8 @@ struct Room {
     budget: Arc<Budget>,
     /// For the frame that is arriving.
     reserved: Option<Reserved>,
+    /// For the first frame, after it has arrived, if it is long.
+    long_request: Option<Reserved>,
 }
 
 impl FrameReader {
@@ -186,7 +213,8 @@ impl FrameReader {
     /// For the calls of a peer.
     pub fn of_requests(stream: impl Into<Input>, budget: Arc<Budget>) -> Self {
         let mut frames = Self::new(stream);
-        frames.room = Some(Box::new(Room { budget, reserved: None }));
+        frames.max = OPEN_BYTES_MAX;
+        frames.room = Some(Box::new(Room { budget, reserved: None, long_request: None }));
         frames
     }
 
@@ -202,7 +230,12 @@ impl FrameReader {
         loop {
             if let Some(frame) = split_frame(&mut self.buffer, self.max)? {
                 if let Some(room) = &mut self.room {
-                    room.reserved = None;
+                    if let Some(reserved) = room.reserved.take().filter(|reserved| is_long(reserved.bytes)) {
+                        room.long_request = Some(reserved);
+                        // What follows the frame would keep all of its memory.
+                        self.buffer = BytesMut::from(&self.buffer[..]);
+                    }
+                    self.max = FRAME_BYTES_MAX;
                 }
                 return Ok(Some(frame));
             }
@@ -221,6 +254,16 @@ impl FrameReader {
         }
         self.buffer.reserve(bytes - self.buffer.len());
         Ok(())
+    }
+
+    /// Whether a long request has begun to arrive.
+    pub fn awaits_long_request(&self) -> bool {
+        frame_bytes(&self.buffer).is_some_and(is_long)
+    }
+
+    /// The memory of a long request that has arrived. It is free again when this is dropped.
+    pub fn take_long_request(&mut self) -> Option<Reserved> {
+        self.room.as_mut()?.long_request.take()
     }
 
     /// Tells the peer to stop sending.
@@ -278,6 +321,11 @@ impl FrameWriter {
             self.unsent.reserve(QUEUE_BYTES);
         }
         put_frame(&mut self.unsent, tag, message)
+    }
+
+    /// The payload of the only frame that is queued.
+    pub fn queued_payload(&self) -> &[u8] {
+        &self.unsent[HEAD_BYTES..]
     }
 
     /// Queues a frame whose payload is encoded already, and within the limit of its size.
@@ -339,13 +387,30 @@ fn put_frame<M: Serialize + ?Sized>(into: &mut BytesMut, tag: Tag, message: &M) 
     into.extend_from_slice(&[0, 0, 0, 0, tag as u8]);
     codec::append(message, into);
     let bytes = into.len() - start - HEAD_BYTES;
-    let max = if tag == Tag::Reply { REPLY_BYTES_MAX } else { FRAME_BYTES_MAX };
+    let max = match tag {
+        Tag::Open => OPEN_BYTES_MAX,
+        Tag::Reply => REPLY_BYTES_MAX,
+        _ => FRAME_BYTES_MAX,
+    };
     if bytes > max {
         into.truncate(start);
         return Err(FrameError::TooLarge { bytes, max });
     }
     into[start..start + 4].copy_from_slice(&(bytes as u32).to_le_bytes());
     Ok(())
+}
+
+/// Checks the encoded request of a first frame with this payload: only its text may make it long.
+pub(super) fn check_request(kind: u16, request: &[u8], payload_bytes: usize) -> Result<(), CallError> {
+    if payload_bytes <= FRAME_BYTES_MAX {
+        return Ok(());
+    }
+    let text_bytes = text_bytes(Kind::from_number(kind), request);
+    TextTooLong::check(text_bytes)?;
+    match payload_bytes - text_bytes {
+        ..=FRAME_BYTES_MAX => Ok(()),
+        bytes => Err(FrameError::TooLarge { bytes, max: FRAME_BYTES_MAX }.into()),
+    }
 }
 
 /// Decodes a payload, which must be exactly one message.
@@ -406,8 +471,10 @@ mod tests {
         let taken: Vec<Reserved> = std::iter::from_fn(|| budget.reserve(FRAME_BYTES_MAX).ok()).collect();
         assert_eq!(taken.len(), REQUESTS_BYTES_MAX / FRAME_BYTES_MAX);
         assert_eq!(budget.reserve(1).err(), Some(FrameError::TooMany));
-        drop(taken);
-        assert!(budget.reserve(REQUESTS_BYTES_MAX).is_ok());
+        let long: Vec<Reserved> = std::iter::from_fn(|| budget.reserve(OPEN_BYTES_MAX).ok()).collect();
+        assert_eq!((long.len(), budget.reserve(OPEN_BYTES_MAX).err()), (4, Some(FrameError::TooManyLong)));
+        drop((taken, long));
+        assert!(budget.reserve(FRAME_BYTES_MAX).is_ok() && budget.reserve(OPEN_BYTES_MAX).is_ok());
     }
 
     #[test]

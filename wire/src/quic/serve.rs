@@ -8,6 +8,7 @@ use crate::env::Env;
 use crate::error::{CallError, Code};
 use crate::message::hello::Hello;
 use crate::message::{Call, Kind, allow};
+use crate::text::TextTooLong;
 use bytes::{Buf, Bytes};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -22,6 +23,9 @@ use tokio::time::Instant;
 
 /// The timeout for receiving a request, from the start of its stream: 1 MB at 1 Mbit/s.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The further time for a request with a long text, at the same rate.
+const LONG_REQUEST_TIMEOUT: Duration = Duration::from_secs(170);
 
 /// The timeout for sending the last frame, if the caller does not receive.
 const END_TIMEOUT: Duration = Duration::from_secs(10);
@@ -208,21 +212,18 @@ pub(super) async fn dispatch(
     let opened = tokio::select! {
         biased;
         () = &mut stopped => return writer.reset(reason::CANCELLED),
-        opened = env.timeout(REQUEST_TIMEOUT, open(&env, &peer, &mut reader)) => opened,
+        opened = open_in_time(&env, &peer, &mut reader) => opened,
     };
     let opened = match opened {
-        Ok(Ok(opened)) => opened,
+        Ok(opened) => opened,
         // The caller aborted the request, and does not wait for an answer.
-        Ok(Err(e)) if e.code == Code::Disconnected => return writer.reset(reason::CANCELLED),
-        Ok(Err(e)) => {
+        Err(e) if e.code == Code::Disconnected => return writer.reset(reason::CANCELLED),
+        Err(e) => {
             reader.stop(reason::MALFORMED);
             return end(&env, writer, Err(e)).await;
         }
-        Err(_) => {
-            reader.stop(reason::MALFORMED);
-            return end(&env, writer, Err(passed())).await;
-        }
     };
+    let _long_request = reader.take_long_request();
     let Opened { kind, trace, deadline, request } = opened;
     let (lent, mut returned) = Lent::new(writer);
     let incoming = Incoming { kind, peer, deadline, trace, request, reader, writer: lent };
@@ -299,9 +300,24 @@ struct Opened {
     request: Bytes,
 }
 
+/// As [`open`], with more time for a long request.
+async fn open_in_time(env: &Env, peer: &PeerInfo, reader: &mut FrameReader) -> Result<Opened, CallError> {
+    for timeout in [REQUEST_TIMEOUT, LONG_REQUEST_TIMEOUT] {
+        match env.timeout(timeout, open(env, peer, reader)).await {
+            Ok(opened) => return opened,
+            Err(_) if reader.awaits_long_request() => {}
+            Err(_) => break,
+        }
+    }
+    Err(passed())
+}
+
 /// Reads the first frame, and checks the permissions of the caller.
 async fn open(env: &Env, peer: &PeerInfo, reader: &mut FrameReader) -> Result<Opened, CallError> {
-    let (header, request) = first_frame(reader).await?;
+    let (header, request) = first_frame(reader).await.map_err(|error| match error {
+        FrameError::TooLarge { .. } => CallError::from(TextTooLong),
+        error => error.into(),
+    })?;
     let kind = Kind::from_number(header.kind).ok_or_else(|| {
         CallError::never(Code::UnknownKind, format!("this release does not support calls of kind {}", header.kind))
     })?;
@@ -314,6 +330,7 @@ async fn open(env: &Env, peer: &PeerInfo, reader: &mut FrameReader) -> Result<Op
     if kind == Kind::Hello {
         return Err(CallError::never(Code::Invalid, "the handshake is already complete"));
     }
+    frame::check_request(header.kind, &request, request.len())?;
     Ok(Opened { kind, trace: header.trace, deadline: deadline(env, header.deadline_ms), request })
 }
 

@@ -60,7 +60,7 @@ impl Drop for Running {
     }
 }
 
-/// `LogAppend` returns one index per proposal; `LogRead` replies without end; `LogTail` replies once; `ViewStatus` hangs;
+/// `LogAppend` returns one index per proposal; `LogRead` replies without end; `LogTail` replies once; `ViewStatus` and `ApiQuery` hang;
 /// `ViewVerdict` panics; others are not implemented.
 pub struct Echo {
     pub identity: Identity,
@@ -83,6 +83,15 @@ impl Service for Echo {
                 let _handle = call.open::<ViewStatus>()?;
                 let _running = Running::new(&seen);
                 std::future::pending().await
+            }),
+            Kind::ApiQuery => Box::pin(async move {
+                let _handle = call.open::<beam_wire::message::api::ApiQuery>()?;
+                let _running = Running::new(&seen);
+                std::future::pending().await
+            }),
+            // What earlier releases say about a long text.
+            Kind::ApiRead => Box::pin(async move {
+                Err(CallError::never(Code::TooLarge, "a frame of 2097190 bytes exceeds the limit of 1048576"))
             }),
             Kind::ViewVerdict => Box::pin(async move {
                 let _handle = call.open::<ViewVerdict>()?;

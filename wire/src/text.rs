@@ -1,0 +1,73 @@
+//! The limit of the text of a query or an update. Only requests with such a text may be larger than a usual frame.
+
+use crate::codec;
+use crate::error::{CallError, Code};
+use crate::message::Kind;
+
+/// The maximum size of a query or an update, in bytes: 16 MiB of data, and what is around it.
+pub const TEXT_BYTES_MAX: usize = 17 << 20;
+
+/// A query or an update exceeds [`TEXT_BYTES_MAX`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the text exceeds the limit of {} MiB: split it, or use `beam load` for data", TEXT_BYTES_MAX >> 20)]
+pub struct TextTooLong;
+
+impl TextTooLong {
+    /// Checks the size of a text, in bytes.
+    ///
+    /// # Errors
+    /// If it exceeds the limit.
+    pub fn check(bytes: usize) -> Result<(), TextTooLong> {
+        if bytes > TEXT_BYTES_MAX { Err(TextTooLong) } else { Ok(()) }
+    }
+}
+
+impl From<TextTooLong> for CallError {
+    fn from(error: TextTooLong) -> CallError {
+        CallError::never(Code::TooLarge, error.to_string())
+    }
+}
+
+/// The size of the text in an encoded request, in bytes; 0 if it has none. The text is the first field of its request.
+pub(crate) fn text_bytes(kind: Option<Kind>, request: &[u8]) -> usize {
+    use Kind::*;
+    match kind {
+        Some(ApiQuery | ApiQueryScoped | ApiRead | ApiExplain | ApiUpdate | ApiUpdateCounted | ApiUpdateScoped) => {
+            codec::take_borrowed::<&[u8]>(request).map_or(0, |(text, _)| text.len())
+        }
+        _ => 0,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::Call;
+    use crate::message::api::{ApiQuery, ApiRead, ApiUpdate, ApiUpdateCounted};
+    use crate::message::query::ApiExplain;
+    use crate::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
+    use crate::{LogIndex, Position, TransactionId};
+
+    fn found<C: Call>(request: C) -> usize {
+        text_bytes(Some(C::KIND), &codec::encode(&request))
+    }
+
+    #[test]
+    fn the_text_is_found_in_every_request_that_has_one() {
+        let (sparql, position) = (|| " ".repeat(300), Position::Latest);
+        let query = || ApiQuery { sparql: sparql(), base_iri: Some("x:base".into()), position };
+        let id = TransactionId { born: LogIndex(1), random: 2 };
+        let update = || ApiUpdate { sparql: sparql(), base_iri: None, id, at_least: None };
+        let all = [
+            found(query()),
+            found(ApiQueryScoped { query: query(), scope: Scope::default() }),
+            found(ApiRead { sparql: sparql(), base_iri: None, position }),
+            found(ApiExplain { query: query(), analyze: true }),
+            found(update()),
+            found(ApiUpdateCounted { update: update() }),
+            found(ApiUpdateScoped { update: update(), counted: true, scope: Scope::default() }),
+        ];
+        assert_eq!(all, [300; 7]);
+        assert_eq!(text_bytes(Some(Kind::ApiTransact), &codec::encode(&query())), 0);
+    }
+}
