@@ -5,6 +5,7 @@ use super::encoding::Coding;
 use super::exchange::Exchange;
 use super::negotiate::{GRAPHS, essence, list};
 use super::problem::Problem;
+use crate::query::MEMORY_BYTES;
 use crate::rdf::read::{Allowance, Encoding, Format, Options, Quad, ReadError};
 use beam_client::{Builder, BulkTransaction};
 use beam_wire::{Code, Term};
@@ -22,9 +23,6 @@ use tokio::sync::mpsc;
 const WAITING_MAX: usize = 4;
 /// The size of a batch of facts.
 const BATCH_BYTES: usize = 256 << 10;
-
-/// The memory for parsing, if the caller has no limit of its own: the default of a query.
-const MEMORY_BYTES: u64 = 512 << 20;
 
 /// How many times the limit of a body its facts may have, with all names written out. Otherwise, long prefixes would evade that limit.
 const EXPANSION_MAX: u64 = 100;
@@ -73,7 +71,7 @@ impl<'e> Upload<'e> {
         let limit = SizeLimit { bytes: exchange.caller.limits.body_bytes, advice: "split it, or use `beam load`" };
         let allowance = match exchange.caller.limits.memory_bytes {
             Some(memory_bytes) => Allowance::new(limit.bytes, memory_bytes).holding_little_text(),
-            None => Allowance::new(limit.bytes, MEMORY_BYTES),
+            None => Allowance::new(limit.bytes, MEMORY_BYTES as u64),
         };
         let reader = Reader { exchange, limit, allowance, fact_bytes: Arc::default() };
         Ok(Upload { reader, content, chunks: body::chunks(body, limit)?.boxed() })

@@ -4,7 +4,6 @@
 //! may be as long as the longest namespace, and a relative `@base` makes the base longer each time.
 
 use super::budget::Cost;
-use memchr::memmem;
 
 /// The library's states for one open bracket, in vectors that grow by doubling.
 const LEVEL_BYTES: usize = 1024;
@@ -18,8 +17,8 @@ const PREFIX_COPIES: usize = 3;
 /// The library replaces each occurrence of this word in an error message by the token, also within a name that the message quotes.
 const PLACEHOLDER: &[u8] = b"TOKEN";
 
-/// A namespace up to this length holds too few placeholders to matter.
-const SHORT_NAMESPACE_BYTES: usize = 256;
+/// Names up to this length make no message that matters, so shorter text is not searched for them.
+const SHORT_NAME_BYTES: usize = 128;
 
 /// What an IRI in angle brackets is for.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -67,6 +66,9 @@ pub(super) struct Shape {
     longest_base_bytes: usize,
     /// All relative bases together: each extends the one before.
     relative_base_bytes: usize,
+    longest_name_bytes: usize,
+    /// The longest message about one name, without its namespace.
+    message_bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -116,6 +118,28 @@ impl Shape {
         }
     }
 
+    /// Notes text without IRIs, strings and comments, which may have prefixed names.
+    pub(super) fn names(&mut self, text: &[u8]) {
+        if text.len() <= SHORT_NAME_BYTES {
+            self.longest_name_bytes = self.longest_name_bytes.max(text.len());
+            return;
+        }
+        let mut is_escaped = false;
+        let ends_name = |c: &u8| {
+            let ends = !is_escaped && (c.is_ascii_whitespace() || matches!(c, b',' | b';' | b'(' | b'[' | b']'));
+            is_escaped = !is_escaped && *c == b'\\';
+            ends
+        };
+        for name in text.split(ends_name) {
+            self.longest_name_bytes = self.longest_name_bytes.max(name.len());
+            if name.len() > SHORT_NAME_BYTES {
+                // The message has the name twice.
+                let placeholders = 2 * memchr::memmem::find_iter(name, PLACEHOLDER).count();
+                self.message_bytes = self.message_bytes.max(placeholders * name.len());
+            }
+        }
+    }
+
     /// How deep triple terms are nested.
     pub(super) fn triple_depth(&self) -> usize {
         self.triple_terms.deepest
@@ -126,32 +150,14 @@ impl Shape {
         self.prefixes > 0 || self.longest_base_bytes > 0 || self.relative_base_bytes > 0
     }
 
-    /// The cost of `text`, which has this shape, without its facts.
-    pub(super) fn cost(&self, text: &[u8], before: Declared) -> Cost {
+    /// The cost of a text of this shape and size, without its facts.
+    pub(super) fn cost(&self, text_bytes: usize, before: Declared) -> Cost {
         let base = before.base.max(self.longest_base_bytes) + self.relative_base_bytes;
         let namespace = before.longest_prefix.max(base + self.longest_prefix_bytes);
         let prefixes = before.prefixes + self.prefix_bytes + self.prefixes * (PREFIX_BYTES + base);
         let levels = (self.brackets.deepest + 1) * (LEVEL_BYTES + 2 * namespace);
-        let memory = text.len() + PREFIX_COPIES * prefixes + levels + message_bytes(text, namespace);
-        Cost { memory, steps: text.len() + PREFIX_COPIES * prefixes + self.iris * base }
+        let message = self.message_bytes + self.longest_name_bytes * (namespace / PLACEHOLDER.len());
+        let memory = text_bytes + PREFIX_COPIES * prefixes + levels + message;
+        Cost { memory, steps: text_bytes + PREFIX_COPIES * prefixes + self.iris * base }
     }
-}
-
-/// The longest message that the library may make about a prefixed name of this text.
-fn message_bytes(text: &[u8], namespace_bytes: usize) -> usize {
-    if namespace_bytes <= SHORT_NAMESPACE_BYTES && memmem::find(text, PLACEHOLDER).is_none() {
-        return 0;
-    }
-    let mut is_escaped = false;
-    let ends_name = |c: &u8| {
-        let is_in_name = is_escaped || c.is_ascii_alphanumeric() || !c.is_ascii() || b":._-%\\".contains(c);
-        is_escaped = !is_escaped && *c == b'\\';
-        !is_in_name
-    };
-    let message = |name: &[u8]| {
-        let in_name = name.windows(PLACEHOLDER.len()).filter(|word| *word == PLACEHOLDER).count();
-        // The message has the name twice.
-        name.len() * (2 * in_name + namespace_bytes / PLACEHOLDER.len())
-    };
-    text.split(ends_name).filter(|word| word.contains(&b':')).map(message).max().unwrap_or(0)
 }

@@ -37,6 +37,8 @@ pub(super) struct Statements {
     purpose: Purpose,
     /// Where the last IRI begins.
     iri_begin: usize,
+    /// Where the text after the last IRI, string, comment or statement begins, if the search is in it.
+    names_begin: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -75,10 +77,25 @@ impl Statements {
         self.at = self.at.saturating_sub(count);
         self.begin = self.begin.saturating_sub(count);
         self.iri_begin = self.iri_begin.saturating_sub(count);
+        self.names_begin = None;
     }
 
     /// The end of the next statement; none if the text ends before. Called again with more text, it goes on.
     pub(super) fn next(&mut self, text: &[u8], is_all: bool) -> Option<usize> {
+        let end = self.search(text, is_all);
+        if end.is_some() || is_all {
+            self.end_names(text);
+        }
+        end
+    }
+
+    fn end_names(&mut self, text: &[u8]) {
+        if let Some(begin) = self.names_begin.take() {
+            self.shape.names(&text[begin..self.at]);
+        }
+    }
+
+    fn search(&mut self, text: &[u8], is_all: bool) -> Option<usize> {
         while self.at < text.len() {
             let rest = &text[self.at..];
             match self.token {
@@ -110,6 +127,7 @@ impl Statements {
                     }
                 }
                 Token::Other => {
+                    self.names_begin.get_or_insert(self.at);
                     let Some(at) = rest.iter().position(|c| MATTERS[usize::from(*c)]) else {
                         self.at = text.len();
                         return None;
@@ -154,6 +172,9 @@ impl Statements {
         };
         if matches!(token, Token::Comment | Token::Iri) && self.purpose == Purpose::Term {
             self.purpose = Purpose::after(&text[self.begin..self.at]);
+        }
+        if !matches!(token, Token::Other) {
+            self.end_names(text);
         }
         self.shape.bracket(rest);
         self.iri_begin = self.at;

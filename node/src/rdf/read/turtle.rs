@@ -187,7 +187,8 @@ impl Turtle {
         if part.shape.triple_depth() > DEPTH_MAX {
             return Err(invalid(nesting::message()));
         }
-        let mut facts = Facts::begin(&self.budget, part.shape.cost(&text, self.context.sizes), self.memory_max(part))?;
+        let mut facts =
+            Facts::begin(&self.budget, part.shape.cost(text.len(), self.context.sizes), self.memory_max(part))?;
         let mut parser = self.context.parser(&self.budget, invalid)?.for_slice(text.as_ref());
         let parsed = parser.try_for_each(|quad| match quad {
             Ok(quad) => match check(quad).map_err(invalid)? {
