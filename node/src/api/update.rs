@@ -147,8 +147,9 @@ impl ApiRole {
         let entry_facts_max = self.takes_bulks().await.then_some(ENTRY_FACTS_MAX);
         let _admitted = self.admit(read, deadline).await?;
         exposure.set_evaluating(true);
-        let source = Lookups { exposure: Some(exposure), ..self.source(read, deadline) };
         let limits = Limits { entry_facts_max, ..self.limits(scope, exposure, deadline)? };
+        let memory_bytes_max = limits.memory_bytes_max;
+        let source = Lookups { memory_bytes_max, exposure: Some(exposure), ..self.source(read, deadline) };
         let changes = plan_update(update, &source, limits, &self.env).await?;
         if let Some(large) = changes.large {
             return Ok(Planned::Large(Box::new(large), changes.reads));

@@ -1,7 +1,7 @@
 //! Long results while views fail, readers pause or leave, and operators cancel: in one view, and in pieces. And traversals.
 
 use anyhow::{Context, Result, ensure};
-use beam_client::{Client, Position};
+use beam_client::{Client, Position, Scope, Statement};
 use beam_node::disk::sim::Loss;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
@@ -32,6 +32,30 @@ fn queries_in_pieces_survive_their_views_and_end_when_told() {
 #[test]
 fn a_traversal_takes_fewer_round_trips_than_it_has_steps_and_survives_its_views() {
     with_large_stack(|| SimWorld::run(3, traversal));
+}
+
+#[test]
+fn the_memory_limit_of_a_query_binds_its_filters_in_the_views() {
+    with_large_stack(|| SimWorld::run(4, filter_in_a_piece));
+}
+
+async fn filter_in_a_piece(world: SimWorld) -> Result<()> {
+    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 12).await?;
+    let home = cluster.topology.datacenters[0].clone();
+    cluster.clients(PATIENCE).await?;
+    let client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, PATIENCE).await?;
+    let text = "a".repeat(1000);
+    client.update(&format!("INSERT DATA {{ <urn:s> <urn:says> '{text}' }}")).await?;
+    cluster.env().sleep(Duration::from_secs(2)).await;
+
+    // The function makes 10 MB, and the filter leaves no row for the api node.
+    let query = format!("SELECT ?s {{ ?s <urn:says> ?x FILTER(REPLACE(?x, 'a', '{}') = 'b') }}", text.repeat(10));
+    ensure!(client.query_all(&query, Position::Recent).await?.rows.is_empty());
+    let small = Statement::new(query).scope(Scope { memory_bytes: Some(4 << 20), ..Scope::default() });
+    let outcome = async { client.query_statement(&small, Position::Recent).await?.next().await }.await;
+    let error = outcome.err().context("the query has been answered")?;
+    ensure!(error.to_string().contains("its functions"), "{error}");
+    Ok(())
 }
 
 async fn traversal(world: SimWorld) -> Result<()> {

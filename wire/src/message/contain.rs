@@ -134,6 +134,8 @@ pub struct ViewPieceOf {
     pub piece: ViewPiece,
     /// The query or update as its client has sent it.
     pub query: QueryText,
+    /// The query's limit of memory, which binds each of its pieces.
+    pub memory_bytes: u64,
 }
 
 impl Call for ViewPieceOf {

@@ -321,7 +321,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             names::<ApiQueries>(kind)
         }
         Kind::ViewPieceOf => {
-            samples.add("one", ViewPieceOf { piece: piece(), query: query_text() });
+            samples.add("one", ViewPieceOf { piece: piece(), query: query_text(), memory_bytes: 300 });
             names::<ViewPieceOf>(kind)
         }
         Kind::ClientClaim => {

@@ -237,6 +237,7 @@ impl Asker {
             estimates: &self.estimates,
             runs_pieces: false,
             deadline,
+            memory_bytes_max: crate::query::MEMORY_BYTES,
             tally: Tally::default(),
             exposure: None,
             harmless: &self.harmless,

@@ -35,6 +35,8 @@ pub struct Lookups<'a, V> {
     pub runs_pieces: bool,
     /// The deadline of the query.
     pub deadline: Instant,
+    /// Its limit of memory.
+    pub memory_bytes_max: usize,
     /// Its requests to views.
     pub tally: Tally,
     /// The query or update; none if no text of a client is evaluated.

@@ -54,7 +54,8 @@ impl<V: Views> Lookups<'_, V> {
         let all_understand = self.fanout.views().table().iter().all(|view| view.record.names_queries());
         let answer = match self.exposure.filter(|_| all_understand) {
             Some(exposure) => {
-                self.fanout.ask(&RowsOf { rows: &rows, query: &exposure.query }, self.deadline, &self.tally).await?
+                let named = RowsOf { rows: &rows, query: &exposure.query, memory_bytes: self.memory_bytes_max as u64 };
+                self.fanout.ask(&named, self.deadline, &self.tally).await?
             }
             None => self.fanout.ask(&rows, self.deadline, &self.tally).await?,
         };
@@ -241,6 +242,7 @@ impl Question for Rows<'_> {
 struct RowsOf<'a> {
     rows: &'a Rows<'a>,
     query: &'a QueryText,
+    memory_bytes: u64,
 }
 
 impl Question for RowsOf<'_> {
@@ -276,7 +278,7 @@ impl Question for RowsOf<'_> {
     }
 
     fn request(&self, range: Range) -> ViewPieceOf {
-        ViewPieceOf { piece: self.rows.request(range), query: self.query.clone() }
+        ViewPieceOf { piece: self.rows.request(range), query: self.query.clone(), memory_bytes: self.memory_bytes }
     }
 
     fn take(&self, request: &ViewPieceOf, rows: PieceRows) -> Result<Vec<PieceRows>, CallError> {

@@ -192,7 +192,8 @@ impl ApiRole {
             // The result of a transaction's query is checked by the hashes of what it has read, so it need not be repeatable.
             let repeatable = matches!(position, Position::Exact(_)) && !reads;
             let tally = if wanted == Wanted::Analysis { Tally::detailed() } else { Tally::default() };
-            let source = Lookups { tally, exposure: Some(exposure), ..self.source(at, deadline) };
+            let memory_bytes_max = limits.memory_bytes_max;
+            let source = Lookups { tally, memory_bytes_max, exposure: Some(exposure), ..self.source(at, deadline) };
             let data = Remote { source: &source, facts_max: limits.facts_max };
             let mut events = match &parsed {
                 Some(query) => {
@@ -233,6 +234,7 @@ impl ApiRole {
             at,
             runs_pieces,
             deadline,
+            memory_bytes_max: self.options.limits.memory_bytes_max,
             tally: Tally::default(),
             exposure: None,
             harmless,

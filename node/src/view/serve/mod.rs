@@ -134,7 +134,8 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
             let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
             // An older api node does not name the query, so the piece stands for it.
             let (piece, query) = (call.request.clone(), query_text(&call.request.piece.sparql));
-            service.counted(Box::pin(service.clone().piece(call, ViewPieceOf { piece, query }, trace))).await
+            let request = ViewPieceOf { piece, query, memory_bytes: crate::query::MEMORY_BYTES as u64 };
+            service.counted(Box::pin(service.clone().piece(call, request, trace))).await
         }
         Kind::ViewPieceOf => {
             let call: Handle<ViewPieceOf> = call.open()?;

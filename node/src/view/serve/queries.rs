@@ -166,9 +166,9 @@ impl ViewService {
         request: ViewPieceOf,
         trace: u128,
     ) -> Result<(), CallError> {
-        let ViewPieceOf { piece: ViewPiece { at, range, piece }, query } = request;
+        let ViewPieceOf { piece: ViewPiece { at, range, piece }, query, memory_bytes } = request;
         self.guard.quarantine.check(query.fingerprint).await?;
-        let limits = Limits::default();
+        let limits = Limits { memory_bytes_max: memory_bytes as usize, ..Limits::default() };
         let running = self.guard.running.begin(trace, query, Some(&piece.sparql), limits.control.clone());
         let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
         self.check_held(Space::Subject, &range)?;
