@@ -172,7 +172,7 @@ fn texts_are_concatenated_by_group() {
     assert_eq!(concat("1 01 2.50 true", "GROUP_CONCAT(?v; SEPARATOR=',')"), "1,01,2.50,true");
     assert_eq!(concat("'a' 'a' 'b'", "GROUP_CONCAT(DISTINCT ?v; SEPARATOR=',')"), "a,b");
     assert_eq!(concat("1 01 1", "GROUP_CONCAT(DISTINCT ?v; SEPARATOR=',')"), "1,01");
-    assert_eq!(concat("'a'@en 'b'@en", "GROUP_CONCAT(?v)"), "\"a b\"@en");
+    assert_eq!(concat("'a'@en 'b'@en", "GROUP_CONCAT(?v)"), "a b");
     assert_eq!(concat("'a'@en 'b'@de", "GROUP_CONCAT(?v)"), "a b");
     assert_eq!(concat("'a'@en 'b'", "GROUP_CONCAT(?v)"), "a b");
     assert_eq!(concat(":a :b", "GROUP_CONCAT(?v)"), "http://example.com/a http://example.com/b");

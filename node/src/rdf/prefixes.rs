@@ -80,7 +80,7 @@ fn is_local(text: &str) -> bool {
 
 /// Whether a name in SPARQL and Turtle may begin with this character (`PN_CHARS_BASE`). Full-width punctuation is left out: it is typed by
 /// mistake.
-fn is_letter(c: char) -> bool {
+pub(super) fn is_letter(c: char) -> bool {
     match c {
         '\u{FF01}'..='\u{FF0F}' | '\u{FF1A}'..='\u{FF20}' | '\u{FF3B}'..='\u{FF40}' | '\u{FF5B}'..='\u{FF65}' => false,
         'A'..='Z' | 'a'..='z' | '\u{C0}'..='\u{D6}' | '\u{D8}'..='\u{F6}' | '\u{F8}'..='\u{2FF}' => true,
@@ -91,7 +91,7 @@ fn is_letter(c: char) -> bool {
 }
 
 /// Whether a name may contain this character (`PN_CHARS`). A name may also contain dots, but not end with one.
-fn is_name_char(c: char) -> bool {
+pub(super) fn is_name_char(c: char) -> bool {
     let inside = |c| matches!(c, '-' | '_' | '0'..='9' | '\u{B7}' | '\u{300}'..='\u{36F}' | '\u{203F}'..='\u{2040}');
     inside(c) || is_letter(c)
 }
