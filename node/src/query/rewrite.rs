@@ -97,12 +97,12 @@ impl<'a> Rewrite<'a> {
             Pattern::Values(values) => values.cells.iter().flatten().try_for_each(check_term_depth)?,
             Pattern::Sequence(elements) => self.number_solutions(elements)?,
             Pattern::Graph(..) => graph::scope(pattern, self.meter)?,
-            Pattern::Group(inner, _, aggregates) => {
-                if aggregates.iter().any(|(_, aggregate)| aggregate.distinct && aggregate.argument.is_none()) {
-                    let mut named = variables::in_scope(inner, self.meter)?;
-                    named.retain(|variable| !variable.as_str().starts_with(HIDDEN));
-                    **inner = Pattern::Project(Box::new(take(&mut **inner)), named);
-                }
+            Pattern::Group(inner, _, aggregates)
+                if aggregates.iter().any(|(_, aggregate)| aggregate.distinct && aggregate.argument.is_none()) =>
+            {
+                let mut named = variables::in_scope(inner, self.meter)?;
+                named.retain(|variable| !variable.as_str().starts_with(HIDDEN));
+                **inner = Pattern::Project(Box::new(take(&mut **inner)), named);
             }
             Pattern::Service(name, ..) => {
                 let reason = "Beam opens no connections for a query";
