@@ -1,7 +1,7 @@
 //! What follows a pattern: GROUP BY, HAVING, ORDER BY, LIMIT, OFFSET and VALUES.
 
 use super::Parser;
-use super::aggregates::{Place, Use};
+use super::aggregates::Place;
 use crate::algebra::{Element, Expression, OrderKey, Values};
 use crate::error::Read;
 use crate::tokens::{Kind, Token};
@@ -14,8 +14,7 @@ use std::mem::take;
 #[derive(Default)]
 pub struct Modifiers<'t> {
     pub group_by: Option<GroupBy<'t>>,
-    /// Conditions, each with its variables.
-    pub having: Vec<(Expression, Vec<Use<'t>>)>,
+    pub having: Vec<Expression>,
     pub order_by: Vec<OrderKey>,
     pub offset: Option<usize>,
     pub limit: Option<usize>,
@@ -132,12 +131,15 @@ impl<'t> Parser<'t> {
         Ok((expression, take(&mut self.clause.used).pop().map(|variable| variable.token), name))
     }
 
-    fn having(&mut self) -> Read<Vec<(Expression, Vec<Use<'t>>)>> {
+    fn having(&mut self) -> Read<Vec<Expression>> {
+        let start = self.next.at;
         let mut conditions = Vec::new();
         while conditions.is_empty() || self.begins_constraint() {
-            let condition = self.constraint("the condition of HAVING stands in parentheses: HAVING(COUNT(?x) > 1)")?;
-            conditions.push((condition, take(&mut self.clause.used)));
+            conditions.push(self.constraint("the condition of HAVING stands in parentheses: HAVING(COUNT(?x) > 1)")?);
         }
+        self.clause.used.clear();
+        // The conditions will be searched for the names of SELECT.
+        self.options.budget.work(self.next.at - start)?;
         Ok(conditions)
     }
 

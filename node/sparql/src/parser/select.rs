@@ -139,8 +139,9 @@ impl<'t> Parser<'t> {
             items.iter().filter(|item| item.expression.is_some()).map(|item| &item.name.text[1..]).collect();
         let mut early = Vec::new();
         let mut late = Vec::new();
-        for (condition, used) in take(&mut modifiers.having) {
-            let has_alias = used.iter().any(|variable| aliases.contains(&variable.token.text[1..]));
+        for condition in take(&mut modifiers.having) {
+            let mut has_alias = false;
+            condition.variables(&mut |variable| has_alias |= aliases.contains(variable.as_str()));
             if has_alias { late.push(condition) } else { early.push(condition) }
         }
         let values = modifiers.values.take().map(|values| Element::Join(Pattern::Values(values)));
