@@ -17,7 +17,7 @@ use foldhash::HashMap;
 const PATTERN_BYTES_MAX: usize = 1 << 20;
 
 /// How deep groups and subtractions can be nested. Parsing and compiling recurse that deep.
-const DEPTH_MAX: usize = 250;
+const DEPTH_MAX: usize = 256;
 
 /// Capturing groups. Matchers copy the positions of all of them.
 const GROUPS_MAX: usize = 10_000;

@@ -181,15 +181,15 @@ fn patterns_beyond_a_limit_fail_the_query() {
         ("a".repeat((1 << 20) + 1), "longer than 1 MiB"),
         ("()".repeat(10_001), "more than 10000 groups"),
         (r"\p{Alphabetic}".repeat(1000), "ranges in its classes"),
-        (nested(251), "more than 250 levels"),
-        ("[a-".repeat(100_000), "more than 250 levels"),
+        (nested(257), "more than 256 levels"),
+        ("[a-".repeat(100_000), "more than 256 levels"),
         (r"(a+)+\1b".into(), "takes too many steps"),
     ] {
         let failure = run("REGEX", &[&"a".repeat(50), &pattern], false);
         assert!(matches!(&failure, Err(Error::TooLarge(text)) if text.contains(reason)), "{reason}: {failure:?}");
     }
     let deepest =
-        std::thread::Builder::new().stack_size(512 << 10).spawn(move || run("REGEX", &["a", &nested(250)], true));
+        std::thread::Builder::new().stack_size(512 << 10).spawn(move || run("REGEX", &["a", &nested(256)], true));
     assert_eq!(deepest.unwrap().join().unwrap().unwrap(), "true");
 }
 
