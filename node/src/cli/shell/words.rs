@@ -51,7 +51,7 @@ mod tests {
         assert_eq!(completed("SEL"), "|SELECT");
         assert_eq!(completed("select ?x { fi"), "select ?x { |filter");
         assert_eq!(completed("ASK { ?x fo"), "ASK { ?x |foaf:");
-        assert_eq!(completed("ASK {\n  ?x a F"), "ASK {\n  ?x a |FILTER FLOOR FROM");
+        assert_eq!(completed("ASK {\n  ?x a F"), "ASK {\n  ?x a |FALSE FILTER FLOOR FROM");
         for text in ["ASK { ?fi", "ASK { foaf:fi", "ASK { <urn:fi", "ASK { "] {
             assert!(completed(text).ends_with('|'), "{}", completed(text));
         }
