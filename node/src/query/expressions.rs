@@ -220,6 +220,8 @@ fn conditions_are_true_false_or_errors() {
         ("2 IN (1/0, 2)", "true"),
         ("2 IN (3, 1/0)", "-"),
         ("2 IN ()", "false"),
+        ("1/0 IN ()", "false"),
+        ("?unbound NOT IN ()", "true"),
         ("2 IN (<http://example/iri>, 'str', 2.0)", "true"),
         ("'b' NOT IN ('a', 'b', 1)", "false"),
         ("'c' NOT IN ('a', 'b', 1)", "true"),
@@ -264,6 +266,10 @@ fn names_may_be_repeated_grouped_and_used_in_having() {
         ("SELECT ?k (COUNT(*) AS ?n) { VALUES ?t { 'a' 'a' 'b' } } GROUP BY (?t AS ?k) ORDER BY ?k", &["a 2", "b 1"]),
         ("SELECT ?t (COUNT(*) AS ?n) { VALUES ?t { 'a' 'a' 'b' } } GROUP BY ?t HAVING (?n > 1) (?t != 'c')", &["a 2"]),
         ("SELECT (SUM(?n) AS ?n) { VALUES ?n { 1 2 } } HAVING (?n = 3 && MAX(?n) = 2)", &["3"]),
+        (
+            "SELECT ?t (COUNT(*) AS ?n) { VALUES ?t { 'a' 'a' 'b' } } GROUP BY ?t HAVING EXISTS { FILTER(?n > 1) }",
+            &["a 2"],
+        ),
     ] {
         assert_eq!(ask(&nothing, query), expected, "{query}");
     }
@@ -273,6 +279,7 @@ fn names_may_be_repeated_grouped_and_used_in_having() {
 fn a_constant_that_no_function_can_use_refuses_the_query() {
     for (call, reason) in [
         ("REGEX(?o, '(')", "("),
+        ("REGEX(?o, CONCAT('^', UCASE('(a')))", "("),
         ("REGEX(?o, 'a', 'u')", "flag"),
         ("REPLACE(?o, 'a', '$')", "$"),
         ("REGEX(?o, '((a{1000}){1000}){1000}')", "too large"),

@@ -49,7 +49,7 @@ impl Memory {
     pub fn exceeded(&self, what: &str) -> QueryError {
         QueryError::TooLarge {
             what: format!("{what} need more than {} MiB", self.max >> 20),
-            advice: "make it more selective, add a LIMIT, or raise [query] memory_mib",
+            advice: "make it shorter or more selective, add a LIMIT, or raise its own limit or [query] memory_mib",
         }
     }
 

@@ -20,6 +20,7 @@ const BYTES_MAX: usize = if cfg!(test) { 1 << 10 } else { 8 << 20 };
 const BYTES_PER_ROW: usize = 128;
 
 /// Encoded terms by their ids.
+#[derive(Default)]
 pub struct Texts {
     bytes: Vec<u8>,
     spans: HashMap<Id, Range<u32>>,

@@ -104,6 +104,11 @@ impl Compiler<'_> {
         if let Some(code) = self.on_ids(uses, expression)? {
             return Ok(code);
         }
+        if let Some(("STR", [E::Variable(variable)])) = expression.as_call() {
+            let var = self.used(uses, variable);
+            uses.texts.insert(var);
+            return Ok(Code::Text(var));
+        }
         Ok(match expression {
             E::Variable(variable) => {
                 let var = self.used(uses, variable);
@@ -134,6 +139,7 @@ impl Compiler<'_> {
                 let mark = self.fresh();
                 self.correlate(block, inner, Mode::Mark(mark))?;
                 uses.vars.insert(mark);
+                uses.varying += 1;
                 uses.is_local = true;
                 Code::Is(mark, self.id(Literal::from(true))?)
             }
@@ -178,11 +184,16 @@ impl Compiler<'_> {
     fn used(&mut self, uses: &mut Uses, variable: &Variable) -> Var {
         let var = self.var(variable);
         uses.vars.insert(var);
+        uses.varying += 1;
         var
     }
 
     fn membership(&mut self, block: &mut Block, uses: &mut Uses, operand: &E, list: &[E]) -> Result<Code> {
         let operand = Box::new(self.code(block, uses, operand)?);
+        if list.is_empty() {
+            // The standard defines IN as `||` of its comparisons. Without any, an operand that fails does no harm.
+            return Ok(Code::Or(Vec::new()));
+        }
         if !list.iter().all(|item| matches!(item, E::Iri(_) | E::Literal(_))) {
             return Ok(Code::In(operand, self.codes(block, uses, list)?));
         }
@@ -198,12 +209,16 @@ impl Compiler<'_> {
         function: &'static Function,
         arguments: &[E],
     ) -> Result<Code> {
-        let operands = self.codes(block, uses, arguments)?;
         match function.name.as_str() {
-            "COALESCE" => return Ok(Code::Coalesce(operands)),
-            "IF" => return Ok(Code::If(operands.try_into().ok().expect("the parser has counted them"))),
+            "COALESCE" => return Ok(Code::Coalesce(self.codes(block, uses, arguments)?)),
+            "IF" => {
+                let operands = self.codes(block, uses, arguments)?;
+                return Ok(Code::If(operands.try_into().ok().expect("the parser has counted them")));
+            }
             _ => {}
         }
+        let operands = self.arguments(block, uses, arguments)?;
+        uses.varying += usize::from(function.volatility == Volatility::Volatile);
         uses.volatile |= function.volatility == Volatility::Volatile;
         uses.is_local |= function.volatility != Volatility::Immutable;
         let constants: Vec<Option<&Term>> = operands
@@ -220,6 +235,22 @@ impl Compiler<'_> {
             return self.constant_code(term);
         }
         Ok(Code::Call(Box::new(call), operands))
+    }
+
+    /// Arguments after the first are computed now if they are the same in all rows. So a function can prepare for them, and refuses a
+    /// pattern that is put together from constants as it refuses a literal.
+    fn arguments(&mut self, block: &mut Block, uses: &mut Uses, arguments: &[E]) -> Result<Vec<Code>> {
+        let mut codes = Vec::with_capacity(arguments.len());
+        for argument in arguments {
+            let varying = uses.varying;
+            let mut code = self.code(block, uses, argument)?;
+            let is_computed = !codes.is_empty() && uses.varying == varying && !matches!(code, Code::Constant(_));
+            if is_computed && let Some(term) = code.constant_value(Evaluation { cx: self.cx, meter: self.meter })? {
+                code = self.constant_code(term)?;
+            }
+            codes.push(code);
+        }
+        Ok(codes)
     }
 
     /// A copy of a constant; none for other expressions.

@@ -46,12 +46,16 @@ pub struct Uses {
     pub values: Bits,
     /// It has another result each time.
     pub volatile: bool,
+    /// How many of its operands can differ between rows.
+    pub varying: usize,
     /// It cannot be evaluated on another node.
     pub is_local: bool,
 }
 
 pub enum Code {
     Variable(Var),
+    /// `STR(?x)`, which is read from the encoded term.
+    Text(Var),
     Constant(Box<(Term, Option<Value>)>),
     Bound(Var),
     Is(Var, Id),
@@ -78,6 +82,16 @@ pub enum Code {
         var: Var,
         is_str: bool,
     },
+}
+
+impl Code {
+    /// The value of code that has no variables; none if it fails.
+    pub fn constant_value(&self, on: Evaluation<'_>) -> Result<Option<Term>> {
+        let (batch, texts) = (Batch::of(1), Texts::default());
+        let (Some(cell), _) = Row::new(on, &batch, 0, &texts).value(self)? else { return Ok(None) };
+        on.meter.take(cell.steps())?;
+        Ok(Some(cell.into_term()))
+    }
 }
 
 impl Expression {

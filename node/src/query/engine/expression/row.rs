@@ -6,9 +6,9 @@ use crate::query::engine::Result;
 use crate::query::engine::batch::{Batch, Var};
 use crate::query::engine::context::Cx;
 use crate::query::engine::ids::{Id, UNBOUND};
-use crate::query::engine::texts::{Texts, borrow, decode};
+use crate::query::engine::texts::{Texts, borrow, decode, lexical};
 use crate::query::meter::Meter;
-use beam_functions::{Budget, Cell, Operator, Stopped};
+use beam_functions::{Arguments, Budget, Cell, Operator, Stopped};
 use oxiri::Iri;
 use oxrdf::BlankNode;
 use std::cell::OnceCell;
@@ -95,6 +95,7 @@ impl<'a> Row<'a> {
         let cx = self.on.cx;
         Some(match code {
             Code::Variable(var) => self.term(*var)?,
+            Code::Text(var) => str::from_utf8(lexical(self.encoded(*var)?, true)?).ok()?.into(),
             Code::Constant(constant) => Cell::constant(&constant.0, constant.1.as_ref()),
             Code::Bound(var) => self.id(*var).is_some().into(),
             Code::Is(var, id) => (self.id(*var)? == *id).into(),
@@ -117,7 +118,10 @@ impl<'a> Row<'a> {
             Code::Plus(operand) => self.called(beam_functions::plus(self.read(operand)?))?,
             Code::Minus(operand) => self.called(beam_functions::minus(self.read(operand)?))?,
             Code::Call(call, operands) => {
-                let arguments = operands.iter().map(|operand| self.evaluate(operand)).collect::<Option<_>>()?;
+                let mut arguments = Arguments::new();
+                for operand in operands {
+                    arguments.push(self.evaluate(operand)?);
+                }
                 self.called(call.evaluate(arguments, &self.on))?
             }
             Code::Kernel { .. } => unreachable!("only a whole expression is a kernel"),
@@ -159,12 +163,18 @@ impl<'a> Row<'a> {
         Some(self.batch.cell(var, self.number)).filter(|id| *id != UNBOUND)
     }
 
-    fn term(&self, var: Var) -> Option<Cell<'a>> {
+    #[inline]
+    fn encoded(&self, var: Var) -> Option<&'a [u8]> {
         let Some(encoded) = self.texts.get(self.id(var)?) else {
             self.lacks_term.set(true);
             return None;
         };
         self.checked(self.on.meter.spend(encoded.len() / 4))?;
+        Some(encoded)
+    }
+
+    fn term(&self, var: Var) -> Option<Cell<'a>> {
+        let encoded = self.encoded(var)?;
         borrow(encoded).map(Cell::Borrowed).or_else(|| {
             self.checked(self.on.meter.take(encoded.len()))?;
             self.checked(decode(encoded)).map(Cell::Owned)
