@@ -178,6 +178,10 @@ impl Client {
             // An overloaded node rejects the request before it does anything. With any other error, it may have changed data.
             let may_have_changed = sent && error.code != Code::Overloaded;
             match error.retry {
+                // The node has noticed the deadline first. It does not know how long the request was given in all.
+                Retry::Never if error.code == Code::Deadline && self.request().is_some() => {
+                    return Err(self.refused(&failures, running.is_empty(), node, self.time_limit(changes)));
+                }
                 Retry::Never => return Err(self.refused(&failures, running.is_empty(), node, error)),
                 _ if error.code == Code::Conflict => {
                     return Err(self.refused(&failures, running.is_empty(), node, error));
@@ -196,8 +200,7 @@ impl Client {
         }
         failures.unknown |= !running.is_empty();
         if let Some(node) = lock(&evaluating).take() {
-            let what = if changes.any() { "update" } else { "query" };
-            failures.last = Some(Box::new((node, time_limit(what, self.timeout()))));
+            failures.last = Some(Box::new((node, self.time_limit(changes))));
         }
         match changes {
             Changes::Same(id) | Changes::Planned(id) if failures.unknown => {
@@ -205,6 +208,10 @@ impl Client {
             }
             _ => Err(ClientError::Unavailable { after: self.timeout(), last: failures.last }),
         }
+    }
+
+    fn time_limit(&self, changes: Changes) -> CallError {
+        time_limit(if changes.any() { "update" } else { "query" }, self.timeout())
     }
 
     /// How long to wait for a node before the request is also sent to another one.

@@ -118,10 +118,13 @@ fn a_slow_query_is_not_a_failed_cluster() {
     let mut cluster = Cluster::start(&[("view", VIEW, ""), ("api", API, "")]);
     let (query, update) = (format!("ASK {{ {ENDLESS} }}"), format!("INSERT {{ ?a ?b 1 }} WHERE {{ {ENDLESS} }}"));
     fails(&cluster.beam(&["query", "--timeout", "2", &query]), 4, "the query exceeded its time limit of 2 s");
-    fails(&cluster.beam(&["update", "--timeout", "2", &update]), 1, "the update exceeded its time limit of 2 s");
-    for (operation, text, expected) in [("query", &query, 503), ("update", &update, 504)] {
+    // If the api node notices the deadline before the client does, it is known that nothing was committed.
+    let output = cluster.beam(&["update", "--timeout", "2", &update]);
+    let code = if output.status.code() == Some(4) { 4 } else { 1 };
+    fails(&output, code, "the update exceeded its time limit of 2 s");
+    for (operation, text, expected) in [("query", &query, &[503][..]), ("update", &update, &[503, 504])] {
         let (status, problem) = cluster.http(operation, text, 2);
-        assert!(status == expected && problem.contains("time limit"), "{status} {problem}");
+        assert!(expected.contains(&status) && problem.contains("time limit"), "{status} {problem}");
     }
     assert_eq!((cluster.quarantined().len(), cluster.ended().len()), (0, 0));
 
