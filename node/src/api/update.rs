@@ -11,7 +11,7 @@ use crate::api::bulk::ENTRY_FACTS_MAX;
 use crate::api::exposure::{Exposure, Origin};
 use crate::api::lookup::Lookups;
 use crate::api::transact::{Terms, judge, too_large};
-use crate::query::{Large, Limits, Text, Update, effect_of, plan_update};
+use crate::query::{Large, Limits, QueryError, Text, Update, effect_of, plan_update};
 use crate::rdf::read::Quad;
 use beam_wire::command::{Builder, Verdict};
 use beam_wire::message::api::{ApiUpdate, CountedOutcome, Effect, Outcome};
@@ -150,7 +150,11 @@ impl ApiRole {
         let limits = Limits { entry_facts_max, ..self.limits(scope, exposure, deadline)? };
         let memory_bytes_max = limits.memory_bytes_max;
         let source = Lookups { memory_bytes_max, exposure: Some(exposure), ..self.source(read, deadline) };
-        let changes = plan_update(update, &source, limits, &self.env).await?;
+        let changes = plan_update(update, &source, limits, &self.env).await.map_err(|error| match error {
+            // A term that no fact can hold has the same code whether it is computed or written.
+            QueryError::Limit(what) => CallError::never(Code::TooLarge, format!("the update is too large: {what}")),
+            error => error.into(),
+        })?;
         if let Some(large) = changes.large {
             return Ok(Planned::Large(Box::new(large), changes.reads));
         }

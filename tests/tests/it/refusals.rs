@@ -62,7 +62,7 @@ fn invalid_and_oversized_requests_are_refused_without_effect() {
         let parts = ["?a"; 20].join(", ");
         let bound = format!("BIND('{}' AS ?a) BIND(CONCAT({parts}) AS ?t)", "x".repeat(900_000));
         let update = format!("INSERT {{ <urn:b> <urn:p> ?t }} WHERE {{ {bound} }}");
-        refused(writer.update(&update).await, Code::TooLarge, "bytes in one fact");
+        refused(writer.update(&update).await, Code::TooLarge, "a computed term");
         let nothing = writer.query_all("ASK { ?s ?p ?o }", Position::Latest).await?;
         assert_eq!(nothing.shape, beam_wire::message::api::Shape::Boolean(false));
         anyhow::Ok(())
