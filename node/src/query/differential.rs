@@ -557,7 +557,8 @@ fn functions_give_the_results_of_the_oracle() {
         isNumeric isTriple OBJECT ABS ROUND YEAR TZ ! - + xsd:string xsd:integer xsd:boolean xsd:double";
     let binary =
         "CONTAINS STRSTARTS STRENDS STRBEFORE STRAFTER CONCAT LANGMATCHES REGEX SUBSTR STRDT STRLANG sameTerm COALESCE";
-    let others = "?a=?b ?a!=?b ?a<?b ?a>=?b ?a+?b ?a-?b ?a*?b ?a/?b ?a&&?b ?a||?b ?a=:a (?a)IN(?b,1) (?a)IN('a',1) (?a)IN() IF(?a,?b,2) \
+    // Not `IN ()`: the oracle fails if its operand does, and the standard says false.
+    let others = "?a=?b ?a!=?b ?a<?b ?a>=?b ?a+?b ?a-?b ?a*?b ?a/?b ?a&&?b ?a||?b ?a=:a (?a)IN(?b,1) (?a)IN('a',1) IF(?a,?b,2) \
         !sameTerm(?a,?b) STRLEN(STR(?a)) CONTAINS(STR(?a),'a') STRSTARTS(?a,'a') STRENDS(?a,'ä') \
         REGEX(?a,'^a','i') REGEX(?a,'a',?b) REPLACE(?a,'a',?b) REPLACE(?a,'a+','$0y') TRIPLE(?a,:p,?b) STRLANGDIR(?a,?b,'ltr')";
     let unary = unary.split(' ').map(|name| format!("{name}(?a)"));
