@@ -5,7 +5,7 @@ use super::error::ViewError;
 use super::refusal::Refusal;
 use super::watched::Watched;
 use beam_wire::env::Env;
-use beam_wire::message::view::{Served, ViewLoadReply, ViewRulesReply, ViewState, ViewStatusReply};
+use beam_wire::message::view::{Served, ViewLoadReply, ViewProblem, ViewRulesReply, ViewState, ViewStatusReply};
 use beam_wire::{Epoch, LogIndex};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,8 +29,8 @@ struct State {
     durable: LogIndex,
     committed: LogIndex,
     state: ViewState,
-    /// Applying has stopped because the disk is full.
-    disk_full: bool,
+    /// Why applying has stopped.
+    problem: Option<ViewProblem>,
     calls: u32,
     answered: u64,
     cancelled: u64,
@@ -56,7 +56,7 @@ impl SharedStatus {
             applied,
             committed: LogIndex(0),
             state: ViewState::Booting,
-            disk_full: false,
+            problem: None,
             calls: 0,
             answered: 0,
             cancelled: 0,
@@ -111,10 +111,24 @@ impl SharedStatus {
         });
     }
 
-    /// Sets whether applying has stopped because the disk is full. Meanwhile the view reports that it drains, so that
-    /// clients ask other replicas first.
+    /// Sets why the view applies no entries; none when it applies them again. Meanwhile a view that serves reports that
+    /// it drains, so that clients ask other replicas first.
+    pub fn set_problem(&self, problem: Option<ViewProblem>) {
+        if self.problem() != problem {
+            self.state.update(|state| state.problem = problem);
+        }
+    }
+
+    /// See [`SharedStatus::set_problem`].
+    pub fn problem(&self) -> Option<ViewProblem> {
+        self.state.read(|state| state.problem.clone())
+    }
+
+    /// Sets or removes [`ViewProblem::DiskFull`]. Removing it leaves any other problem as it is.
     pub fn set_disk_full(&self, full: bool) {
-        self.state.update(|state| state.disk_full = full);
+        if full || self.problem() == Some(ViewProblem::DiskFull) {
+            self.set_problem(full.then_some(ViewProblem::DiskFull));
+        }
     }
 
     /// Sets the number of records copied, plus those read to compute checksums; none when the view does neither any
@@ -200,7 +214,7 @@ impl SharedStatus {
     pub fn reply(&self) -> ViewStatusReply {
         self.state.read(|state| {
             let progress = &state.applied.progress;
-            let drains = state.disk_full && state.state == ViewState::Serving;
+            let drains = state.problem.is_some() && state.state == ViewState::Serving;
             ViewStatusReply {
                 epoch: progress.rules.as_ref().map(|rules| rules.epoch),
                 serves: self.serves.clone(),

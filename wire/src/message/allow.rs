@@ -22,7 +22,7 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // Only log nodes vote and replicate, not even operators.
         RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat => (&[Log], None),
         // Views look for replicas to copy from.
-        ViewStatus | ViewInstances => (&[View, Api], Some(ClientRole::Admin)),
+        ViewStatus | ViewInstances | ViewProblems => (&[View, Api], Some(ClientRole::Admin)),
         ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewRules | ViewLoad => {
             (&[Api], Some(ClientRole::Admin))
         }
@@ -126,6 +126,7 @@ mod tests {
         ViewScan       - - A  - - a
         ViewTraverse   - - A  - - a
         ViewPieceOf    - - A  - - a
+        ViewProblems   - V A  - - a
         ClientClaim    - - A  - - -
     ";
 

@@ -82,12 +82,13 @@ pub enum Kind {
     ViewScan = 116,
     ViewTraverse = 117,
     ViewPieceOf = 120,
+    ViewProblems = 121,
     ClientClaim = 128,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 60] = [
+    pub const ALL: [Kind; 61] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -147,6 +148,7 @@ impl Kind {
         Kind::ViewScan,
         Kind::ViewTraverse,
         Kind::ViewPieceOf,
+        Kind::ViewProblems,
         Kind::ClientClaim,
     ];
 

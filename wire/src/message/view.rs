@@ -2,16 +2,18 @@
 //!
 //! This file has the calls that queries and transactions make: look-ups by batches of keys at an exact version, term texts,
 //! verdicts and counts, and the status of a view. `view/{copy,image}.rs` have the bootstrap of a new replica, `view/instances.rs` the
-//! views of a node, and `view/verify.rs` the comparison of replicas.
+//! views of a node, `view/problems.rs` why they have stopped applying, and `view/verify.rs` the comparison of replicas.
 
 mod copy;
 mod image;
 mod instances;
+mod problems;
 mod verify;
 
 pub use copy::*;
 pub use image::*;
 pub use instances::*;
+pub use problems::*;
 pub use verify::*;
 
 use super::{Call, Kind};
@@ -48,7 +50,7 @@ pub enum ViewState {
     Booting,
     /// It answers look-ups.
     Serving,
-    /// It answers look-ups, but is shutting down or has no disk space to apply more entries: prefer another replica.
+    /// It answers look-ups, but is shutting down or has a [problem](ViewProblem) that stops it from applying: prefer another replica.
     Draining,
     /// Its data is corrupt. It answers nothing, and rebuilds as soon as it has a source to copy from.
     Damaged,

@@ -377,6 +377,16 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("watched", ViewInstancesReply { instances: vec![], topology: vec![], free_bytes: None });
             names::<ViewInstances>(kind)
         }
+        Kind::ViewProblems => {
+            samples.add("one", ViewProblems);
+            samples.add("cannot-apply", ViewProblem::CannotApply { index: LogIndex(300), why: "a".into() });
+            samples.add("disk-full", ViewProblem::DiskFull);
+            samples.add("disk-failed", ViewProblem::DiskFailed { why: "a".into() });
+            samples.add("other-log", ViewProblem::OtherLog { why: "a".into() });
+            samples.add("diverged", ViewProblem::Diverged { why: "a".into() });
+            samples.add("one", ViewProblemsReply { problems: vec![(2, ViewProblem::DiskFull)] });
+            names::<ViewProblems>(kind)
+        }
         Kind::ViewHold => {
             samples.add("one", ViewHold { serves: view_status().serves });
             names::<ViewHold>(kind)

@@ -15,7 +15,9 @@ use crate::view::storage::{OpenError, StorageError, Store};
 use crate::view::watched::Watched;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
-use beam_wire::message::view::{self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewState};
+use beam_wire::message::view::{
+    self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblems, ViewProblemsReply, ViewState,
+};
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code};
 use futures::FutureExt;
@@ -103,6 +105,7 @@ impl ViewRole {
         let role = self.clone();
         match call.kind {
             Kind::ViewInstances => async move { role.report(call.open()?).await }.boxed(),
+            Kind::ViewProblems => async move { call.open::<ViewProblems>()?.reply(&role.problems()).await }.boxed(),
             Kind::ViewHold => async move {
                 let mut call: Handle<ViewHold> = call.open()?;
                 let (holder, serves, (send, started)) = (role.clone(), call.request.serves.clone(), oneshot::channel());
@@ -173,6 +176,12 @@ impl ViewRole {
         }
         let free_bytes = if sizes { free_bytes(&self.options.directory) } else { None };
         ViewInstancesReply { instances, topology: sorted(self.options.serves.clone()), free_bytes }
+    }
+
+    /// What keeps its views from applying the log.
+    pub fn problems(&self) -> ViewProblemsReply {
+        let problem_of = |(number, instance): (u64, Arc<Instance>)| Some((number, instance.shared_status().problem()?));
+        ViewProblemsReply { problems: self.instances().into_iter().filter_map(problem_of).collect() }
     }
 
     /// Starts a view of these ranges, unless there is one.
