@@ -1,7 +1,8 @@
 //! One node: its endpoint, its peers and its roles. No other module depends on two roles.
 //!
 //! A node starts its transport first, then its roles. Roles reach one another and other nodes by name through `remote`, even within the
-//! same node. If a task that owns state ends, the whole node stops, and its replicas take over.
+//! same node. If a task that owns state ends, the whole node stops, and its replicas take over. A log disk that fails takes
+//! only the log role out of service.
 
 mod roles;
 
@@ -185,9 +186,16 @@ impl Node {
             let mut role_options = log_options(&topology, node);
             let format = options.format;
             role_options.admission = Admission(Arc::new(move |who, body| upgrade::may_propose(who, body, format)));
-            let role =
-                LogRole::start(&env, role_options, peers.clone(), directory.clone(), disk, genesis(&topology)).await?;
-            roles.start(|running| running.log = Some(role));
+            match LogRole::start(&env, role_options, peers.clone(), directory.clone(), disk, genesis(&topology)).await {
+                Ok(role) => roles.start(|running| running.log = Some(role)),
+                Err(error) => {
+                    // The repair of damaged files needs the node stopped, so it starts only if it is of use without them.
+                    let is_of_use = node.roles.len() > 1 && topology.nodes_with(Role::Log).count() > 1;
+                    let refusal = error.outage(is_of_use).ok_or(error)?;
+                    tracing::error!("{}", refusal.message);
+                    roles.start(|running| running.log_outage = Some(refusal));
+                }
+            }
         }
         if node.has_role(Role::View) {
             let mut view_options = view_options(&topology, node, options.view_directory, options.view_store);

@@ -46,6 +46,15 @@ pub trait Disk: Debug + Send + Sync + 'static {
     fn allocated(&self, name: &str) -> io::Result<u64> {
         self.len(name)
     }
+    /// Makes an existing file longer, and takes the space for all of it from the disk.
+    fn allocate(&self, name: &str, bytes: u64) -> io::Result<()> {
+        self.open(name)?.set_len(bytes)
+    }
+    /// Makes a file read as it would after a power failure. What a killed process has written is synced. What a failed
+    /// sync has left in the page cache is dropped: Linux keeps such pages, and never writes them.
+    fn reload(&self, name: &str) -> io::Result<()> {
+        self.open(name)?.sync_data()
+    }
     /// Waits until all earlier syncs are complete. On a real disk this is immediate, because a sync blocks. In
     /// simulation a sync returns at once, and this waits for its virtual duration.
     fn settled(&self) -> BoxFuture<'_, io::Result<()>>;
@@ -155,6 +164,26 @@ impl Disk for Directory {
         Ok(self.at(name, fs::metadata(self.path.join(name)))?.blocks() * 512)
     }
 
+    fn allocate(&self, name: &str, bytes: u64) -> io::Result<()> {
+        let mut file = self.at(name, OpenOptions::new().append(true).open(self.path.join(name)))?;
+        #[cfg(target_os = "linux")]
+        match rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::empty(), 0, bytes) {
+            Err(rustix::io::Errno::OPNOTSUPP) => {}
+            result => return self.at(name, result.map_err(io::Error::from)),
+        }
+        // Zeros would take no space on a file system that compresses.
+        let noise = blake3::Hasher::new().finalize_xof();
+        let missing = bytes.saturating_sub(self.len(name)?);
+        self.at(name, io::copy(&mut io::Read::take(noise, missing), &mut file)).map(drop)
+    }
+
+    #[cfg(target_os = "linux")]
+    fn reload(&self, name: &str) -> io::Result<()> {
+        let file = self.at(name, File::open(self.path.join(name)))?;
+        self.at(name, file.sync_data())?;
+        self.at(name, rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed).map_err(io::Error::from))
+    }
+
     fn settled(&self) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(std::future::ready(Ok(())))
     }
@@ -215,5 +244,10 @@ mod tests {
         file.sync_data().unwrap();
         assert_eq!(disk.len("file").unwrap(), 1 << 20);
         assert!((4096..1 << 19).contains(&disk.allocated("file").unwrap()));
+        disk.reload("file").unwrap();
+        drop(disk.create("taken").unwrap());
+        disk.allocate("taken", 1 << 20).unwrap();
+        assert_eq!(disk.len("taken").unwrap(), 1 << 20);
+        assert!(disk.allocated("taken").unwrap() >= 1 << 20);
     }
 }

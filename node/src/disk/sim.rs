@@ -1,5 +1,5 @@
 //! A simulated disk in memory. A crash loses unsynced changes, all of them or random 512-byte sectors; syncs take
-//! virtual time and stall; the disk fills up, or its syncs fail.
+//! virtual time and stall; the disk fills up, or its syncs fail or hang.
 //!
 //! A sync returns at once, and the writer calls [`Disk::settled`] before it reports anything as durable. A crash during
 //! a sync therefore also undoes everything written after it: on a real machine the writer would still be waiting.
@@ -13,11 +13,14 @@ use beam_wire::env::Env;
 use futures::future::BoxFuture;
 use redb::StorageBackend;
 use state::{Content, Names, Op, State, Target};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
+
+/// How often a sync that hangs looks whether it may end.
+const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// The speed of a simulated disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,6 +64,8 @@ impl SimDisk {
             opened: 0,
             crash_at: None,
             syncs_fail: false,
+            unwritten: BTreeSet::new(),
+            hangs_after: None,
             failing_reads: 0,
             capacity: None,
             full: None,
@@ -110,7 +115,19 @@ impl SimDisk {
         self.lock().on
     }
 
-    /// Makes syncs fail, or succeed again.
+    /// Makes all further syncs hang, or lets them end.
+    pub fn hang_syncs(&self, hang: bool) {
+        let mut state = self.lock();
+        state.hangs_after = hang.then_some(state.syncs);
+    }
+
+    fn hangs(&self) -> bool {
+        let state = self.lock();
+        state.hangs_after.is_some_and(|syncs| state.syncs > syncs)
+    }
+
+    /// Makes syncs fail, or succeed again. As on Linux, what a failed sync has not written can still be read until power
+    /// fails, but no later sync writes it.
     pub fn fail_syncs(&self, fail: bool) {
         self.lock().syncs_fail = fail;
     }
@@ -197,6 +214,10 @@ impl SimDisk {
     fn sync(&self, state: &mut State, target: Target) -> io::Result<()> {
         state.syncs += 1;
         if state.syncs_fail {
+            if let Some(now) = self.now() {
+                state.settle(now);
+            }
+            state.give_up_writes(target);
             return Err(io::Error::other("this disk's syncs fail"));
         }
         match self.now() {
@@ -287,8 +308,21 @@ impl Disk for SimDisk {
         Ok(state.files[&state.find(name)?].live.len() as u64)
     }
 
+    fn reload(&self, name: &str) -> io::Result<()> {
+        let mut state = self.lock();
+        self.check_process(&state)?;
+        state.operate()?;
+        let file = state.find(name)?;
+        self.sync(&mut state, Target::File(file))?;
+        state.drop_unwritten(file);
+        Ok(())
+    }
+
     fn settled(&self) -> BoxFuture<'_, io::Result<()>> {
         Box::pin(async move {
+            while self.hangs() {
+                self.env.sleep(LOOK_EVERY).await;
+            }
             let (crashes, until) = {
                 let state = self.lock();
                 (state.crashes, state.busy_until)

@@ -107,6 +107,7 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
         changes.mark_seen();
         match transfers.proposals_go_to() {
             Leader::ThisNode if readiness.bootstrap.is_initialized() => match full_disks.blocking() {
+                None if readiness.store.is_behind() => group.env.sleep(REFUSED_PAUSE).await,
                 None => appends.propose(queue.take(BATCH_BYTES_MAX)).await?,
                 Some(nodes) => queue.refuse(|_| true, &LogCallError::DiskFull { nodes: names(&nodes) }),
             },
@@ -221,7 +222,7 @@ fn command(proposal: &Proposal) -> LogCommand {
 fn settle(answer: WriteResult<LogTypes>, queued: Queued) -> Option<Queued> {
     match answer {
         Ok(written) => {
-            queued.answer(Ok(LogIndex(written.log_id.index)));
+            queued.answer(Ok(written.response));
             None
         }
         // This node is not the leader, or not yet, or no longer: the queue finds the leader.

@@ -3,6 +3,7 @@
 use super::append::Appends;
 use super::append::queue::Queue;
 use super::forward::Forwarder;
+use super::outage::Outage;
 use super::readiness::Readiness;
 use super::status::Status;
 use super::tail::Tail;
@@ -35,6 +36,7 @@ pub(super) struct Log {
     pub commits: Arc<Commits>,
     pub succession: Arc<Succession>,
     pub promises: Arc<Promises>,
+    pub outage: Arc<Outage>,
     pub lease: Arc<Lease>,
     pub full_disks: Arc<FullDisks>,
     pub queue: Arc<Queue>,
@@ -121,6 +123,7 @@ impl Log {
             network: self.network.clone(),
             readiness: self.readiness.clone(),
             timer_warnings: self.timer_warnings.clone(),
+            outage: self.outage.clone(),
         }
     }
 

@@ -30,7 +30,7 @@ pub(super) fn info(group: &Group, store: &LogStore) -> LogInfoReply {
         epoch: store.epoch(),
         first: LogIndex(state.first),
         last: state.last.map(|id| LogIndex(id.index)),
-        committed: group.committed().map(|id| LogIndex(id.index)),
+        committed: state.committed.map(|id| LogIndex(id.index)),
         bytes: state.bytes,
         term: metrics.current_term,
         leader: metrics.current_leader.and_then(|id| membership.get_node(&id)).map(|n| n.node.clone()),

@@ -11,7 +11,8 @@
 //! - every proposal is answered within its deadline, with its index or with an error;
 //! - a message for another node, or from a sender that does not match its certificate, never reaches openraft
 //!   ([`envelope`](consensus::envelope));
-//! - a node that has lost its disk does not vote ([`bootstrap`](consensus::bootstrap)), and one that finds damage on it stops;
+//! - a node that has lost its disk does not vote ([`bootstrap`](consensus::bootstrap));
+//! - a disk that fails, hangs or is damaged takes this role out of service, and not its process ([`outage`]);
 //! - a full disk loses nothing: proposals are refused, replication waits ([`free_space`](storage::free_space),
 //!   [`full_disks`](consensus::full_disks)).
 //!
@@ -38,6 +39,7 @@ mod error;
 mod forward;
 mod info;
 pub(crate) mod membership;
+mod outage;
 mod read;
 mod readiness;
 pub mod recovery;
@@ -79,9 +81,13 @@ impl LogRole {
         disk: Arc<dyn Disk>,
         first_entry: Bytes,
     ) -> Result<Arc<Self>, LogError> {
-        let starting = start::start(env.clone(), options, peers, directory, disk, first_entry);
+        // The role has tasks of its own, so that it can end without its node.
+        let role = env.child("log");
+        let starting = start::start(role.clone(), options, peers, directory, disk, first_entry);
         // openraft takes the environment of the task in which it spawns others.
-        Ok(Arc::new(Self { log: Arc::new(env.scope(starting).await?) }))
+        let log = role.scope(starting).await.inspect_err(|_| role.tasks().kill())?;
+        env.tasks().own("log", outage::supervise(role, log.readiness.store.clone(), log.outage.clone())).detach();
+        Ok(Arc::new(Self { log: Arc::new(log) }))
     }
 
     /// Whether this role answers calls of a kind.
@@ -96,7 +102,18 @@ impl LogRole {
 
     pub fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
         let log = self.log.clone();
-        Box::pin(async move { log.group.env.clone().scope(serve::serve(&log, call)).await })
+        Box::pin(async move {
+            let kind = call.kind;
+            tokio::select! { biased;
+                refusal = log.outage.refusal(kind) => Err(refusal),
+                served = log.group.env.scope(serve::serve(&log, call)) => served,
+            }
+        })
+    }
+
+    /// The number of the role's tasks that have panicked.
+    pub fn panics(&self) -> u64 {
+        self.log.group.env.tasks().panics()
     }
 
     /// Why this node has no log to append to yet; none if it has one.
@@ -126,6 +143,10 @@ impl LogRole {
 
     /// Waits until openraft has ended, then closes the store. Calls under way fail.
     pub async fn stop(&self) {
+        // Nothing runs any more, or it would not end. The next start recovers as after a crash.
+        if self.log.outage.is_so() {
+            return;
+        }
         // openraft may be waiting for room on a full disk, and would not end.
         let full = self.log.readiness.store.waits_for_space();
         if full {

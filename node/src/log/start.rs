@@ -2,6 +2,7 @@
 
 use super::append::{self, queue::Queue};
 use super::contexts::Log;
+use super::outage::{Outage, out_of_service};
 use super::readiness::Readiness;
 use crate::disk::Disk;
 use crate::log::consensus::bootstrap::Bootstrap;
@@ -15,7 +16,7 @@ use crate::log::consensus::network::Network;
 use crate::log::consensus::options::LogOptions;
 use crate::log::consensus::succession::{self, Succession};
 use crate::log::consensus::transfer::Transfers;
-use crate::log::consensus::{connections, election, heartbeat, round_trips, step_down};
+use crate::log::consensus::{connections, election, heartbeat, hung_disk, round_trips, step_down};
 use crate::log::membership::removed::{self, Removed};
 use crate::log::membership::{change, rejoin};
 use crate::log::recovery::startup::{self, Outcome};
@@ -25,6 +26,7 @@ use crate::log::storage::rejoin_marker::{self, RejoinMarker};
 use crate::log::storage::store::LogStore;
 use crate::log::types::{LogId, LogNode, Watch};
 use beam_wire::env::Env;
+use beam_wire::error::CallError;
 use beam_wire::ids::Name;
 use beam_wire::quic::Peers;
 use beam_wire::quic::directory::Directory;
@@ -47,6 +49,16 @@ pub enum LogError {
     NotAMember { node: Name, members: String },
 }
 
+impl LogError {
+    /// What the node answers in place of its log role, if the disk is the cause and the node may run without the role.
+    /// Damaged files count only with `despite_damage`.
+    pub fn outage(&self, despite_damage: bool) -> Option<CallError> {
+        let Self::Store(error) = self else { return None };
+        let is_damaged = matches!(error, StoreError::Corrupt { .. });
+        (error.is_disk_failure() || is_damaged && despite_damage).then(|| out_of_service(self))
+    }
+}
+
 /// Opens the log, and starts openraft and the tasks around it.
 pub(super) async fn start(
     env: Env,
@@ -60,6 +72,7 @@ pub(super) async fn start(
         let members = names(options.members.iter().map(|m| &m.node));
         return Err(LogError::NotAMember { node: options.node, members });
     }
+    let started = env.now();
     carry_out_pending(&env, &disk, &options).await?;
     let files = disk.clone();
     let rejoin_marker = env.blocking(move || rejoin_marker::read(&*files)).await?;
@@ -75,14 +88,18 @@ pub(super) async fn start(
     };
     options.fit_timers(&round_trips);
     let config = Arc::new(options.openraft().map_err(|e| LogError::Options(e.to_string()))?);
+    let promises = Promises::after_earlier_ones(&env, &disk, &options, started, store.vote().is_some()).await?;
+    let promises = Arc::new(promises);
     let raft = Raft::new(store.raft_id(), config, network.clone(), store.clone(), machine);
-    let raft = raft.await.map_err(|e| LogError::Raft(e.to_string()))?;
+    let raft = raft.await.map_err(|e| match store.failure() {
+        Some(why) => LogError::Store(std::io::Error::other(why).into()),
+        None => LogError::Raft(e.to_string()),
+    })?;
     let queue = Arc::new(Queue::new(env.random_u64(), options.queue_bytes_max));
-    let group = Group { env: env.clone(), options: Arc::new(options), raft };
+    let group = Group { env: env.clone(), options: Arc::new(options), raft, committed: store.watch_committed() };
     let (removed, superseded) = (Arc::new(Removed::new()), Arc::new(Superseded::new()));
     let (leadership, transfers) =
         (Arc::new(Leadership::new(env.clone(), group.options.election_max)), Arc::new(Transfers::new(group.clone())));
-    let promises = Arc::new(Promises::new(env.clone(), store.vote().is_some(), group.options.lease()));
     let succession = Succession::new(
         group.clone(),
         network.clone(),
@@ -107,6 +124,7 @@ pub(super) async fn start(
         transfers,
         succession: Arc::new(succession),
         promises,
+        outage: Arc::new(Outage::new()),
         lease: Arc::new(lease),
         commits: Arc::new(Commits::new(group.clone(), store.clone())),
         full_disks: Arc::new(FullDisks::new(group.clone(), store)),
@@ -128,7 +146,7 @@ fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, r
     let store = || store.clone();
 
     let tasks = log.group.env.tasks();
-    // The node stops when one of these ends.
+    // The role ends with any of these: see `outage`.
     tasks.own("log.raft", group().supervise()).detach();
     tasks.own("log.bootstrap", log.bootstrapper().run(first_entry, truncated.clone())).detach();
     tasks.own("log.append", append::run(log.appends())).detach();
@@ -148,6 +166,7 @@ fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, r
     tasks.serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone())).detach();
     tasks.serve("log.connections", connections::run(group(), network())).detach();
     tasks.serve("log.full_disks", full_disks::run(full_disks.clone(), network())).detach();
+    tasks.serve("log.hung_disk", hung_disk::run(group(), store(), leadership(), log.outage.clone())).detach();
     if log.group.options.read_lease {
         tasks.serve("log.lease", lease::run(log.lease.clone())).detach();
     }

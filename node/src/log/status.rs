@@ -1,9 +1,11 @@
 //! The status of a log node: what it knows of the log, its disk and timers, and what is wrong with it.
 
 use super::info::info;
+use super::outage::Outage;
 use super::readiness::Readiness;
 use crate::log::consensus::bootstrap::Blocker;
 use crate::log::consensus::group::Group;
+use crate::log::consensus::hung_disk;
 use crate::log::consensus::network::Network;
 use crate::log::consensus::round_trips::{self, TimerWarnings};
 use crate::log::consensus::timers::TimerWarning;
@@ -20,6 +22,7 @@ pub(super) struct Status {
     pub network: Network,
     pub readiness: Readiness,
     pub timer_warnings: Arc<TimerWarnings>,
+    pub outage: Arc<Outage>,
 }
 
 /// What is wrong with a log node, as it knows itself.
@@ -28,6 +31,7 @@ enum Warning {
     NotInitialized(Blocker),
     Removed { me: Name },
     Timer(TimerWarning),
+    Disk(String),
 }
 
 impl fmt::Display for Warning {
@@ -38,6 +42,7 @@ impl fmt::Display for Warning {
                 write!(f, "no longer a member: run beam log add {me}, or stop the node and remove it from DNS")
             }
             Self::Timer(warning) => warning.fmt(f),
+            Self::Disk(warning) => warning.fmt(f),
         }
     }
 }
@@ -47,8 +52,11 @@ impl Status {
         let (group, store) = (&self.group, &self.readiness.store);
         let machine = store.machine();
         let ms = |d: Duration| u32::try_from(d.as_millis()).unwrap_or(u32::MAX);
+        let mut info = info(group, store);
+        // openraft still names the leader that it knew last, which may be this node.
+        info.leader.take_if(|_| self.outage.is_so());
         LogStatusReply {
-            info: info(group, store),
+            info,
             last_term: store.state().last.map(|id| id.leader_id.term),
             epochs: machine.course.epochs.clone(),
             drained: machine.course.drained.iter().cloned().collect(),
@@ -65,6 +73,7 @@ impl Status {
         let blocker = self.readiness.bootstrap.blocker().map(Warning::NotInitialized);
         let removed = self.readiness.removed.is_so().then(|| Warning::Removed { me: self.group.options.node.clone() });
         let timers = self.timer_warnings.get().into_iter().map(Warning::Timer);
-        blocker.into_iter().chain(removed).chain(timers).collect()
+        let disk = self.outage.failure().or_else(|| hung_disk::warning(&self.readiness.store)).map(Warning::Disk);
+        disk.into_iter().chain(blocker).chain(removed).chain(timers).collect()
     }
 }

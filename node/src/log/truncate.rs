@@ -2,7 +2,7 @@
 //!
 //! A member that lacks entries before the truncation point gets a Raft snapshot of that point instead, and continues
 //! from there. That loses nothing that is still needed, but its log begins later than the others'. So the leader
-//! refuses to truncate entries that a responding member lacks, until the log exceeds its limit on disk.
+//! refuses to truncate entries that a responding member lacks, until the log exceeds its limit or fills the leader's disk.
 
 use super::error::stopped;
 use super::forward::Forwarder;
@@ -55,7 +55,7 @@ async fn commit(
     if before.0 > last {
         return Err(CallError::never(Code::Ahead, format!("cannot truncate before {before}: the log ends at {last}")));
     }
-    let waits = readiness.store.state().bytes <= group.options.hold_bytes;
+    let waits = readiness.store.state().bytes <= group.options.hold_bytes && !readiness.store.is_full();
     let mut members = members(group, leadership);
     for member in &mut members {
         member.matched = member.matched.max(matched_at_election(network, &readiness.store, member.id).await);
@@ -196,7 +196,9 @@ impl Truncation {
         let same_epoch = infos.iter().all(|info| info.epoch == store.epoch());
         let before = infos.iter().map(|info| info.first.0).min().filter(|_| same_epoch)?;
         let state = store.state();
-        let upto = before.checked_sub(1)?.min(store.machine().applied?.index).min(state.flushed?);
+        let upto = before.checked_sub(1)?.min(store.machine().applied?.index);
+        // While a snapshot is installed, the state machine is ahead of entries that were never committed.
+        let upto = upto.min(state.committed?.index).min(state.flushed?);
         let known = state.purged.max(store.truncated_elsewhere()).map(|id| id.index);
         if known >= Some(upto) { None } else { store.log_id(upto).await.ok().flatten() }
     }

@@ -14,7 +14,8 @@ openraft::declare_raft_types!(
     /// The types that openraft is generic over.
     pub LogTypes:
         D = LogCommand,
-        R = (),
+        // The index of the first entry with the same origin.
+        R = LogIndex,
         NodeId = u64,
         Node = LogNode,
         AsyncRuntime = Runtime,

@@ -39,6 +39,8 @@ pub struct Roles {
 pub struct Running {
     pub peers: Option<Peers>,
     pub log: Option<Arc<LogRole>>,
+    /// The answer to all calls of a log role that its disk has kept from starting.
+    pub log_outage: Option<CallError>,
     pub view: Option<Arc<ViewRole>>,
     pub api: Option<Arc<ApiRole>>,
 }
@@ -82,7 +84,7 @@ impl Roles {
 
     /// The state and the counters of all roles.
     pub fn metrics(&self) -> impl Future<Output = Result<NodeMetricsReply, CallError>> + use<> {
-        let Running { peers, log, view, api } = self.running().clone();
+        let Running { peers, log, view, api, .. } = self.running().clone();
         let Hello { software, roles, .. } = self.hello.clone();
         let (started, panics, calls) = (self.started, self.env.tasks().panics(), self.calls.report());
         async move {
@@ -95,7 +97,7 @@ impl Roles {
                 started,
                 not_before: tls.not_before,
                 not_after: tls.not_after,
-                panics,
+                panics: panics + log.as_ref().map_or(0, |log| log.panics()),
                 round_trips: round_trips(&peers),
                 calls,
                 log: OptionFuture::from(log.as_ref().map(|log| log.status())).await,
@@ -175,7 +177,9 @@ impl Service for Roles {
             }
             LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover | RaftPipe
             | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat => {
-                self.running().log.as_ref().map(|log| log.serve(call))
+                let running = self.running();
+                let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
+                running.log.as_ref().map(|log| log.serve(call)).or_else(refusal)
             }
             ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
             | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop

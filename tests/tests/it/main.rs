@@ -11,6 +11,7 @@ mod fallback;
 mod follow;
 mod history;
 mod log;
+mod log_outage;
 mod overload;
 mod queries;
 mod recovery;

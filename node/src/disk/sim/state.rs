@@ -1,6 +1,6 @@
 //! The contents of a simulated disk: what programs see, what is durable, and the journal of changes between them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use tokio::time::Instant;
 
@@ -36,6 +36,10 @@ pub struct State {
     pub opened: u64,
     pub crash_at: Option<u64>,
     pub syncs_fail: bool,
+    /// The files that show writes which a failed sync has given up.
+    pub unwritten: BTreeSet<u64>,
+    /// Syncs after this many do not end.
+    pub hangs_after: Option<u64>,
     /// This many reads fail.
     pub failing_reads: u64,
     pub capacity: Option<u64>,
@@ -161,6 +165,26 @@ impl State {
         }
     }
 
+    /// A sync has failed: the writes that it should have made durable never will be.
+    pub fn give_up_writes(&mut self, target: Target) {
+        let Target::File(file) = target else { return };
+        self.journal.retain(|op| !matches!(op, Op::Write { file: written, .. } if *written == file));
+        self.unwritten.insert(file);
+    }
+
+    /// Lets a file show only what is durable, or will be.
+    pub fn drop_unwritten(&mut self, file: u64) {
+        if !self.unwritten.remove(&file) {
+            return;
+        }
+        if let Some(content) = self.files.get_mut(&file) {
+            content.live = content.durable.clone();
+        }
+        for op in self.journal.iter().filter(|op| op.target() == Some(Target::File(file))) {
+            apply(op, &mut self.files, |f| &mut f.live, &mut self.names);
+        }
+    }
+
     fn harden(&mut self, op: &Op) {
         apply(op, &mut self.files, |f| &mut f.durable, &mut self.durable_names);
         if matches!(op, Op::Unname { .. }) {
@@ -184,7 +208,12 @@ impl State {
             Loss::Torn => unsynced.iter().for_each(|op| self.tear(op)),
         }
         self.names = self.durable_names.clone();
-        self.files.values_mut().for_each(|f| f.live = f.durable.clone());
+        if loss != Loss::Nothing {
+            self.unwritten.clear();
+        }
+        for (_, content) in self.files.iter_mut().filter(|(file, _)| !self.unwritten.contains(file)) {
+            content.live = content.durable.clone();
+        }
         for op in std::mem::take(&mut self.journal) {
             self.apply(op);
         }

@@ -2,9 +2,11 @@
 //!
 //! All log nodes tell one another what they have flushed. A follower then knows an entry to be committed as soon as the leader does,
 //! and answers its own clients and readers after one round trip to the leader instead of two.
+//!
+//! Either way an index counts only once the store holds the committed entries up to it, and no others.
 
 use super::chosen::{Flushed, chosen};
-use super::group::{Group, Leader};
+use super::group::Group;
 use super::network::{HeartbeatBody, Network, QUICK};
 use crate::log::append::queue::Queue;
 use crate::log::storage::store::LogStore;
@@ -88,30 +90,30 @@ impl Commits {
 /// Follows what this node flushes, and what the leader reports as committed.
 pub(in crate::log) async fn follow(commits: Arc<Commits>) {
     let raft = &commits.group.raft;
-    let (mut flushed, mut committed) = (raft.watch_log_progress(), raft.watch_commit_progress());
+    let (mut flushed, mut committed) = (raft.watch_log_progress(), commits.store.watch_committed());
     loop {
         if let Some(point) = flushed.get() {
             commits.hear(commits.group.id(), Flushed { vote: point.vote, last: point.last_log_id });
         }
-        commits.raise(committed.get().map(|id| id.index));
-        let changed = tokio::select! { biased;
-            changed = flushed.changed() => changed,
-            changed = committed.changed() => changed,
+        commits.raise(committed.borrow_and_update().map(|id| id.index));
+        let runs = tokio::select! { biased;
+            changed = flushed.changed() => changed.is_ok(),
+            changed = committed.changed() => changed.is_ok(),
         };
-        if changed.is_err() {
+        if !runs {
             return;
         }
     }
 }
 
-/// Answers the clients of a follower. Those of the leader get their answers from openraft.
+/// Answers this node's clients, each with the first entry that has its proposal.
 pub(in crate::log) async fn answer(commits: Arc<Commits>, queue: Arc<Queue>) {
     let Commits { group, store, .. } = &*commits;
     let mut newest = commits.watch();
     let mut next = newest.borrow_and_update().map_or(0, |index| index + 1);
     while newest.changed().await.is_ok() {
         let Some(index) = *newest.borrow_and_update() else { continue };
-        if queue.is_waited_for() && group.leader() != Leader::ThisNode {
+        if queue.is_waited_for() {
             store.for_each_origin(next, index, |at, origin| queue.chosen(&group.options.node, origin, at));
         }
         next = index + 1;

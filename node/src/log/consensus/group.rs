@@ -9,6 +9,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::{Raft, ServerState};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use tokio::sync::watch;
 
 /// A member of the Raft group. Cheap to clone.
 #[derive(Clone)]
@@ -16,6 +17,8 @@ pub(in crate::log) struct Group {
     pub env: Env,
     pub options: Arc<LogOptions>,
     pub raft: Raft<LogTypes, Machine>,
+    /// See [`Group::committed`].
+    pub committed: watch::Receiver<Option<LogId>>,
 }
 
 /// The leader, as this node knows it.
@@ -55,9 +58,9 @@ impl Group {
         metrics.membership_config.membership().voter_ids().any(|id| id == metrics.id)
     }
 
-    /// The newest entry that this node holds and knows to be committed.
+    /// The newest entry up to which this node's own entries are known to be committed ones.
     pub fn committed(&self) -> Option<LogId> {
-        self.raft.watch_commit_progress().get()
+        *self.committed.borrow()
     }
 
     /// The names of all voters. Before the cluster is initialized: of the log nodes in the topology.
@@ -88,7 +91,7 @@ impl Group {
         all.filter(|node| *node != self.options.node).collect()
     }
 
-    /// Runs until openraft ends, which stops the node.
+    /// Runs until openraft ends, which ends the log role.
     pub async fn supervise(self) -> Result<(), String> {
         let mut metrics = self.raft.metrics();
         loop {

@@ -46,7 +46,7 @@ struct Rules<'a> {
     here: &'a Name,
     preferred: Option<&'a Name>,
     drained: &'a BTreeSet<Name>,
-    /// Whether the leader's disk is full.
+    /// Whether the leader's disk is full, or hangs.
     full: bool,
     stable_for: Duration,
 }
@@ -100,9 +100,10 @@ impl LeaderPlacement {
                 placement = Placement::default();
                 continue;
             }
-            let drained = store.machine().course.drained.clone();
+            // Even a drained datacenter is a better place than a disk that hangs: see `super::hung_disk`.
+            let drained = if store.hangs() { BTreeSet::new() } else { store.machine().course.drained.clone() };
             let (here, preferred) = (&group.options.datacenter, group.options.preferred.as_ref());
-            let (full, stable_for) = (store.is_full(), group.options.stable_for);
+            let (full, stable_for) = (store.is_full() || store.hangs(), group.options.stable_for);
             let rules = Rules { here, preferred, drained: &drained, full, stable_for };
             if let Some(to) = placement.choose(group.env.now(), &rules, &self.others()) {
                 match self.transfers.transfer(to).await {
@@ -133,10 +134,10 @@ impl LeaderPlacement {
     }
 }
 
-/// Whether this node does not stand for election, because its datacenter is drained.
+/// Whether this node does not stand for election, because its datacenter is drained or its disk hangs.
 pub(in crate::log) fn abstains(group: &Group, store: &LogStore, leadership: &Leadership) -> bool {
-    store.machine().course.drained.contains(&group.options.datacenter)
-        && leadership.silence() < group.options.election_max * ABSTAIN_LEASES
+    let is_drained = store.machine().course.drained.contains(&group.options.datacenter);
+    store.hangs() || is_drained && leadership.silence() < group.options.election_max * ABSTAIN_LEASES
 }
 
 #[cfg(test)]

@@ -21,6 +21,8 @@ pub(in crate::log) struct Leadership {
     /// Since when this node leads.
     since: Mutex<Option<Instant>>,
     stepped_down: AtomicBool,
+    /// Whether openraft waits for a disk that hangs.
+    stuck: AtomicBool,
 }
 
 impl Leadership {
@@ -28,7 +30,15 @@ impl Leadership {
     pub fn new(env: Env, pause_max: Duration) -> Self {
         let (started, heard) = (env.now(), watch::Sender::new(None));
         let pauses = Mutex::new(Pauses::new(started, pause_max));
-        Self { env, started, heard, pauses, since: Mutex::default(), stepped_down: AtomicBool::new(false) }
+        Self {
+            env,
+            started,
+            heard,
+            pauses,
+            since: Mutex::default(),
+            stepped_down: AtomicBool::new(false),
+            stuck: AtomicBool::new(false),
+        }
     }
 
     /// A message has just arrived from the leader of this vote.
@@ -77,9 +87,13 @@ impl Leadership {
         self.since.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// While a leader has stepped down it sends no heartbeats: see [`super::step_down`].
+    /// While a leader has stepped down it sends no heartbeats: see [`super::step_down`] and [`super::hung_disk`].
     pub fn has_stepped_down(&self) -> bool {
-        self.stepped_down.load(Ordering::Relaxed)
+        self.stepped_down.load(Ordering::Relaxed) || self.stuck.load(Ordering::Relaxed)
+    }
+
+    pub fn set_stuck(&self, stuck: bool) {
+        self.stuck.store(stuck, Ordering::Relaxed);
     }
 
     pub fn set_stepped_down(&self, stepped_down: bool) {

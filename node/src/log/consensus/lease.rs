@@ -1,13 +1,13 @@
 //! Read leases: the leader answers linearizable reads without asking the others. Off by default (`[log] read_lease`).
 //!
-//! The leader asks all voters for a promise, again and again: not to elect another leader for the length of a lease. Once a majority
-//! has promised, no other leader can have been elected until a lease after the leader *asked*. Up to then, the last entry of its log is
-//! the newest that any node can have acknowledged.
+//! The leader asks all voters for a promise, again and again: not to elect another leader for a time that the promise states, since each
+//! node has timers of its own. The leader counts that time from when it *asked*. While the promises of a majority last, no other leader can
+//! have been elected, so the last entry of its log is the newest that any node can have acknowledged.
 //!
 //! - A voter elects by openraft's own rules only after a longer time without a leader. What bypasses them is [`super::succession`],
 //!   which asks here first ([`Promises::end`]).
 //! - A leader that hands over uses its lease no more, so voters may elect its successor at once.
-//! - A voter that restarts has forgotten its promise, and elects nobody before it must have ended ([`Promises::forgotten`]).
+//! - A voter that restarts has forgotten its promise, and joins Raft only when that must have ended ([`Promises::after_earlier_ones`]).
 //!
 //! This depends on clocks: those of two voters may differ in speed by [`DRIFT`] at most, and none may stand still, as in a virtual
 //! machine that is suspended. No other part of the log depends on clocks. The leader compares the speeds, and ignores the promises of
@@ -16,7 +16,11 @@
 use super::group::Group;
 use super::leadership::Leadership;
 use super::network::{HeartbeatBody, Network};
+use super::options::LogOptions;
 use super::transfer::Transfers;
+use crate::disk::Disk;
+use crate::log::storage::error::StoreError;
+use crate::log::storage::promise_file;
 use crate::log::storage::store::LogStore;
 use crate::log::types::{LogNode, Vote};
 use beam_wire::codec;
@@ -33,21 +37,23 @@ use tokio::time::Instant;
 const DRIFT: u32 = 100;
 /// Clocks are compared over this time: a round trip more or less is then less than a hundredth.
 const COMPARE_OVER: Duration = Duration::from_secs(60);
+/// Earlier versions have not recorded their promises. These lasted no longer with an election timeout of up to 4 s.
+const UNRECORDED: Duration = Duration::from_secs(2);
 
-/// A voter's answer to [`HeartbeatBody::Lease`].
+/// A voter's answer to [`HeartbeatBody::Promise`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promise {
     /// Its clock: the time since it started.
     pub clock: Duration,
+    /// For how long it elects no other leader.
+    pub lasts: Duration,
 }
 
 /// The promises of this node to leaders.
 pub(in crate::log) struct Promises {
     env: Env,
     started: Instant,
-    /// Whether an earlier process may have promised something.
-    restarted: bool,
-    lease: Duration,
+    lasts: Duration,
     given: Mutex<Given>,
 }
 
@@ -59,16 +65,43 @@ struct Given {
 }
 
 impl Promises {
-    pub fn new(env: Env, restarted: bool, lease: Duration) -> Self {
+    /// Waits until the promises of the previous process have ended, which had other timers perhaps, and records how long those of this
+    /// one last. The previous process had ended at `started`.
+    pub async fn after_earlier_ones(
+        env: &Env,
+        disk: &Arc<dyn Disk>,
+        options: &LogOptions,
+        started: Instant,
+        has_voted: bool,
+    ) -> Result<Self, StoreError> {
+        let files = disk.clone();
+        let recorded = env.blocking(move || promise_file::read(&*files)).await?;
+        if has_voted {
+            let unrecorded = if options.read_lease { options.lease().max(UNRECORDED) } else { options.lease() };
+            env.sleep_until(started + recorded.unwrap_or(unrecorded)).await;
+        }
+        let mut lasts = if options.read_lease { options.lease() } else { Duration::ZERO };
+        if recorded != Some(lasts) {
+            let files = disk.clone();
+            match env.blocking(move || promise_file::write(&*files, lasts)).await {
+                Ok(()) => disk.settled().await?,
+                Err(e) if e.is_disk_full() => lasts = lasts.min(recorded.unwrap_or_default()),
+                Err(e) => return Err(e),
+            }
+        }
+        Ok(Self::new(env.clone(), lasts))
+    }
+
+    fn new(env: Env, lasts: Duration) -> Self {
         let started = env.now();
-        Self { env, started, restarted, lease, given: Mutex::default() }
+        Self { env, started, lasts, given: Mutex::default() }
     }
 
     fn given(&self) -> MutexGuard<'_, Given> {
         self.given.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Promises the leader of this vote, which openraft still follows, to elect no other for the length of a lease.
+    /// Promises the leader of this vote, which openraft still follows, to elect no other for a time.
     pub fn give(&self, vote: Vote) -> Option<Promise> {
         let now = self.env.now();
         let mut given = self.given();
@@ -76,26 +109,19 @@ impl Promises {
             return None;
         }
         given.last = Some((vote, now));
-        Some(Promise { clock: now.duration_since(self.started) })
+        Some(Promise { clock: now.duration_since(self.started), lasts: self.lasts })
     }
 
     /// From now on, this node may elect another leader than that of `vote`. If it has promised otherwise: for how long.
     pub fn end(&self, vote: Vote) -> Result<(), Duration> {
         let mut given = self.given();
-        let until = given.last.filter(|(to, _)| *to == vote).map(|(_, at)| at + self.lease);
+        let until = given.last.filter(|(to, _)| *to == vote).map(|(_, at)| at + self.lasts);
         match until.map(|until| until.saturating_duration_since(self.env.now())) {
             Some(left) if !left.is_zero() => Err(left),
             _ => {
                 given.left = Some(vote);
                 Ok(())
             }
-        }
-    }
-
-    /// Waits until the promises of an earlier process have ended. It may have had leases, even if this one has none.
-    pub async fn forgotten(&self) {
-        if self.restarted {
-            self.env.sleep_until(self.started + self.lease).await;
         }
     }
 }
@@ -114,8 +140,8 @@ pub(in crate::log) struct Lease {
 #[derive(Default)]
 pub(in crate::log) struct Received {
     to: Option<Vote>,
-    /// By Raft id, when the leader asked for the newest promise.
-    asked: BTreeMap<u64, Instant>,
+    /// By Raft id, until when the leader trusts the newest promise.
+    until: BTreeMap<u64, Instant>,
     clocks: BTreeMap<u64, Clock>,
 }
 
@@ -156,19 +182,18 @@ impl Lease {
             return None;
         }
         let me = self.group.id();
-        let asked =
-            self.store.with_voters(last, |_, voters| oldest(me, &received.asked, self.group.env.now(), voters))?;
-        let lease = self.group.options.lease();
         // Read after the end of the log.
-        (self.group.env.now() < asked + lease - lease / DRIFT).then_some(last.index)
+        let now = self.group.env.now();
+        let has_promised = |id: &u64| *id == me || received.until.get(id).is_some_and(|until| now < *until);
+        self.store.with_voters(last, |_, voters| is_majority(voters, has_promised).then_some(last.index))
     }
 
     async fn ask(&self, vote: Vote, id: u64, voter: &LogNode) -> Result<(), CallError> {
-        let body = RaftBytes(codec::encode(&HeartbeatBody::Lease { vote }).into());
+        let body = RaftBytes(codec::encode(&HeartbeatBody::Promise { vote }).into());
         let message = RaftHeartbeat { envelope: self.network.envelope(&voter.node, id), body };
         let asked = self.group.env.now();
         let answer = self.network.ask(&voter.node, &message, self.group.options.election_max).await?;
-        let Promise { clock } = codec::decode(&answer.0)?;
+        let Promise { clock, lasts } = codec::decode(&answer.0)?;
         let now = self.group.env.now();
         let mut received = self.received();
         if received.to != Some(vote) {
@@ -184,22 +209,17 @@ impl Lease {
             }
         }
         if !theirs.differs {
-            let newest = received.asked.entry(id).or_insert(asked);
-            *newest = asked.max(*newest);
+            let until = asked + (lasts - lasts / DRIFT);
+            let newest = received.until.entry(id).or_insert(until);
+            *newest = until.max(*newest);
         }
         Ok(())
     }
 }
 
-/// When the leader asked for the oldest of the promises of a majority, in each set of voters.
-fn oldest(me: u64, asked: &BTreeMap<u64, Instant>, now: Instant, voters: &[BTreeSet<u64>]) -> Option<Instant> {
-    let of = |id: &u64| if *id == me { Some(now) } else { asked.get(id).copied() };
-    let sets = voters.iter().map(|set| {
-        let mut times: Vec<Option<Instant>> = set.iter().map(of).collect();
-        times.sort_unstable_by(|a, b| b.cmp(a));
-        times.get(set.len() / 2).copied().flatten()
-    });
-    sets.min().flatten()
+/// Whether a majority of each set of voters has promised.
+fn is_majority(voters: &[BTreeSet<u64>], has_promised: impl Fn(&u64) -> bool) -> bool {
+    !voters.is_empty() && voters.iter().all(|set| set.iter().filter(|id| has_promised(id)).count() > set.len() / 2)
 }
 
 /// Renews the lease whenever this node leads.
@@ -232,6 +252,7 @@ pub(in crate::log) async fn run(lease: Arc<Lease>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::sim::{SimDisk, SimDiskOptions};
     use beam_wire::env::sim::SimWorld;
 
     fn ms(ms: u64) -> Duration {
@@ -246,8 +267,8 @@ mod tests {
     fn a_promise_is_kept() {
         SimWorld::run(1, |world| async move {
             let env = world.env("log");
-            let promises = Promises::new(env.clone(), false, ms(100));
-            assert!(promises.give(vote(1)).is_some());
+            let promises = Promises::new(env.clone(), ms(100));
+            assert_eq!(promises.give(vote(1)).unwrap().lasts, ms(100));
             env.sleep(ms(40)).await;
             assert_eq!(promises.end(vote(1)), Err(ms(60)));
             assert!(promises.give(vote(1)).is_some(), "it is given again");
@@ -259,29 +280,34 @@ mod tests {
     }
 
     #[test]
-    fn a_restarted_voter_waits() {
+    fn a_restarted_voter_waits_for_the_promises_of_the_previous_process() {
         SimWorld::run(2, |world| async move {
             let env = world.env("log");
-            let began = env.now();
-            Promises::new(env.clone(), false, ms(100)).forgotten().await;
-            assert_eq!(env.now(), began);
-            Promises::new(env.clone(), true, ms(100)).forgotten().await;
-            assert_eq!(env.now(), began + ms(100));
+            let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(&env, SimDiskOptions::default()));
+            let name: beam_wire::Name = "a".parse().unwrap();
+            let defaults = LogOptions::new(name.clone(), name.clone(), name, Vec::new());
+            // One start after the other: whether it has leases, its election timeout, and how long it waits.
+            for (read_lease, timeout, waits) in
+                [(true, 9000, 4500), (true, 300, 4500), (false, 900, 150), (true, 900, 0)]
+            {
+                let (options, began) =
+                    (LogOptions { read_lease, election_max: ms(timeout), ..defaults.clone() }, env.now());
+                Promises::after_earlier_ones(&env, &disk, &options, began, true).await.unwrap();
+                assert_eq!(env.now() - began, ms(waits));
+            }
         });
     }
 
     #[test]
     fn a_lease_needs_a_majority_of_each_set() {
-        SimWorld::run(3, |world| async move {
-            let now = world.env("log").now();
-            let asked = [(2, now - ms(10)), (3, now - ms(50)), (4, now - ms(70))].into();
-            let set = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
-            assert_eq!(oldest(1, &asked, now, &[set(&[1, 2, 3])]), Some(now - ms(10)));
-            assert_eq!(oldest(1, &asked, now, &[set(&[1, 2, 3, 4, 5])]), Some(now - ms(50)));
-            assert_eq!(oldest(1, &asked, now, &[set(&[1, 2, 3]), set(&[1, 4, 5])]), Some(now - ms(70)));
-            assert_eq!(oldest(1, &asked, now, &[set(&[1, 2, 3]), set(&[1, 5, 6])]), None);
-            assert_eq!(oldest(1, &asked, now, &[]), None);
-        });
+        let set = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
+        let has_promised = |id: &u64| [1, 2, 4].contains(id);
+        assert!(is_majority(&[set(&[1, 2, 3])], has_promised));
+        assert!(is_majority(&[set(&[1, 2, 3, 4, 5])], has_promised));
+        assert!(is_majority(&[set(&[1, 2, 3]), set(&[1, 4, 5])], has_promised));
+        assert!(!is_majority(&[set(&[1, 2, 3]), set(&[1, 5, 6])], has_promised));
+        assert!(!is_majority(&[set(&[1, 2, 3, 5])], has_promised));
+        assert!(!is_majority(&[], has_promised));
     }
 
     #[test]

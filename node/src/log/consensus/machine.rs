@@ -4,12 +4,14 @@
 //! All of it is derived from the log, and becomes durable lazily: after a restart, the entries since then are applied
 //! again.
 
+use super::first_copies::FirstCopies;
 use crate::log::storage::machine_state::MachineState;
 use crate::log::storage::store::LogStore;
 use crate::log::types::{
     Entry, EpochStart, LogCommand, LogId, LogTypes, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Watch,
     WatchSender,
 };
+use beam_wire::ids::LogIndex;
 use futures::{Stream, StreamExt};
 use openraft::async_runtime::WatchSender as _;
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -29,6 +31,7 @@ pub struct Machine {
     store: LogStore,
     on_apply: OnApply,
     state: MachineState,
+    first_copies: FirstCopies,
     truncated: WatchSender<Option<LogId>>,
     built: Built,
 }
@@ -40,7 +43,7 @@ impl Machine {
     pub fn new(store: LogStore, on_apply: OnApply) -> Self {
         let state = MachineState::clone(&store.machine());
         let (truncated, _) = LogTypes::watch_channel(state.truncated);
-        Self { store, on_apply, state, truncated, built: Built::default() }
+        Self { store, on_apply, state, first_copies: FirstCopies::default(), truncated, built: Built::default() }
     }
 
     /// The newest entry that a committed truncation removes, whether or not it is purged already. The owner of the
@@ -77,6 +80,14 @@ impl Machine {
         self.state.applied = Some(entry.log_id);
         (self.on_apply)(entry);
         Ok(())
+    }
+
+    fn first_copy(&mut self, entry: &Entry) -> LogIndex {
+        let index = LogIndex(entry.log_id.index);
+        match &entry.payload {
+            EntryPayload::Normal(LogCommand::Data { origin, .. }) => self.first_copies.note(origin, index),
+            _ => index,
+        }
     }
 
     async fn truncate(&mut self, last: u64) -> io::Result<()> {
@@ -126,11 +137,12 @@ impl RaftStateMachine<LogTypes> for Machine {
             for item in chunk {
                 let (entry, reply) = item?;
                 self.apply_one(&entry).await?;
-                replies.extend(reply);
+                let first_copy = self.first_copy(&entry);
+                replies.extend(reply.map(|reply| (reply, first_copy)));
             }
             self.store.set_machine(Arc::new(self.state.clone()))?;
             self.publish();
-            replies.into_iter().for_each(|reply| reply.send(()));
+            replies.into_iter().for_each(|(reply, first_copy)| reply.send(first_copy));
         }
         Ok(())
     }

@@ -75,8 +75,10 @@ pub enum HeartbeatBody {
     Position,
     /// The sender no longer hears the leader. The answer is empty.
     Missed(Missed),
-    /// The leader of this vote asks for a [`super::lease::Promise`], which is the answer.
+    /// Retired, and refused: a leader of an earlier version would trust the promise for as long as its own timers say.
     Lease { vote: Vote },
+    /// The leader of this vote asks for a [`super::lease::Promise`], which is the answer.
+    Promise { vote: Vote },
 }
 
 /// The body of a [`RaftSnapshot`].

@@ -9,6 +9,7 @@ use super::network::{HeartbeatBody, Network, SnapshotBody, VoteBody};
 use super::read_index::position;
 use super::succession::Succession;
 use super::transfer::Transfers;
+use crate::log::storage::read_budget::{entry_bytes, is_data};
 use crate::log::storage::store::LogStore;
 use crate::log::types::{LogTypes, Vote};
 use beam_wire::codec;
@@ -58,7 +59,6 @@ impl Receive {
     pub async fn vote(&self, mut call: Handle<RaftVote>) -> Result<(), CallError> {
         self.admit(&call.request.envelope, &call.peer).await?;
         let request = codec::decode(&call.request.body.0)?;
-        self.promises.forgotten().await;
         if let (VoteBody::Succession(_), Some(vote)) = (&request, self.store.vote())
             && let Err(left) = self.promises.end(vote)
         {
@@ -112,6 +112,10 @@ impl Receive {
         match codec::decode(&call.request.body.0)? {
             HeartbeatBody::Ask(request) => {
                 self.leadership.heard_leader(&request.vote);
+                // In an idle log, the leader would take this node for healthy, and might hand over to it.
+                if self.store.hangs() {
+                    return Err(CallError::elsewhere(Code::Storage, "the disk of this log node hangs"));
+                }
                 let answer = self.group.raft.append_entries(request).await.map_err(stopped)?;
                 call.reply(&encode(&answer)).await
             }
@@ -128,7 +132,10 @@ impl Receive {
                 Some(position) => call.reply(&encode(&position)).await,
                 None => Err(CallError::elsewhere(Code::Unavailable, "this log node has never voted")),
             },
-            HeartbeatBody::Lease { vote } => {
+            HeartbeatBody::Lease { .. } => {
+                Err(CallError::elsewhere(Code::Unavailable, "a leader of an earlier version gets no read lease"))
+            }
+            HeartbeatBody::Promise { vote } => {
                 if !self.group.options.read_lease {
                     return Err(CallError::elsewhere(Code::Unavailable, "this log node has no read leases"));
                 }
@@ -208,7 +215,8 @@ impl Requests {
                 let request: AppendEntriesRequest<LogTypes> = request;
                 self.leadership.heard_leader(&request.vote);
                 // openraft would wait itself, and then neither vote nor truncate.
-                self.store.wait_for_room().await;
+                let data_bytes = request.entries.iter().filter(|entry| is_data(entry)).map(entry_bytes).sum();
+                self.store.wait_for_room(data_bytes).await;
                 Some(request)
             }
             Err(e) => self.fail(e.into()),

@@ -9,6 +9,7 @@ use crate::log::storage::files::metadata::Metadata;
 use crate::log::storage::files::open::{OpenedLog, has_log, open};
 use crate::log::storage::machine_state::MachineState;
 use crate::log::storage::options::StoreOptions;
+use crate::log::storage::reserve_file::RESERVE;
 use crate::log::types::{LogId, LogNode};
 use beam_wire::ids::{Epoch, LogIndex};
 use beam_wire::message::log::LogEnd;
@@ -124,7 +125,8 @@ fn archive(disk: Arc<dyn Disk>, options: &StoreOptions, order: &ArchiveLog) -> R
             return Ok(Outcome::Ignored(WhyIgnored::Changed { planned: order.seen.clone(), found }));
         }
     }
-    let stays = |name: &&String| *name == pending_order::PENDING || name.starts_with(ARCHIVE_PREFIX);
+    let stays =
+        |name: &&String| *name == pending_order::PENDING || *name == RESERVE || name.starts_with(ARCHIVE_PREFIX);
     for name in disk.list()?.iter().filter(|name| !stays(name)) {
         disk.rename(name, &format!("{prefix}{name}"))?;
     }

@@ -4,7 +4,7 @@ use crate::disk::DiskSpace;
 use beam_wire::ids::Name;
 use std::io;
 
-/// Why a log does not open, or can no longer be used. The node must stop.
+/// Why a log does not open, or can no longer be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     #[error(transparent)]
@@ -53,6 +53,17 @@ impl StoreError {
             _ => io::ErrorKind::Other,
         };
         io::Error::new(kind, self.to_string())
+    }
+
+    /// Whether the disk is full or has failed, and not the node's setup or the contents of its files.
+    pub(in crate::log) fn is_disk_failure(&self) -> bool {
+        match self {
+            Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => {
+                !matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ResourceBusy)
+            }
+            Self::Database { source: redb::Error::PreviousIo, .. } => true,
+            _ => false,
+        }
     }
 
     /// Whether the disk is full, and nothing else is wrong.

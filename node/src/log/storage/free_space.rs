@@ -1,7 +1,8 @@
 //! What a log node does about the free space of its disk: a decision from numbers alone.
 //!
 //! Below the reserve, clients' proposals are refused, but replicated entries are still written, so that a truncation
-//! of the log can still be committed and free space. Below a quarter of the reserve, the writer waits. To avoid
+//! of the log can still be committed and free space. Below a quarter of the reserve, clients' entries wait,
+//! unless an [urgent change](super::files::change::Change::is_urgent) follows them. To avoid
 //! flapping, each state ends only with 1/8 of the reserve more space than it began with.
 
 use crate::disk::DiskSpace;
@@ -14,7 +15,7 @@ pub enum SpaceStatus {
     Sufficient,
     /// Replicated entries, but no proposals of clients.
     Low,
-    /// Only what frees space.
+    /// Only what elects a leader or frees space.
     Exhausted,
 }
 

@@ -23,6 +23,17 @@ impl MachineState {
         self.memberships.iter().rev().find(in_force).cloned().unwrap_or_default()
     }
 
+    /// The state that a snapshot of an earlier entry would have. None if the membership there is forgotten.
+    pub fn rewound(&self, to: LogId) -> Option<MachineState> {
+        let is_known = self.memberships.first().is_none_or(|oldest| *oldest.log_id() <= Some(to));
+        is_known.then(|| MachineState {
+            applied: Some(to),
+            truncated: Some(to),
+            memberships: vec![self.membership_at(Some(to))],
+            course: self.course.clone(),
+        })
+    }
+
     /// The newest membership.
     pub fn membership(&self) -> StoredMembership {
         self.memberships.last().cloned().unwrap_or_default()

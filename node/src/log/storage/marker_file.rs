@@ -10,6 +10,7 @@
 //! The checksum is the first 8 bytes of BLAKE3 of the value.
 
 use super::error::StoreError;
+use super::reserve_file::drawing_on_reserve;
 use crate::disk::Disk;
 use beam_wire::codec;
 use redb::StorageBackend;
@@ -57,9 +58,13 @@ impl MarkerFile {
     pub fn write<T: Serialize>(&self, disk: &dyn Disk, value: &T) -> Result<(), StoreError> {
         let value = codec::encode(value);
         let bytes = [&[self.format][..], &checksum(&value), &value].concat();
+        drawing_on_reserve(disk, || self.replace(disk, &bytes))
+    }
+
+    fn replace(&self, disk: &dyn Disk, bytes: &[u8]) -> Result<(), StoreError> {
         let file = disk.create(self.temporary_name)?;
         file.set_len(bytes.len() as u64)?;
-        file.write(0, &bytes)?;
+        file.write(0, bytes)?;
         file.sync_data()?;
         file.close()?;
         disk.rename(self.temporary_name, self.name)?;

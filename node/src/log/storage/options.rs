@@ -15,8 +15,8 @@ pub struct StoreOptions {
     /// The size of the cache of the newest entries (default: 32 MiB). It holds seconds of a busy log, so that
     /// replication and views that are up to date read nothing from disk.
     pub cache_bytes: usize,
-    /// Disk space to keep free (default: 512 MiB), but at most 5 % of the disk. Truncating the log needs some of it. A
-    /// busy log fills it in seconds, which is enough to transfer leadership to another node.
+    /// Disk space to keep free (default: 512 MiB), but at most 5 % of the disk. A busy log fills it in seconds, which
+    /// is enough to transfer leadership to another node. It also limits the [reserve file](super::reserve_file).
     pub reserve_bytes: u64,
 }
 

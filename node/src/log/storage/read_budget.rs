@@ -59,3 +59,8 @@ pub fn entry_bytes(entry: &Entry) -> usize {
         _ => FIXED,
     }
 }
+
+/// Whether a client has proposed an entry. The others are Raft's own, or commands of the log.
+pub fn is_data(entry: &Entry) -> bool {
+    matches!(entry.payload, EntryPayload::Normal(LogCommand::Data { .. }))
+}

@@ -24,13 +24,15 @@ use beam_wire::env::Env;
 use beam_wire::ids::{Epoch, LogIndex, Name, Origin};
 use entry_cache::EntryCache;
 use memberships::Memberships;
+use openraft::storage::RaftLogStorage;
 use segment_reader::SegmentReader;
 use shared::{Shared, State};
 use std::collections::BTreeSet;
 use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use writer::{Report, Request};
 
 /// The bytes of entries that may wait for the disk. Further appends wait: the disk is then seconds behind, and
@@ -40,6 +42,10 @@ const UNFLUSHED_BYTES_MAX: usize = 64 << 20;
 /// The delay before a read is repeated while the writer reopens a file after a full disk.
 const RETRY_READ_AFTER: Duration = Duration::from_millis(50);
 
+/// A disk hangs if one write takes this long. A healthy one writes the largest group of entries in a tenth of it, and a
+/// leader has another second to hand over.
+const HANGS_AFTER: Duration = Duration::from_secs(1);
+
 /// The positions of a log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StoreState {
@@ -47,7 +53,7 @@ pub struct StoreState {
     pub first: u64,
     /// The newest entry, flushed or not; if there is none, the last removed one.
     pub last: Option<LogId>,
-    /// The newest entry known to be committed.
+    /// The newest entry up to which all entries of this log are known to be committed ones. It may be removed already.
     pub committed: Option<LogId>,
     /// The newest removed entry.
     pub purged: Option<LogId>,
@@ -95,6 +101,10 @@ impl LogStore {
             flushed: last.map(|id| id.index),
             bytes: queue.bytes()?,
             space: queue.space(),
+            reserve_bytes: queue.reserve_file_bytes(),
+            admitted_bytes: 0,
+            busy_since: None,
+            failure: None,
             truncated_elsewhere: None,
             generation: 0,
             ended: None,
@@ -103,13 +113,20 @@ impl LogStore {
             env: env.clone(),
             raft_id: metadata.raft_id,
             cluster: metadata.cluster,
+            committed: watch::Sender::new(state.newest_committed()),
+            awaited: AtomicUsize::new(0),
             state: Mutex::new(state),
             unflushed: Arc::new(Semaphore::new(UNFLUSHED_BYTES_MAX)),
             segments: SegmentReader::default(),
         });
         let (requests, received) = mpsc::unbounded_channel();
         env.tasks().own("log.writer", writer::write(env.clone(), queue, received, shared.clone())).detach();
-        Ok(Self { shared, requests })
+        let mut store = Self { shared, requests };
+        // A crash has interrupted the installation of a snapshot. The old entries may never have been committed.
+        if let Some(snapshot) = store.machine().applied.filter(|id| last.is_none_or(|last| last.index < id.index)) {
+            store.purge(snapshot).await?;
+        }
+        Ok(store)
     }
 
     /// The node's id in Raft. It is drawn at random when the directory is empty, so a node that lost its data gets a
@@ -147,11 +164,19 @@ impl LogStore {
         StoreState {
             first: state.first(),
             last: state.last,
-            committed: state.committed,
+            committed: state.newest_committed(),
             purged: state.purged,
             flushed: state.flushed,
             bytes: state.bytes,
         }
+    }
+
+    /// Follows [`StoreState::committed`]. For a single waiter: tokio wakes several in random order.
+    ///
+    /// openraft's own commit progress is no substitute. It says what openraft has decided, while this log may still hold
+    /// other entries at these indexes.
+    pub(in crate::log) fn watch_committed(&self) -> watch::Receiver<Option<LogId>> {
+        self.shared.committed.subscribe()
     }
 
     /// Whether the disk is too full to accept proposals of clients.
@@ -164,13 +189,54 @@ impl LogStore {
         self.shared.state().space.0 == SpaceStatus::Exhausted
     }
 
-    /// Waits until entries of a leader can be accepted: the disk has space, and writes those that came before.
-    pub async fn wait_for_room(&self) {
-        while self.waits_for_space() && !self.has_ended() {
+    /// Waits until a request of a leader with this many bytes of clients' entries can be accepted.
+    pub async fn wait_for_room(&self, data_bytes: usize) {
+        while !self.admit(data_bytes as u64) && !self.has_ended() {
             self.shared.env.sleep(RETRY_READ_AFTER).await;
         }
-        // The semaphore is never closed.
+        // The semaphore is closed only when the writer has ended.
         drop(self.shared.unflushed.acquire().await);
+    }
+
+    /// A full disk still accepts a few entries, since a truncation may follow them. They must be written before that, and
+    /// before the next vote. So they may take half of the space that is left: the files need more than the entries.
+    fn admit(&self, data_bytes: u64) -> bool {
+        let mut state = self.shared.state();
+        let (status, space) = state.space;
+        if status != SpaceStatus::Exhausted || data_bytes == 0 {
+            return true;
+        }
+        let fits = state.admitted_bytes + data_bytes <= (space.free_bytes + state.reserve_bytes) / 2;
+        if fits {
+            state.admitted_bytes += data_bytes;
+        }
+        fits
+    }
+
+    /// Whether so many entries wait for the disk that a leader must propose no more.
+    pub fn is_behind(&self) -> bool {
+        self.shared.unflushed.available_permits() == 0
+    }
+
+    /// For how long the current write has been waiting for the disk.
+    pub fn busy_for(&self) -> Duration {
+        let since = self.shared.state().busy_since;
+        since.map_or(Duration::ZERO, |since| self.shared.env.now().duration_since(since))
+    }
+
+    /// Whether a write has been waiting for the disk for a second or longer.
+    pub fn hangs(&self) -> bool {
+        self.busy_for() >= HANGS_AFTER
+    }
+
+    /// Whether openraft waits for a change to become durable. It does nothing else meanwhile.
+    pub fn is_awaited(&self) -> bool {
+        self.shared.awaited.load(Ordering::Relaxed) > 0
+    }
+
+    /// The newest failure of the disk, or the damage that was found.
+    pub fn failure(&self) -> Option<String> {
+        self.shared.state().failure.clone()
     }
 
     /// The newest entry that no other log node holds any more, nor any before it. This one may remove them, too.
@@ -270,6 +336,7 @@ impl LogStore {
                     _ if self.shared.state().generation != generation => continue 'again,
                     Err(e) => {
                         let error = e.to_io();
+                        self.shared.state().failure = Some(e.to_string());
                         if let StoreError::Corrupt { file, why } = e {
                             self.report_damage(file, why);
                         }
@@ -313,7 +380,7 @@ impl LogStore {
         self.shared.state().segments.len()
     }
 
-    /// Ends the writer, and with it the node: other parts of the disk may be damaged, too.
+    /// Ends the writer, and with it the log role: other parts of the disk may be damaged, too.
     fn report_damage(&self, file: String, why: String) {
         let state = self.shared.state();
         // If this fails, the writer is ending already.
@@ -332,6 +399,7 @@ impl LogStore {
             let change = change(&mut state);
             self.send(&state, Request::new(change, Report::Reply(reply)))?;
         }
+        let _awaited = Awaited::new(&self.shared.awaited);
         match replied.await {
             Ok(result) => result,
             Err(_) => Err(self.shared.state().ended_error()),
@@ -344,5 +412,21 @@ impl LogStore {
             None => self.requests.send(request).map_err(|_| state.ended_error()),
             Some(_) => Err(state.ended_error()),
         }
+    }
+}
+
+/// Counts one change as awaited, until it is dropped.
+struct Awaited<'a>(&'a AtomicUsize);
+
+impl<'a> Awaited<'a> {
+    fn new(count: &'a AtomicUsize) -> Self {
+        count.fetch_add(1, Ordering::Relaxed);
+        Self(count)
+    }
+}
+
+impl Drop for Awaited<'_> {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }

@@ -103,7 +103,8 @@ fn a_log_closes_while_its_disk_is_full() {
 #[test]
 fn pending_writes_are_limited() {
     run_paused(async {
-        let has_room = async |store: &LogStore| Env::current().timeout(MOMENT, store.wait_for_room()).await.is_ok();
+        let has_room =
+            async |store: &LogStore| Env::current().timeout(MOMENT, store.wait_for_room(1 << 20)).await.is_ok();
         let disk = disk();
         let mut store = with_reserve(&disk, 64 << 10).await;
         append(&mut store, [data(1, 0)]).await.unwrap();
@@ -125,6 +126,7 @@ fn pending_writes_are_limited() {
             assert!(next < 100, "appends are not limited");
         }
         assert!(next > 32, "only {next} were accepted");
+        assert!(store.is_behind() && store.hangs(), "a leader would propose no more");
     });
 }
 

@@ -3,11 +3,13 @@
 mod crash;
 mod damage;
 mod full_disk;
+mod journal;
 mod machine;
 mod members;
 mod model;
 mod rebuild;
 mod search;
+mod snapshot;
 mod startup;
 mod store;
 mod suite;

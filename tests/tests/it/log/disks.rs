@@ -1,9 +1,10 @@
 //! Disks that fill up, fail, or rot.
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, name};
 use super::{disk, ms, wan};
 use beam_node::disk::sim::Loss;
 use beam_node::log::recovery::rebuild::rebuild;
+use beam_node::remote::log::RemoteLog;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::error::Retry;
 use beam_wire::{Code, LogIndex};
@@ -29,6 +30,13 @@ fn fill_disk(cluster: &Cluster, host: &str, bytes: u64) {
 
 fn free_disk(cluster: &Cluster, host: &str) {
     cluster.machines[host].disk.set_capacity(None);
+}
+
+/// Why a node's log role is out of service.
+async fn outage(cluster: &Cluster, client: &RemoteLog, host: &str) -> String {
+    let warning = client.status(&name(host), cluster.deadline_in(5)).await.unwrap().warnings.remove(0);
+    assert!(warning.starts_with("the log role is out of service"), "{warning}");
+    warning
 }
 
 fn bodies(name: &str, count: usize) -> Vec<Bytes> {
@@ -274,19 +282,15 @@ fn readers_avoid_a_log_node_with_a_full_disk_until_it_has_caught_up() {
 }
 
 #[test]
-fn a_failed_fsync_stops_the_node_and_names_the_file() {
+fn a_failed_fsync_takes_the_role_out_and_names_the_file() {
     story(64, async |mut cluster| {
         let client = cluster.client("or");
         client.append(bodies("before", 10), cluster.deadline_in(10)).await.unwrap();
         let leader = cluster.wait_for_leader().await;
         cluster.machines[&leader].disk.fail_syncs(true);
-        let ending = cluster.world.env(&leader);
-        let appending = client.append(bodies("during", 20), cluster.deadline_in(20));
-        let (ended, versions) = futures::join!(ending.tasks().ended(), appending);
-        assert_eq!(ended.name, "log.writer");
-        assert!(ended.why.contains("journal: "), "{}", ended.why);
-        assert!(ended.why.contains("sync failed"), "{}", ended.why);
-        // The node stops as it was asked to.
+        let versions = client.append(bodies("during", 20), cluster.deadline_in(20)).await;
+        let why = outage(&cluster, &client, &leader).await;
+        assert!(why.contains("journal: ") && why.contains("sync failed"), "{why}");
         cluster.kill(&leader, Loss::Unsynced);
         let last = versions.unwrap()[19].index;
         cluster.wait(|c| c.leader().filter(|now| *now != leader)).await;
@@ -305,7 +309,7 @@ fn a_failed_fsync_stops_the_node_and_names_the_file() {
 /// A reader finds a corrupt segment, and the node stops. After one command on its host it becomes a voter again, with the same entries and
 /// a new Raft id, because its votes were lost with its data.
 #[test]
-fn a_node_with_a_corrupt_log_stops_and_is_rebuilt_from_its_peers() {
+fn a_node_with_a_corrupt_log_goes_out_of_service_and_is_rebuilt_from_its_peers() {
     SimWorld::run(65, |world| async move {
         let mut cluster = Cluster::new(&world, disk(), wan());
         cluster.options.store.segment_bytes = 512 << 10;
@@ -329,14 +333,11 @@ fn a_node_with_a_corrupt_log_stops_and_is_rebuilt_from_its_peers() {
         let beside = cluster.client("ie");
         // Time to discover the log nodes.
         cluster.env.sleep(ms(2000)).await;
-        let ending = cluster.world.env("log-ie");
-        let ending = ending.tasks();
-        let (ended, all) = futures::join!(cluster.env.timeout(ms(20_000), ending.ended()), async {
-            cluster.env.timeout(ms(20_000), cluster.read_all(&beside, last.next())).await
-        });
-        let (ended, all) = (ended.expect("the node stops"), all.expect("other nodes serve it"));
+        let all = cluster.env.timeout(ms(20_000), cluster.read_all(&beside, last.next())).await;
+        let all = all.expect("other nodes serve it");
         assert!(versions.iter().zip(0..).all(|(version, i)| all[&version.index] == large(i)));
-        assert!(ended.why.contains(&format!("{file}: ")) && ended.why.contains("beam log rebuild"), "{}", ended.why);
+        let why = outage(&cluster, &client, "log-ie").await;
+        assert!(why.contains(&format!("{file}: ")) && why.contains("beam log rebuild"), "{why}");
         cluster.kill("log-ie", Loss::Unsynced);
         let rebuilt = rebuild(&rotting, true).unwrap();
         assert_eq!(rebuilt.former.raft_id, Some(before));

@@ -2,7 +2,8 @@
 
 use super::cluster::{Cluster, name};
 use super::{disk, ms, wan};
-use beam_wire::env::sim::SimWorld;
+use beam_node::disk::sim::Loss;
+use beam_wire::env::sim::{Link, SimWorld};
 
 #[test]
 fn a_linearizable_read_at_the_leader_needs_no_other_datacenter() {
@@ -26,5 +27,58 @@ fn a_linearizable_read_at_the_leader_needs_no_other_datacenter() {
         cluster.cut_off("va");
         cluster.env.sleep(ms(200)).await;
         assert!(clients[0].tail(true, cluster.deadline_in(1)).await.is_err());
+    });
+}
+
+/// A cluster with leases that log-va leads. Its voters are close to one another, so they replace it quickly.
+async fn led_by_va(world: &SimWorld, election_max_ms: [Option<u64>; 3]) -> Cluster {
+    let mut cluster = Cluster::new(world, disk(), wan());
+    (cluster.options.preferred, cluster.options.read_lease) = (Some(name("va")), true);
+    world.net().set_link(cluster.machines["log-or"].address, cluster.machines["log-ie"].address, Link::of(ms(1)));
+    for (host, max) in ["log-va", "log-or", "log-ie"].into_iter().zip(election_max_ms) {
+        cluster.options.timer_settings.election = max.map(|max| (ms(max / 2), ms(max)));
+        cluster.start(host).await;
+    }
+    cluster.options.timer_settings.election = None;
+    cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+    cluster
+}
+
+/// Cuts the leader off while it has a lease, lets the others acknowledge a write, and then reads at the old leader.
+async fn check_no_stale_read(mut cluster: Cluster, after_the_cut: impl AsyncFnOnce(&mut Cluster)) {
+    let (beside, writer) = (cluster.client("va").at(name("log-va")), cluster.client("or").at(name("log-or")));
+    writer.append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap();
+    beside.tail(true, cluster.deadline_in(5)).await.unwrap();
+    cluster.env.sleep(ms(1000)).await;
+    let began = cluster.env.now();
+    beside.tail(true, cluster.deadline_in(5)).await.unwrap();
+    assert!(cluster.env.now() - began < ms(5), "the leader has no lease");
+    cluster.cut_off("va");
+    after_the_cut(&mut cluster).await;
+    let written = writer.append(vec!["after".into()], cluster.deadline_in(20)).await.unwrap()[0];
+    let read = beside.tail(true, cluster.deadline_in(1)).await;
+    assert!(read.is_err(), "{written} was acknowledged, and then a linearizable read returned {read:?}");
+}
+
+#[test]
+fn a_leader_with_longer_timers_trusts_a_promise_no_longer_than_its_voter_keeps_it() {
+    SimWorld::run(151, |world| async move {
+        check_no_stale_read(led_by_va(&world, [Some(1000), None, None]).await, async |_| ()).await;
+    });
+}
+
+#[test]
+fn voters_that_restart_with_shorter_timers_keep_their_earlier_promises() {
+    SimWorld::run(152, |world| async move {
+        let restart = async |cluster: &mut Cluster| {
+            cluster.options.read_lease = false;
+            cluster.options.timer_settings.heartbeat = Some(ms(100));
+            cluster.options.timer_settings.election = Some((ms(200), ms(300)));
+            for host in ["log-or", "log-ie"] {
+                cluster.kill(host, Loss::Unsynced);
+                cluster.start(host).await;
+            }
+        };
+        check_no_stale_read(led_by_va(&world, [Some(10_000); 3]).await, restart).await;
     });
 }

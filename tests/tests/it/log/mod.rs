@@ -2,9 +2,12 @@
 
 mod chaos;
 mod cluster;
+mod committed;
 mod disks;
 mod failover;
 mod faults;
+mod full_disks;
+mod hung_disks;
 mod leases;
 mod local_node;
 mod members;

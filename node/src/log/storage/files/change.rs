@@ -1,6 +1,7 @@
 //! The changes that can be made to a log on disk.
 
 use crate::log::storage::machine_state::MachineState;
+use crate::log::storage::read_budget::is_data;
 use crate::log::types::{Entry, LogId, Vote};
 use beam_wire::ids::Epoch;
 use std::sync::Arc;
@@ -38,9 +39,14 @@ impl Change {
         matches!(self, Self::SaveCommitted(_) | Self::SaveMachine(_))
     }
 
-    /// Whether openraft does nothing else until this and all changes before it are durable.
+    /// Whether this and all changes before it are made on a full disk, too: no leader is elected and no truncation is
+    /// committed without them.
     pub fn is_urgent(&self) -> bool {
-        matches!(self, Self::SaveVote(_) | Self::SaveEpoch(_) | Self::BeginEpoch(_) | Self::RemoveFrom(_))
+        match self {
+            Self::SaveVote(_) | Self::SaveEpoch(_) | Self::BeginEpoch(_) | Self::RemoveFrom(_) => true,
+            Self::Append(entries) => !entries.iter().all(is_data),
+            _ => false,
+        }
     }
 }
 

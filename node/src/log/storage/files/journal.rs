@@ -6,10 +6,12 @@
 //!
 //! Each record names the one before it, so remains of earlier records are told from the end. Entries are only removed from the log after
 //! the journal was cleared ([`Journal::clear`]): whatever is left of it otherwise is also in the segments.
+//!
+//! Remains are read at every block, also in the middle of what was a body. So the journal takes no body that would pass for a record there.
 
 use crate::disk::{Disk, DiskFile};
 use crate::log::storage::error::StoreError;
-use crate::log::storage::format::record::{BLOCK_BYTES, Checksum, Record, decode_record, encode_records};
+use crate::log::storage::format::record::{BLOCK_BYTES, Checksum, Record, decode_record, encode_records, hides_record};
 use crate::log::storage::read_budget::entry_bytes;
 use crate::log::types::Entry;
 use bytes::Bytes;
@@ -55,12 +57,18 @@ impl Journal {
         if !journal.disk.list()?.iter().any(|name| name == JOURNAL) {
             return Ok(journal);
         }
+        journal.disk.reload(JOURNAL)?;
         let file = journal.disk.open(JOURNAL)?;
         let mut contents = vec![0; usize::try_from(named(file.len())?).unwrap_or(usize::MAX)];
         named(file.read(0, &mut contents))?;
         let contents = Contents(contents.into());
         let Read { entries, next, previous } = contents.read(known)?;
         let mut file = JournalFile { file, blocks: contents.blocks(), next, previous, is_clear: false };
+        // The operating system may have kept pages that a failed sync has not written. Only writing them again makes sure.
+        if !entries.is_empty() {
+            named(file.file.write(0, &contents.0[..next as usize * BLOCK_BYTES]))?;
+            named(file.file.sync_data())?;
+        }
         // Remains of an append that a crash has interrupted: they must not be taken for damage later.
         if contents.records(next).any(|record| is_after(&record, entries.last().map(|e| e.log_id.index).or(known))) {
             file.clear_from(next)?;
@@ -76,7 +84,7 @@ impl Journal {
         &self.entries
     }
 
-    /// Makes entries durable. False if there is no room for them, or if a segment takes them faster.
+    /// Makes entries durable. False if there is no room for them, if a segment takes them faster, or if a body would pass for a record.
     pub fn append(&mut self, entries: &[Entry]) -> Result<bool, StoreError> {
         let bytes: usize = entries.iter().map(entry_bytes).sum();
         let bytes_max = (self.blocks as usize * BLOCK_BYTES / FILLED_ONE_IN).max(BLOCK_BYTES);
@@ -137,7 +145,7 @@ impl JournalFile {
         let mut bytes = Vec::with_capacity(BLOCK_BYTES);
         let previous = encode_records(entries, self.previous, self.next, &mut bytes);
         let next = self.next + (bytes.len() / BLOCK_BYTES) as u32;
-        if next > self.blocks {
+        if next > self.blocks || hides_record(&bytes) {
             return Ok(false);
         }
         self.is_clear = false;

@@ -74,6 +74,11 @@ impl LogFiles {
         self.last
     }
 
+    /// The newest entry that the metadata names as applied.
+    pub fn applied(&self) -> Option<LogId> {
+        self.metadata.machine.applied
+    }
+
     /// Whether a change is not durable yet that may be saved later.
     pub fn is_unsaved(&self) -> bool {
         self.unsaved
@@ -144,7 +149,8 @@ impl LogFiles {
     pub fn set_progress(&mut self, committed: Option<LogId>, machine: Option<&Arc<MachineState>>) {
         self.unsaved |= committed.is_some() || machine.is_some();
         self.metadata.committed = committed.or(self.metadata.committed);
-        if let Some(machine) = machine {
+        // On a full disk, a truncation may have overtaken an older state.
+        if let Some(machine) = machine.filter(|machine| machine.applied >= self.metadata.purged) {
             self.metadata.machine = machine.clone();
         }
     }

@@ -1,5 +1,8 @@
 //! Opens the files of a log. Files that the metadata does not list are remains of a crash, and are removed; listed ones
 //! must be complete.
+//!
+//! A node acknowledges what it finds here without writing it again. So each file that the last process was writing to is
+//! [reloaded](Disk::reload) before it is read.
 
 use super::journal::{JOURNAL, Journal, NEW_JOURNAL};
 use super::leaders::Leaders;
@@ -12,6 +15,7 @@ use crate::log::storage::error::StoreError;
 use crate::log::storage::options::StoreOptions;
 use crate::log::storage::read_budget::ReadBudget;
 use crate::log::storage::rejoin_marker::{self, FormerIdentity, RejoinMarker};
+use crate::log::storage::reserve_file::drawing_on_reserve;
 use crate::log::types::{Entry, LogId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -34,6 +38,10 @@ pub fn has_log(disk: &dyn Disk) -> Result<bool, StoreError> {
 
 /// Opens the log of a directory. If there is none, creates it with the metadata `new`.
 pub fn open(disk: Arc<dyn Disk>, options: &StoreOptions, new: Metadata) -> Result<OpenedLog, StoreError> {
+    drawing_on_reserve(&*disk, || open_files(disk.clone(), options, new.clone()))
+}
+
+fn open_files(disk: Arc<dyn Disk>, options: &StoreOptions, new: Metadata) -> Result<OpenedLog, StoreError> {
     let other_cluster = |found| Err(StoreError::OtherCluster { found, wanted: options.cluster.clone() });
     match rejoin_marker::read(&*disk)? {
         Some(RejoinMarker::RemovingOldLog(_)) => return Err(StoreError::RebuildInterrupted),
@@ -43,6 +51,7 @@ pub fn open(disk: Arc<dyn Disk>, options: &StoreOptions, new: Metadata) -> Resul
         Some(RejoinMarker::Rejoin(_)) | None => {}
     }
     let (metadata_file, mut metadata) = if has_log(&*disk)? {
+        disk.reload(METADATA)?;
         MetadataFile::open(&*disk)?
     } else if let Some(file) = disk.list()?.into_iter().find(|name| is_segment_name(name) || name == JOURNAL) {
         return Err(StoreError::NoMetadata { file });
@@ -63,6 +72,9 @@ pub fn open(disk: Arc<dyn Disk>, options: &StoreOptions, new: Metadata) -> Resul
     disk.sync_dir()?;
     if let Some(missing) = segments.iter().find(|s| !names.contains(&s.file_name())) {
         return Err(missing_file(missing));
+    }
+    for segment in segments.iter().filter(|s| !metadata.sealed.contains_key(&s.record.number)) {
+        disk.reload(&segment.file_name())?;
     }
     let last = check_segments(&segments, &mut metadata)?;
     let last_index = last.map(|id| id.index);

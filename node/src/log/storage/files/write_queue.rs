@@ -1,7 +1,7 @@
 //! Changes in the order in which they were requested, and what happens to them while the disk is full.
 //!
 //! A change stays in the queue until it is made. When the disk is full, an interrupted change is repaired, and the rest
-//! waits until there is space.
+//! waits until there is space. Repairs, truncations and [urgent changes](Change::is_urgent) take it from the reserve file.
 
 use super::change::Change;
 use super::log_files::LogFiles;
@@ -10,6 +10,8 @@ use crate::disk::{Disk, DiskSpace};
 use crate::log::storage::error::StoreError;
 use crate::log::storage::free_space::{SpaceStatus, reserve};
 use crate::log::storage::machine_state::MachineState;
+use crate::log::storage::read_budget::is_data;
+use crate::log::storage::reserve_file::ReserveFile;
 use crate::log::types::{Entry, LogId};
 use std::collections::VecDeque;
 use std::io;
@@ -20,6 +22,7 @@ pub struct WriteQueue {
     disk: Arc<dyn Disk>,
     files: LogFiles,
     reserve_bytes: u64,
+    reserve_file: ReserveFile,
     /// In order, after those in `batch`.
     changes: VecDeque<Change>,
     batch: Batch,
@@ -51,9 +54,22 @@ pub enum Progress {
 impl WriteQueue {
     pub fn new(disk: Arc<dyn Disk>, files: LogFiles, reserve_bytes: u64) -> Result<Self, StoreError> {
         let space = disk.space()?;
-        let status = SpaceStatus::default().next(space, reserve_bytes);
-        let (changes, batch) = (VecDeque::new(), Batch::default());
-        Ok(Self { disk, files, reserve_bytes, changes, batch, status, space, interrupted: false, closed: false })
+        let mut reserve_file = ReserveFile::open(&*disk)?;
+        reserve_file.fit(files.bytes()?, reserve(space, reserve_bytes));
+        let mut queue = Self {
+            disk,
+            files,
+            reserve_bytes,
+            reserve_file,
+            changes: VecDeque::new(),
+            batch: Batch::default(),
+            status: SpaceStatus::default(),
+            space,
+            interrupted: false,
+            closed: false,
+        };
+        queue.look_at_space()?;
+        Ok(queue)
     }
 
     /// All segments, in order.
@@ -101,6 +117,20 @@ impl WriteQueue {
         reserve(self.space, self.reserve_bytes)
     }
 
+    /// The space that the reserve file can give.
+    pub fn reserve_file_bytes(&self) -> u64 {
+        self.reserve_file.bytes()
+    }
+
+    /// Gives the reserve file its size, if the disk has room. `log_bytes` is the size of all segment files.
+    pub fn fill_reserve(&mut self, log_bytes: u64) -> Result<(), StoreError> {
+        if self.status == SpaceStatus::Exhausted {
+            return Ok(());
+        }
+        self.reserve_file.fit(log_bytes, self.reserve());
+        self.reserve_file.fill(&*self.disk)
+    }
+
     /// Waits until a simulated disk has synced everything.
     pub async fn settled(&self) -> Result<(), StoreError> {
         Ok(self.disk.settled().await?)
@@ -135,8 +165,33 @@ impl WriteQueue {
                 return Err(StoreError::Corrupt { file: file.clone(), why: why.clone() });
             }
         }
+        self.look_at_space()?;
+        loop {
+            let progress = self.write_what_fits()?;
+            let lacks_space = progress == Progress::WaitsForSpace && (self.interrupted || self.is_urgent());
+            if !lacks_space || !self.reserve_file.release(&*self.disk)? {
+                return Ok(progress);
+            }
+        }
+    }
+
+    fn look_at_space(&mut self) -> Result<(), StoreError> {
         self.space = self.disk.space()?;
-        self.status = self.status.next(self.space, self.reserve_bytes);
+        if self.status != SpaceStatus::Sufficient {
+            self.reserve_file.look(&*self.disk)?;
+        }
+        // What the reserve file has given back is not there for clients.
+        let free_bytes = self.space.free_bytes.saturating_sub(self.reserve_file.missing_bytes());
+        self.status = self.status.next(DiskSpace { free_bytes, ..self.space }, self.reserve_bytes);
+        Ok(())
+    }
+
+    /// Whether an [urgent change](Change::is_urgent) waits.
+    fn is_urgent(&self) -> bool {
+        !self.batch.entries.iter().all(is_data) || self.changes.iter().any(Change::is_urgent)
+    }
+
+    fn write_what_fits(&mut self) -> Result<Progress, StoreError> {
         match self.repair().and_then(|()| self.write_in_order()) {
             Ok(Progress::Complete) => return Ok(Progress::Complete),
             Ok(Progress::WaitsForSpace) => {}
@@ -168,8 +223,23 @@ impl WriteQueue {
             Change::RemoveUpTo(upto) if self.files.last() >= Some(upto.index) => Some(*upto),
             _ => None,
         };
-        let upto = self.changes.iter().filter_map(upto).max();
-        upto.map_or(Ok(()), |upto| self.files.remove_up_to(upto))
+        let Some(upto) = self.changes.iter().filter_map(upto).max() else { return Ok(()) };
+        // A start applies the entries after the saved position again, so that must not lie before `upto`. The newest position
+        // may name entries that still wait.
+        if let Some(waiting) = self.waiting_machine().filter(|_| self.files.applied() < Some(upto)) {
+            let Some(rewound) = waiting.rewound(upto) else { return Ok(()) };
+            self.files.set_progress(None, Some(&Arc::new(rewound)));
+        }
+        self.files.remove_up_to(upto)
+    }
+
+    /// The newest state of the state machine that is still to be saved.
+    fn waiting_machine(&self) -> Option<&Arc<MachineState>> {
+        let queued = self.changes.iter().rev().find_map(|change| match change {
+            Change::SaveMachine(machine) => Some(machine),
+            _ => None,
+        });
+        queued.or(self.batch.machine.as_ref())
     }
 
     fn write_in_order(&mut self) -> Result<Progress, StoreError> {
@@ -186,10 +256,7 @@ impl WriteQueue {
                     }
                 }
             }
-            // openraft waits for votes, and would hear of no truncation. So what precedes a vote takes the last reserve: at most what
-            // had been received before the disk was full.
-            let urgent = self.changes.front().is_some_and(Change::is_urgent);
-            if self.status == SpaceStatus::Exhausted && !self.batch.entries.is_empty() && !urgent {
+            if self.status == SpaceStatus::Exhausted && !self.batch.entries.is_empty() && !self.is_urgent() {
                 return Ok(Progress::WaitsForSpace);
             }
             self.files.append(&self.batch.entries)?;

@@ -46,9 +46,28 @@ pub fn encode_records(mut entries: &[Entry], mut previous: Checksum, durable: u3
     previous
 }
 
+/// Whether a block of these encoded records begins with the header of a record, although it continues a body.
+pub fn hides_record(records: &[u8]) -> bool {
+    let mut rest = records;
+    while !rest.is_empty() {
+        let first = u64::from_le_bytes(rest[FIRST].try_into().expect("these are 8 bytes"));
+        let length = encoded_bytes(first, &rest[HEADER_BYTES..]).expect("the run was just encoded");
+        let (record, later) = rest.split_at((HEADER_BYTES + length).next_multiple_of(BLOCK_BYTES));
+        if record.chunks(BLOCK_BYTES).skip(1).any(has_header) {
+            return true;
+        }
+        rest = later;
+    }
+    false
+}
+
+fn has_header(bytes: &[u8]) -> bool {
+    bytes.len() >= HEADER_BYTES + RUN_HEADER_BYTES && bytes[..8] == checksum(bytes)
+}
+
 /// The record at the beginning of `bytes`, if there is an intact one.
 pub fn decode_record(bytes: &Bytes) -> Option<Record> {
-    if bytes.len() < HEADER_BYTES + RUN_HEADER_BYTES || bytes[..8] != checksum(bytes) {
+    if !has_header(bytes) {
         return None;
     }
     let first = u64::from_le_bytes(bytes[FIRST].try_into().expect("these are 8 bytes"));

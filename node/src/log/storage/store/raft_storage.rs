@@ -18,8 +18,10 @@ use std::time::Duration;
 /// to a slow follower must not take long.
 const REQUEST_BYTES: usize = 128 << 10;
 
-/// How often a purge that takes long looks whether the disk is full.
+/// How often a purge that takes long looks whether the disk is full or slow.
 const LOOK_AFTER: Duration = Duration::from_millis(100);
+/// A purge waits no longer for one write of the disk. A leader sends no heartbeats meanwhile, and would lose its quorum.
+const PURGE_WAITS_MAX: Duration = Duration::from_millis(250);
 
 impl RaftLogReader<LogTypes> for LogStore {
     async fn try_get_log_entries<R>(&mut self, range: R) -> io::Result<Vec<Entry>>
@@ -112,6 +114,7 @@ impl RaftLogStorage<LogTypes> for LogStore {
         let Some(committed) = committed else { return Ok(()) };
         let mut state = self.shared.state();
         state.committed = Some(committed);
+        self.shared.committed.send_replace(state.newest_committed());
         self.send(&state, Request::new(Change::SaveCommitted(committed), Report::None))
     }
 
@@ -125,7 +128,8 @@ impl RaftLogStorage<LogTypes> for LogStore {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
-        // openraft does nothing else while this waits, so its callers wait instead: see [`LogStore::wait_for_room`].
+        // openraft does nothing else while this waits, so its callers wait instead: see [`LogStore::wait_for_room`] and
+        // [`LogStore::is_behind`].
         let unflushed = &self.shared.unflushed;
         let bytes = entries.iter().map(entry_bytes).sum::<usize>().min(unflushed.available_permits());
         let permit = unflushed.clone().try_acquire_many_owned(bytes as u32).ok();
@@ -163,25 +167,28 @@ impl RaftLogStorage<LogTypes> for LogStore {
         .await
     }
 
-    /// Durable on return, unless the disk is full. openraft could do nothing else meanwhile, and after a crash the entries are purged
-    /// again.
+    /// Durable on return, unless the disk is full or slow. openraft could do nothing else meanwhile, and after a crash the entries
+    /// are purged again.
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         let purging = self.change(|state| {
             state.cache.remove_up_to(upto.index);
             state.leaders.remove_up_to(upto.index);
+            // The last entry of a deposed leader may have a later term than `upto`, and so the greater id.
             if state.last.is_none_or(|last| last.index < upto.index) {
                 state.memberships.skip_to(upto.index + 1);
+                state.last = Some(upto);
             }
             state.purged = state.purged.max(Some(upto));
             state.last = state.last.max(state.purged);
             state.generation += 1;
+            self.shared.committed.send_replace(state.newest_committed());
             Change::RemoveUpTo(upto)
         });
         let mut purging = std::pin::pin!(purging);
         loop {
             match self.shared.env.timeout(LOOK_AFTER, &mut purging).await {
                 Ok(purged) => return purged,
-                Err(_) if self.waits_for_space() => return Ok(()),
+                Err(_) if self.waits_for_space() || self.busy_for() >= PURGE_WAITS_MAX => return Ok(()),
                 Err(_) => {}
             }
         }

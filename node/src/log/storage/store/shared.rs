@@ -13,8 +13,10 @@ use crate::log::types::{LogId, Vote};
 use beam_wire::env::Env;
 use beam_wire::ids::{Epoch, Name};
 use std::io;
+use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
 
 /// What the writer and all handles of a log share.
 pub struct Shared {
@@ -25,6 +27,10 @@ pub struct Shared {
     /// Limits the bytes that wait for the disk.
     pub unflushed: Arc<Semaphore>,
     pub segments: SegmentReader,
+    /// Follows [`State::newest_committed`].
+    pub committed: watch::Sender<Option<LogId>>,
+    /// The number of changes for which openraft waits.
+    pub awaited: AtomicUsize,
 }
 
 /// The log including changes that are not durable yet.
@@ -45,6 +51,14 @@ pub struct State {
     /// The size of all segment files.
     pub bytes: u64,
     pub space: (SpaceStatus, DiskSpace),
+    /// The size of the reserve file.
+    pub reserve_bytes: u64,
+    /// The bytes of clients' entries that were accepted although the disk is full, and are not written yet.
+    pub admitted_bytes: u64,
+    /// Since when the writer waits for the disk.
+    pub busy_since: Option<Instant>,
+    /// The newest failure of the disk.
+    pub failure: Option<String>,
     /// See [`super::LogStore::truncated_elsewhere`].
     pub truncated_elsewhere: Option<LogId>,
     /// Incremented when entries are removed: a read that was running starts again.
@@ -75,8 +89,10 @@ impl Shared {
     }
 
     /// Called by the writer after each look at the disk.
-    pub fn set_space(&self, space: (SpaceStatus, DiskSpace)) {
-        self.state().space = space;
+    pub fn set_space(&self, queue: &WriteQueue) {
+        let mut state = self.state();
+        state.space = queue.space();
+        state.reserve_bytes = queue.reserve_file_bytes();
     }
 
     /// Called by the writer when it ends.
@@ -92,6 +108,11 @@ impl State {
     pub fn first(&self) -> u64 {
         let begins = || self.segments.first().map(|s| s.record.first).or(self.cache.first()).unwrap_or(0);
         self.purged.map_or_else(begins, |id| id.index + 1)
+    }
+
+    /// The newest entry up to which all entries of this log are committed ones. Only committed entries are purged.
+    pub fn newest_committed(&self) -> Option<LogId> {
+        self.committed.max(self.purged)
     }
 
     /// The segments that hold some of `from..=to`.

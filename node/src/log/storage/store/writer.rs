@@ -64,7 +64,7 @@ impl Report {
 type Reports = Vec<(Report, Option<OwnedSemaphorePermit>)>;
 
 /// Makes the requested changes until a request closes it, until no handle is left, or until the disk fails: then the
-/// node must stop. While the disk is full it waits for space, without a limit.
+/// log role is out of service. While the disk is full it waits for space, without a limit.
 pub async fn write(
     env: Env,
     mut queue: WriteQueue,
@@ -92,9 +92,10 @@ pub async fn write(
         check_at = env.now() + CHECK_SPACE_EVERY;
         queue.push(changes);
         let result = loop {
+            shared.state().busy_since = Some(env.now());
             let (returned, result) = env
                 .blocking(move || {
-                    let result = queue.write().and_then(|progress| Ok((progress, queue.bytes()?)));
+                    let result = write_and_fill_reserve(&mut queue);
                     (queue, result)
                 })
                 .await;
@@ -103,9 +104,11 @@ pub async fn write(
                 Ok(done) => queue.settled().await.map(|()| done),
                 Err(e) => Err(e),
             };
-            shared.set_space(queue.space());
+            shared.state().busy_since = None;
+            shared.set_space(&queue);
             match result {
                 Ok((Progress::Complete, bytes)) => {
+                    shared.state().admitted_bytes = 0;
                     if std::mem::replace(&mut full, false) {
                         tracing::info!("the disk of the log has space again ({}): writes continue", queue.space().1);
                     }
@@ -130,6 +133,11 @@ pub async fn write(
         match result {
             Ok(bytes) => shared.set_written(&queue, bytes),
             Err(e) => {
+                // Closing on a full disk is not a failure of the disk.
+                let has_failed = !matches!(e, StoreError::Full { .. });
+                if has_failed {
+                    shared.state().failure = Some(e.to_string());
+                }
                 shared.set_ended(&e.to_string());
                 // Requests that are still in the channel fail, too.
                 requests.close();
@@ -137,8 +145,7 @@ pub async fn write(
                     reports.push((request.report, request.permit));
                 }
                 reports.into_iter().for_each(|(report, _)| report.send(Err(e.to_io())));
-                // Closing on a full disk is not a failure of the node.
-                return if matches!(e, StoreError::Full { .. }) { Ok(()) } else { Err(e) };
+                return if has_failed { Err(e) } else { Ok(()) };
             }
         }
         if queue.is_closed() {
@@ -152,6 +159,15 @@ pub async fn write(
         let next_save = || save_at.filter(|at| *at > env.now()).unwrap_or_else(|| env.now() + SAVE_WITHIN);
         save_at = queue.is_unsaved().then(next_save);
     }
+}
+
+/// Returns how far the changes are made, and the size of all segment files.
+fn write_and_fill_reserve(queue: &mut WriteQueue) -> Result<(Progress, u64), StoreError> {
+    let (progress, bytes) = (queue.write()?, queue.bytes()?);
+    if progress == Progress::Complete && !queue.is_closed() {
+        queue.fill_reserve(bytes)?;
+    }
+    Ok((progress, bytes))
 }
 
 /// Waits before the next attempt on a full disk, and queues requests meanwhile. Fails if a request closes the log:

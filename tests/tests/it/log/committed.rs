@@ -1,0 +1,92 @@
+//! Only committed entries are served, also by a deposed leader whose log is replaced by a snapshot.
+
+use super::cluster::{Cluster, name};
+use super::{disk, ms, wan};
+use beam_node::disk::sim::{Loss, SimDiskOptions};
+use beam_wire::Code;
+use beam_wire::env::sim::SimWorld;
+use bytes::Bytes;
+
+#[test]
+fn a_snapshot_past_the_tail_of_a_deposed_leader_commits_nothing_of_it() {
+    for has_tail in [true, false] {
+        SimWorld::run(160, |world| async move {
+            let mut cluster = Cluster::new(&world, SimDiskOptions { sync: ms(10), ..Default::default() }, wan());
+            (cluster.options.preferred, cluster.options.hold_bytes) = (Some(name("va")), 0);
+            // Only segments count for the limit beyond which a truncation waits for no member.
+            cluster.options.store.journal_bytes = 0;
+            cluster.start_all().await;
+            cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+            let (beside, writer) = (cluster.client("va").at(name("log-va")), cluster.client("or"));
+            let shared = beside.append(vec!["shared".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
+            cluster.env.sleep(ms(500)).await;
+
+            cluster.cut_off("va");
+            if has_tail {
+                beside.append(vec!["never committed".into()], cluster.deadline_in(1)).await.unwrap_err();
+                assert!(cluster.info("log-va").unwrap().last > Some(shared));
+            }
+            let end = writer.append(vec![Bytes::from("later"); 10], cluster.deadline_in(10)).await.unwrap()[9];
+            writer.discard(end.epoch, end.index, cluster.deadline_in(10)).await.unwrap();
+            cluster.env.sleep(ms(6000)).await;
+
+            let mut reader = beside.read(None, shared.next(), true);
+            let reading = async {
+                loop {
+                    match reader.next().await {
+                        Ok(frame) => assert_eq!(frame.unwrap().entries, [], "entries that were never committed"),
+                        Err(error) => return error,
+                    }
+                }
+            };
+            let healing = async {
+                cluster.env.sleep(ms(500)).await;
+                world.net().heal();
+                let caught_up = |c: &Cluster| {
+                    let info = c.info("log-va")?;
+                    assert!(info.committed <= Some(shared) || info.first == end.index, "{info:?}");
+                    (info.committed >= Some(end.index)).then_some(())
+                };
+                cluster.wait(caught_up).await;
+            };
+            let (ended, ()) = futures::join!(reading, healing);
+            assert_eq!(ended.code, Code::Discarded, "{ended}");
+            assert_eq!(world.env("log-va").tasks().panics(), 0);
+        });
+    }
+}
+
+/// A log node proposes again what its old leader has left undecided, and the new leader may have that already.
+#[test]
+fn an_entry_that_a_log_node_has_proposed_twice_is_acknowledged_with_its_first_index() {
+    SimWorld::run(161, |world| async move {
+        let mut cluster = Cluster::new(&world, disk(), wan());
+        cluster.options.preferred = Some(name("va"));
+        cluster.start_all().await;
+        cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+        let clients = ["or", "ie"].map(|dc| cluster.client(dc));
+        let appenders = clients.each_ref().map(|client| client.appender());
+        for appender in &appenders {
+            appender.append("warm".into(), cluster.deadline_in(10)).await.unwrap();
+        }
+        // The followers then get no word that the leader has these entries, and must wait until it reports them committed.
+        cluster.machines["log-va"].disk.hang_syncs(true);
+        let (env, deadline) = (cluster.env.clone(), cluster.deadline_in(20));
+        let appends = (0..200u64).map(async |n| {
+            env.sleep(ms(n)).await;
+            let body = Bytes::from(format!("entry {n}"));
+            (appenders[n as usize % 2].append(body.clone(), deadline).await.unwrap().index, body)
+        });
+        let fault = async {
+            env.sleep(ms(100)).await;
+            cluster.kill("log-va", Loss::Unsynced);
+        };
+        let (answers, ()) = futures::join!(futures::future::join_all(appends), fault);
+        let end = clients[0].tail(true, deadline).await.unwrap().index;
+        let log = cluster.read_all(&clients[0], end.next()).await;
+        assert!(log.len() > 203, "no entry was proposed twice");
+        for (index, body) in answers {
+            assert_eq!(log.iter().find(|(_, found)| **found == body).unwrap().0, &index, "{body:?}");
+        }
+    });
+}
