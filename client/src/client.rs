@@ -1,5 +1,6 @@
 //! The client: its options, and the state that all of its calls share.
 
+use crate::copies::SentIds;
 use crate::error::{ClientError, ConfigError};
 use crate::nodes::ApiNodes;
 use crate::pace::Pace;
@@ -97,6 +98,7 @@ pub(crate) struct Inner {
     pub(crate) directory: Directory,
     pub(crate) nodes: Mutex<ApiNodes>,
     pub(crate) pace: Mutex<Pace>,
+    pub(crate) sent_ids: Mutex<SentIds>,
     requests: Arc<Requests>,
     /// The newest known version, and when it was received.
     newest: Mutex<Option<(Version, Instant)>>,
@@ -144,6 +146,7 @@ impl Client {
             directory,
             nodes,
             pace,
+            sent_ids: Mutex::default(),
             requests,
             newest,
             certificate: Mutex::default(),

@@ -58,6 +58,7 @@ mod answer;
 mod bulk;
 mod client;
 pub mod config;
+mod copies;
 mod error;
 mod exposure;
 mod load;

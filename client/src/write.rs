@@ -5,11 +5,14 @@
 //! another one may still commit a change. Before the caller gets a result, an empty transaction then claims the idempotency key,
 //! and later attempts with the same key are duplicates.
 //!
+//! A write that may be in the log twice ([`crate::copies`]) returns the version of its first copy: the verdict on a later one names it.
+//!
 //! A recovery can remove the newest entries of the log. Requests from before it are rejected, but may have been committed and
 //! retained, so that is checked first. A key that was created at a removed index is rejected until the log has reached that index
 //! again: a generated key is then replaced by a new one, because no other client knows it.
 
-use crate::client::Client;
+use crate::client::{Client, lock};
+use crate::copies::Copies;
 use crate::error::ClientError;
 use crate::reach::Changes;
 use crate::statement::Statement;
@@ -23,7 +26,6 @@ use beam_wire::message::api::{
 use beam_wire::message::scope::ApiUpdateScoped;
 use beam_wire::{Code, Position, TransactionId, Version};
 use bytes::Bytes;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 impl Client {
     /// Runs a SPARQL update as one transaction, however many operations it has. After a conflict with another transaction, it is
@@ -37,8 +39,8 @@ impl Client {
         self.update_at_least(sparql, None).await
     }
 
-    /// As [`Client::update`], and returns how many facts the update changed. None if that is unknown: an earlier request has committed the
-    /// update, or the api nodes are older than this client.
+    /// As [`Client::update`], and returns how many facts the update changed. None if that is unknown: a retry has found
+    /// nothing left to change, or the api nodes are older than this client.
     ///
     /// # Errors
     /// As [`Client::update`].
@@ -131,7 +133,7 @@ impl Client {
             id: key.id(),
             at_least,
         };
-        let sent = AtomicU32::new(0);
+        let copies = Copies::default();
         let kind = match counted {
             _ if statement.is_scoped() => Kind::ApiUpdateScoped,
             true => Kind::ApiUpdateCounted,
@@ -141,9 +143,8 @@ impl Client {
             .for_text(&statement.sparql)?
             .for_one_request()
             .anywhere(kind, Changes::Planned(key.id()), |peer, deadline| {
-                sent.fetch_add(1, Ordering::Relaxed);
                 let update = request.clone();
-                Box::pin(async move {
+                Box::pin(copies.send(async move {
                     match kind {
                         Kind::ApiUpdateScoped => {
                             peer.ask(&ApiUpdateScoped { update, counted, scope: statement.scope.clone() }, deadline)
@@ -152,7 +153,7 @@ impl Client {
                         Kind::ApiUpdateCounted => peer.ask(&ApiUpdateCounted { update }, deadline).await,
                         _ => Ok(CountedOutcome { outcome: peer.ask(&update, deadline).await?, effect: None }),
                     }
-                })
+                }))
             })
             .await;
         let CountedOutcome { outcome, effect } = match updated {
@@ -163,11 +164,20 @@ impl Client {
         };
         self.observe(outcome.version);
         if outcome.attempts > 0 {
-            return Ok((outcome, effect));
+            let version = match key {
+                _ if copies.count() > 1 => Box::pin(self.first_copy(key.id(), outcome.version)).await?,
+                // A request of an earlier call may have arrived after this call has looked for one.
+                Key::Provided(id) => {
+                    let (_, first) = Box::pin(self.committed(id)).await.map_err(|error| error.outcome_unknown(id))?;
+                    first.filter(|first| first.index < outcome.version.index).unwrap_or(outcome.version)
+                }
+                Key::Generated(_) => outcome.version,
+            };
+            return Ok((Outcome { version, ..outcome }, effect.filter(|_| version == outcome.version)));
         }
         // This node found nothing to change. Another one that received the request, now or in an earlier call, may still commit a
         // change.
-        let only_request = matches!(key, Key::Generated(_)) && sent.into_inner() == 1;
+        let only_request = matches!(key, Key::Generated(_)) && copies.count() == 1;
         let committed = if only_request { None } else { self.claim(key.id(), outcome.version).await? };
         let effect = effect.filter(|_| committed.is_none());
         Ok((Outcome { version: committed.unwrap_or(outcome.version), attempts: 1 }, effect))
@@ -176,10 +186,17 @@ impl Client {
     /// Commits an empty transaction with an idempotency key, so that no later request with this key can commit. If one has
     /// already committed, returns its version.
     async fn claim(&self, id: TransactionId, at: Version) -> Result<Option<Version>, ClientError> {
-        let command = Builder::new().build(at.epoch, id, at.index, Vec::new()).into_body()?;
-        let claimed = self.send(&mut Write { key: Key::Provided(id), command }, true).await;
+        let mut write = Write { key: Key::Provided(id), command: empty_transaction(id, at)?, is_sent: false };
+        let claimed = self.send(&mut write, true).await;
         let reply = claimed.map_err(|error| error.outcome_unknown(id))?;
         Ok(matches!(reply.verdict, Some(Verdict::Duplicate { .. })).then_some(reply.version))
+    }
+
+    /// The version at which a write took effect that has a committed copy at `copy`. An empty transaction with its key is a
+    /// duplicate, and its verdict names the first copy.
+    async fn first_copy(&self, id: TransactionId, copy: Version) -> Result<Version, ClientError> {
+        let reply = self.append(id, empty_transaction(id, copy)?, true).await;
+        Ok(reply.map_err(|error| error.outcome_unknown(id))?.version.min(copy))
     }
 
     /// Deletes and inserts facts in one transaction, without conditions. It is faster than [`Client::update`], and keeps terms
@@ -209,16 +226,17 @@ impl Client {
     pub(crate) async fn prepare(&self, facts: Builder) -> Result<Write, ClientError> {
         let (version, id) = self.new_id().await?;
         let command = self.command_of(facts.build(version.epoch, id, version.index, Vec::new())).await?;
-        Ok(Write { key: Key::Generated(id), command })
+        Ok(Write { key: Key::Generated(id), command, is_sent: false })
     }
 
     /// Sends a write, which is committed at most once, however often it is sent. With `wait`, the reply says whether it is a
     /// duplicate.
     pub(crate) async fn send(&self, write: &mut Write, wait: bool) -> Result<TransactReply, ClientError> {
         let client = self.for_one_call();
+        let wait = std::mem::replace(&mut write.is_sent, true) || wait;
         loop {
             let id = write.key.id();
-            match client.append(id, write.command.clone(), wait).await {
+            match client.commit_command(id, write.command.clone(), wait).await {
                 // The write has no conditions, so it is also valid in the new epoch.
                 Err(ClientError::EpochChanged { .. }) => match client.committed_before_recovery(id).await? {
                     (now, None) => write.renew(now, client.env())?,
@@ -233,7 +251,8 @@ impl Client {
     }
 
     /// Commits a transaction that the caller has built, with its idempotency key and read set. With `wait`, it returns after
-    /// views have applied the transaction.
+    /// views have applied the transaction. Set `wait` if another client or process may have sent the transaction before:
+    /// otherwise one without a read set may return a later version than the one at which it took effect.
     ///
     /// # Errors
     /// As [`Client::update`]; [`beam_wire::Code::Conflict`] if data in its read set was written since;
@@ -241,20 +260,50 @@ impl Client {
     pub async fn transact(&self, transact: Transact, wait: bool) -> Result<TransactReply, ClientError> {
         let id = transact.id;
         let command = self.command_of(transact).await?;
-        self.append(id, command, wait).await
+        let is_repeated = lock(&self.inner().sent_ids).is_repeated(id);
+        self.for_one_call().commit_command(id, command, wait || is_repeated).await
     }
 
+    /// Commits an encoded transaction, and returns the version at which it took effect.
+    async fn commit_command(
+        &self,
+        id: TransactionId,
+        command: Bytes,
+        wait: bool,
+    ) -> Result<TransactReply, ClientError> {
+        let copies = Copies::default();
+        let reply = self.send_command(id, command, &copies, || wait || copies.count() > 0).await?;
+        if reply.verdict.is_some() || copies.count() == 1 {
+            return Ok(reply);
+        }
+        // The first request was answered, but a later one may have overtaken it.
+        let version = Box::pin(self.first_copy(id, reply.version)).await?;
+        let verdict = (version != reply.version).then_some(Verdict::Duplicate { of: version.index });
+        Ok(TransactReply { version, verdict })
+    }
+
+    /// Appends a command. Without `wait`, the version may be that of any of its copies.
     pub(crate) async fn append(
         &self,
         id: TransactionId,
         command: Bytes,
         wait: bool,
     ) -> Result<TransactReply, ClientError> {
-        let request = ApiTransact { command, wait };
+        self.send_command(id, command, &Copies::default(), || wait).await
+    }
+
+    /// `wait` decides for each request whether it asks for the verdict.
+    async fn send_command(
+        &self,
+        id: TransactionId,
+        command: Bytes,
+        copies: &Copies,
+        wait: impl Fn() -> bool + Send + Sync,
+    ) -> Result<TransactReply, ClientError> {
         let reply = self
             .anywhere(Kind::ApiTransact, Changes::Same(id), |peer, deadline| {
-                let request = request.clone();
-                Box::pin(async move { peer.ask(&request, deadline).await })
+                let request = ApiTransact { command: command.clone(), wait: wait() };
+                Box::pin(copies.send(async move { peer.ask(&request, deadline).await }))
             })
             .await?;
         // The version of a duplicate is that of the first request, which may be old.
@@ -324,6 +373,11 @@ impl Client {
     }
 }
 
+/// A transaction that changes nothing, and uses up an idempotency key.
+fn empty_transaction(id: TransactionId, at: Version) -> Result<Bytes, ClientError> {
+    Ok(Builder::new().build(at.epoch, id, at.index, Vec::new()).into_body()?)
+}
+
 /// The idempotency key of a write.
 #[derive(Clone, Copy)]
 pub(crate) enum Key {
@@ -353,6 +407,8 @@ impl Key {
 pub(crate) struct Write {
     key: Key,
     command: Bytes,
+    /// Whether an earlier call has sent it.
+    is_sent: bool,
 }
 
 impl Write {

@@ -238,7 +238,7 @@ impl<'a> Parts<'a> {
         let bodies = std::mem::take(&mut self.builder).build(self.id).into_bodies();
         let (role, id, read, deadline) = (self.role, self.id, self.read, self.deadline);
         self.appending.push_back(Box::pin(async move {
-            let terms = Terms { epoch: read.epoch, id, read_index: read.index, blind: true };
+            let terms = Terms { epoch: read.epoch, id, read_index: read.index, blind: true, is_part: true };
             let mut entries = Vec::new();
             for body in bodies {
                 entries.push(role.append_part(terms, body, deadline).await?);

@@ -25,12 +25,14 @@ pub(super) struct Terms {
     pub read_index: LogIndex,
     /// It has read nothing, so it cannot conflict.
     pub blind: bool,
+    /// The entry is a part of a large transaction. Any copy of it will do.
+    pub is_part: bool,
 }
 
 impl Terms {
     pub(super) fn of(transact: &Transact) -> Terms {
         let Transact { epoch, id, read_index, reads, .. } = transact;
-        Terms { epoch: *epoch, id: *id, read_index: *read_index, blind: reads.is_empty() }
+        Terms { epoch: *epoch, id: *id, read_index: *read_index, blind: reads.is_empty(), is_part: false }
     }
 }
 
@@ -49,7 +51,7 @@ impl ApiRole {
             }
             // Its verdict also depends on its parts.
             Checked::Bulk(terms) => Terms { blind: false, ..terms },
-            Checked::Part(id) => Terms { epoch: recent.epoch, id, read_index: id.born, blind: true },
+            Checked::Part(id) => Terms { epoch: recent.epoch, id, read_index: id.born, blind: true, is_part: true },
         };
         if terms.epoch < recent.epoch {
             return Err(wrong_epoch(terms.epoch, recent));
@@ -81,7 +83,8 @@ impl ApiRole {
         }
         let now = self.env.now();
         let until = reason_by(now, deadline).min(now + APPEND_TIMEOUT);
-        let version = self.appender.append(body, until).await?;
+        let receipt = self.appender.append_with_receipt(body, until).await?;
+        let version = receipt.version;
         self.saw_in_log(version);
         if version.epoch != terms.epoch {
             // Every view rejects a transaction of an older epoch.
@@ -90,7 +93,9 @@ impl ApiRole {
         // If a recovery has left these log nodes behind, the entry is lost. But earlier attempts with the same id may be in the log of the
         // new epoch, so the outcome is unknown.
         self.check_epoch(version).map_err(|error| CallError { code: Code::OutcomeUnknown, ..error })?;
-        if !wait && self.window().is_some_and(|window| certain(terms, version.index, window)) {
+        // A transaction takes effect at its first copy, and only the verdict names that.
+        let may_be_duplicate = receipt.is_resent && !terms.is_part;
+        if !wait && !may_be_duplicate && self.window().is_some_and(|window| certain(terms, version.index, window)) {
             return Ok((version, None));
         }
         let verdict = self.verdict(version, deadline).await.map_err(|error| {
@@ -158,7 +163,7 @@ fn wrong_epoch(of: Epoch, at: Version) -> CallError {
 }
 
 /// Whether a transaction at `index` is certainly committed, without asking a view: it has read nothing, and its id is within the window.
-/// (If it is a duplicate, the first copy was committed.)
+/// (If it is a duplicate, the first copy was committed. A client that sends it again must ask for the verdict to learn where.)
 fn certain(terms: Terms, index: LogIndex, window: u64) -> bool {
     let Terms { id, read_index, blind, .. } = terms;
     blind && id.born < index && read_index < index && index.0 - id.born.0 <= window
@@ -300,6 +305,7 @@ mod tests {
             id: TransactionId::new(LogIndex(born), 1),
             read_index: LogIndex(read_index),
             blind,
+            is_part: false,
         };
         // The window is 10.
         let cases = [

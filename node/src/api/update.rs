@@ -19,7 +19,7 @@ use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::scope::Scope;
 use beam_wire::resilience::Backoff;
 use beam_wire::term::TermError;
-use beam_wire::{CallError, Code, Position, Version};
+use beam_wire::{CallError, Code, LogIndex, Position, Version};
 use bytes::Bytes;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -129,14 +129,33 @@ impl ApiRole {
         exposure.set_evaluating(false);
         match planned {
             Planned::Nothing => Ok(None),
-            Planned::Entry(terms, body, effect) => match self.commit(terms, body, false, deadline).await? {
-                // What an earlier request has changed is unknown.
-                (version, Some(verdict @ Verdict::Duplicate { .. })) => Ok(Some((judge(version, verdict)?, None))),
+            // The counts are wrong for a duplicate that has read its own first copy, so they wait for the verdict.
+            Planned::Entry(terms, body, effect) => match self.commit(terms, body, counted, deadline).await? {
+                (version, Some(verdict @ Verdict::Duplicate { .. })) => {
+                    let first = judge(version, verdict)?;
+                    let effect = if counted { Box::pin(self.effect_at(update, asked, first)).await } else { None };
+                    Ok(Some((first, effect)))
+                }
                 (version, Some(verdict)) => Ok(Some((judge(version, verdict)?, effect))),
                 (version, None) => Ok(Some((version, effect))),
             },
             Planned::Large(large, reads) => {
                 self.commit_large(request.id, read, *large, reads, counted, deadline).await.map(Some)
+            }
+        }
+    }
+
+    /// How many facts the update has changed when it was committed at a version. None if they can't be counted any more.
+    async fn effect_at(&self, update: &Update, asked: Asked<'_>, committed: Version) -> Option<Effect> {
+        let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
+        let planned = self.plan(update, asked, before).await;
+        asked.exposure.set_evaluating(false);
+        match planned {
+            Ok(Planned::Entry(_, _, effect)) => effect,
+            Ok(Planned::Nothing | Planned::Large(..)) => None,
+            Err(error) => {
+                tracing::debug!("the changes of the update at {committed} are not counted: {error}");
+                None
             }
         }
     }

@@ -17,6 +17,7 @@ mod queries;
 mod recovery;
 mod refusals;
 mod repartition;
+mod retries;
 mod sdk;
 mod sessions;
 mod simulation;

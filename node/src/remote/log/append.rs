@@ -15,6 +15,7 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::pin;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
@@ -44,14 +45,26 @@ pub struct Appender {
 /// Why the last log node failed; none once appends were acknowledged again.
 type LastError = Arc<Mutex<Option<CallError>>>;
 
+/// The answer to an append.
+#[derive(Clone, Copy, Debug)]
+pub struct Receipt {
+    /// Where the body is committed.
+    pub version: Version,
+    /// Whether it was sent more than once, so that it may also be at an earlier index.
+    pub is_resent: bool,
+}
+
 struct Job {
     body: Bytes,
-    done: oneshot::Sender<Result<Version, CallError>>,
+    /// How often it was sent to a log node.
+    sends: AtomicU32,
+    done: oneshot::Sender<Result<Receipt, CallError>>,
     last_error: LastError,
 }
 
 impl InFlight for Job {
     fn proposal(&self) -> Proposal {
+        self.sends.fetch_add(1, Ordering::Relaxed);
         Proposal { origin: None, body: self.body.clone() }
     }
 
@@ -62,7 +75,7 @@ impl InFlight for Job {
     fn committed(self, at: Version) {
         *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = None;
         // The receiver is gone if its caller is.
-        let _ = self.done.send(Ok(at));
+        let _ = self.done.send(Ok(Receipt { version: at, is_resent: self.sends.into_inner() > 1 }));
     }
 }
 
@@ -84,7 +97,7 @@ impl Appender {
             }
             let mut versions = Vec::with_capacity(answers.len());
             for answer in answers {
-                versions.push(answer.await.map_err(|_| stopping())??);
+                versions.push(answer.await.map_err(|_| stopping())??.version);
             }
             Ok(versions)
         };
@@ -94,18 +107,23 @@ impl Appender {
     /// Appends a body, and waits until it is committed. At least once: when this fails or is
     /// cancelled, the body may still commit, and it may be in the log twice.
     pub async fn append(&self, body: Bytes, deadline: Instant) -> Result<Version, CallError> {
+        Ok(self.append_with_receipt(body, deadline).await?.version)
+    }
+
+    /// As [`Appender::append`], and returns whether the body may be in the log twice.
+    pub async fn append_with_receipt(&self, body: Bytes, deadline: Instant) -> Result<Receipt, CallError> {
         let appending = async { self.push(body).await?.await.map_err(|_| stopping())? };
         self.within(deadline, appending).await
     }
 
     /// Queues a body, in order.
-    async fn push(&self, body: Bytes) -> Result<oneshot::Receiver<Result<Version, CallError>>, CallError> {
+    async fn push(&self, body: Bytes) -> Result<oneshot::Receiver<Result<Receipt, CallError>>, CallError> {
         if body.len() > BODY_BYTES_MAX {
             let message = format!("the body has {} bytes, the limit is {BODY_BYTES_MAX}", body.len());
             return Err(CallError::never(Code::TooLarge, message));
         }
         let (done, answer) = oneshot::channel();
-        let job = Job { body, done, last_error: self.last_error.clone() };
+        let job = Job { body, sends: AtomicU32::new(0), done, last_error: self.last_error.clone() };
         self.jobs.send(job).await.map_err(|_| stopping())?;
         Ok(answer)
     }

@@ -1,0 +1,132 @@
+//! A write that is in the log twice names the version at which it took effect, whichever node has sent it again.
+
+use anyhow::{Context, Result, bail, ensure};
+use beam_client::{Builder, Client, ClientError, Effect, Term, batches};
+use beam_node::demo::checks;
+use beam_node::disk::sim::Loss;
+use beam_node::remote::log::RemoteLog;
+use beam_tests::{SimCluster, seeds, with_large_stack};
+use beam_wire::command::Command;
+use beam_wire::env::sim::SimWorld;
+use beam_wire::message::log::Entry;
+use beam_wire::{LogIndex, Name, Role, Version};
+use futures::{future, stream};
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+const ROUTES: [&str; 6] = ["write", "update", "counted", "keyed", "transaction", "load"];
+
+fn fact(subject: &str) -> [Term; 3] {
+    [Term::Iri(subject.into()), Term::Iri("urn:p".into()), Term::Iri("urn:o".into())]
+}
+
+fn inserting(subject: &str) -> Result<Builder> {
+    let mut facts = Builder::new();
+    facts.insert(fact(subject), None)?;
+    Ok(facts)
+}
+
+/// Inserts a new fact, and returns the version that the answer names.
+async fn insert(client: &Client, route: &str, subject: &str) -> Result<Version> {
+    let sparql = format!("INSERT DATA {{ <{subject}> <urn:p> <urn:o> }}");
+    Ok(match route {
+        "write" => client.write(inserting(subject)?).await?,
+        "update" => client.update(&sparql).await?.version,
+        "counted" => {
+            let (outcome, effect) = client.update_counted(&sparql).await?;
+            ensure!(effect == Some(Effect { inserted: 1, deleted: 0, exact: true }), "{subject}: {effect:?}");
+            outcome.version
+        }
+        "keyed" => client.update_as(client.new_id().await?.1, &sparql).await?.version,
+        "transaction" => client.transaction(|tx| async move { tx.insert(fact(subject), None) }).await?.version,
+        "load" => {
+            // Its calls time out during a fault, and it repeats them.
+            let client = client.within(Duration::from_millis(300));
+            let facts = stream::iter([Ok::<_, ClientError>((fact(subject), None))]);
+            client.load(batches(facts, 1), 1, |_| ()).await?.version.context("a version")?
+        }
+        _ => bail!("no route {route}"),
+    })
+}
+
+/// The entries that name each IRI.
+async fn copies(log: &RemoteLog, end: LogIndex) -> Result<BTreeMap<String, Vec<LogIndex>>> {
+    let (mut reader, mut copies) = (log.read(None, LogIndex(0), true), BTreeMap::<_, Vec<_>>::new());
+    while reader.position() <= end {
+        let frame = reader.next().await?.context("more entries")?;
+        for (index, entry) in (frame.first.0..).zip(frame.entries) {
+            let Entry::Data { body, .. } = entry else { continue };
+            let Command::Transact(transact) = Command::decode(&body)? else { continue };
+            for term in transact.terms {
+                if let Term::Iri(iri) = term {
+                    copies.entry(iri).or_default().push(LogIndex(index));
+                }
+            }
+        }
+    }
+    Ok(copies)
+}
+
+#[test]
+fn a_retried_write_names_the_version_at_which_it_took_effect() {
+    for seed in seeds(200..201) {
+        with_large_stack(move || SimWorld::run(seed, retry));
+    }
+}
+
+async fn retry(world: SimWorld) -> Result<()> {
+    let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+    let (env, home) = (cluster.env(), Name::new("or")?);
+    let client = cluster.clients_everywhere(PATIENCE).await?.remove(&home).context("a client")?;
+    let log = cluster.log(&home)?;
+    let mut answers = Vec::new();
+    // The SDK sends again, then the api node, then the log node.
+    for lost in ["api", "log", "leader"] {
+        let datacenter = if lost == "leader" { checks::leader_datacenter(&client).await? } else { home.clone() };
+        let role = if lost == "api" { Role::Api } else { Role::Log };
+        let nodes = cluster.topology.nodes_in(&datacenter).filter(|node| node.has_role(role));
+        let nodes: Vec<Name> = nodes.map(|node| node.name.clone()).collect();
+        let is_over = Cell::new(false);
+        let writers = (0..3 * ROUTES.len()).map(async |writer| {
+            let (route, mut answers) = (ROUTES[writer % ROUTES.len()], Vec::new());
+            env.sleep(Duration::from_millis(7 * writer as u64)).await;
+            while !is_over.get() {
+                let subject = format!("urn:{lost}:{route}:{writer}:{}", answers.len());
+                answers.push((insert(&client, route, &subject).await?, subject));
+            }
+            anyhow::Ok(answers)
+        });
+        let fault = async {
+            env.sleep(Duration::from_millis(400)).await;
+            for node in &nodes {
+                cluster.kill_node(node, Loss::Unsynced).await;
+            }
+            is_over.set(true);
+        };
+        let (written, ()) = future::join(future::try_join_all(writers), fault).await;
+        answers.extend(written?.into_iter().flatten());
+        cluster.return_datacenter(&datacenter).await?;
+        // Clients and api nodes return to their own datacenter.
+        for _ in 0..8 {
+            env.sleep(Duration::from_secs(5)).await;
+            client.write(inserting("urn:idle")?).await?;
+        }
+    }
+    let copies = copies(&log, log.tail(true, env.now() + PATIENCE).await?.index).await?;
+    let wrong = answers.iter().filter(|(version, subject)| copies[subject][0] != version.index);
+    let wrong: Vec<_> =
+        wrong.map(|(version, subject)| format!("{subject}: {version}, {:?}", copies[subject])).collect();
+    ensure!(wrong.is_empty(), "{wrong:#?}");
+    let repeated: Vec<_> = answers.iter().map(|(_, subject)| subject).filter(|s| copies[*s].len() > 1).collect();
+    println!("of {} writes, these are in the log twice: {repeated:?}", answers.len());
+    ensure!(repeated.len() >= ROUTES.len(), "the faults have caused too few retries");
+
+    // The program itself repeats a transaction.
+    let (at, id) = client.new_id().await?;
+    let transact = inserting("urn:twice")?.build(at.epoch, id, at.index, Vec::new());
+    let first = client.transact(transact.clone(), false).await?.version;
+    ensure!(client.transact(transact, false).await?.version == first);
+    Ok(())
+}
