@@ -186,7 +186,8 @@ impl Node {
             let mut role_options = log_options(&topology, node);
             let format = options.format;
             role_options.admission = Admission(Arc::new(move |who, body| upgrade::may_propose(who, body, format)));
-            match LogRole::start(&env, role_options, peers.clone(), directory.clone(), disk, genesis(&topology)).await {
+            let genesis = genesis(&topology, format);
+            match LogRole::start(&env, role_options, peers.clone(), directory.clone(), disk, genesis).await {
                 Ok(role) => roles.start(|running| running.log = Some(role)),
                 Err(error) => {
                     // The repair of damaged files needs the node stopped, so it starts only if it is of use without them.
@@ -339,12 +340,12 @@ fn api_options(topology: &Topology) -> ApiOptions {
 }
 
 /// The first entry of the log. It holds everything that verdicts depend on besides later entries.
-fn genesis(topology: &Topology) -> bytes::Bytes {
+fn genesis(topology: &Topology, format: u16) -> bytes::Bytes {
     let verdicts = &topology.verdicts;
     let genesis = Genesis {
         cluster: topology.cluster.clone(),
         epoch: Epoch(1),
-        format: FORMAT,
+        format: format.min(FORMAT),
         slots_log2: verdicts.slots_log2,
         window: verdicts.window,
     };

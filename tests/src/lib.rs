@@ -13,6 +13,7 @@ use anyhow::{Context, Result};
 use beam_certs::{Authority, days};
 use beam_client::{Client, ClientOptions};
 use beam_node::demo::checks;
+use beam_node::disk::budget::Budget;
 use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::node::{Ending, Node, NodeOptions};
 use beam_node::remote::log::RemoteLog;
@@ -29,7 +30,7 @@ use futures::future::BoxFuture;
 use segment_disks::SegmentDisks;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -61,6 +62,8 @@ pub struct SimCluster {
     pub certs: Option<PathBuf>,
     /// The newest command format that a node reads, where it differs from [`FORMAT`].
     pub formats: BTreeMap<Name, u16>,
+    /// Replaces the measurement of the room on the disks of views, from which their budget follows.
+    pub room: Option<fn(&Path) -> u64>,
     clients: u8,
     joined: u8,
 }
@@ -97,6 +100,7 @@ impl SimCluster {
             formats: BTreeMap::new(),
             lifetime: CERTIFICATE_LIFETIME,
             certs: None,
+            room: None,
             clients: 0,
             joined: 0,
             authority,
@@ -203,8 +207,10 @@ impl SimCluster {
 
     /// The options with which its views are opened.
     pub fn store_options(&self) -> StoreOptions {
+        let tiny = StoreOptions::tiny();
+        let budget = self.room.map_or(tiny.budget.clone(), Budget::new);
         // With tiny blocks, some megabytes would take minutes between datacenters.
-        StoreOptions { disks: self.segments.clone(), block_bytes: 16 << 10, ..StoreOptions::tiny() }
+        StoreOptions { disks: self.segments.clone(), block_bytes: 16 << 10, budget, ..tiny }
     }
 
     /// The disks with the segments of a node's views.

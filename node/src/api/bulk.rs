@@ -6,7 +6,7 @@
 
 use crate::api::ApiRole;
 use crate::api::fanout::{Question, Tally};
-use crate::api::transact::{Terms, judge};
+use crate::api::transact::{Terms, judge, too_large};
 use crate::api::version::resolve::reason_by;
 use crate::export::{Wanted, facts};
 use crate::query::{FactMap, Large};
@@ -95,8 +95,9 @@ impl ApiRole {
         let transact = Builder::new().build(read.epoch, id, read.index, reads);
         // Its verdict also depends on its parts.
         let terms = Terms { blind: false, ..Terms::of(&transact) };
-        let bulk = Command::Bulk(Bulk { transact, clears: planned.clears, parts });
-        match self.commit(terms, bulk.encode(), true, deadline).await? {
+        let bulk = Bulk { transact, clears: planned.clears, parts };
+        bulk.check_size().map_err(too_large)?;
+        match self.commit(terms, Command::Bulk(bulk).encode(), true, deadline).await? {
             // What an earlier request has changed is unknown.
             (version, Some(verdict @ Verdict::Duplicate { .. })) => Ok((judge(version, verdict)?, None)),
             (version, Some(verdict)) => Ok((judge(version, verdict)?, effect)),
@@ -235,7 +236,9 @@ impl<'a> Parts<'a> {
 
     /// Appends the current part. Waits while too many are on their way.
     async fn send(&mut self) -> Result<(), CallError> {
-        let bodies = std::mem::take(&mut self.builder).build(self.id).into_bodies();
+        let part = std::mem::take(&mut self.builder).build(self.id);
+        part.check_size().map_err(too_large)?;
+        let bodies = part.into_bodies();
         let (role, id, read, deadline) = (self.role, self.id, self.read, self.deadline);
         self.appending.push_back(Box::pin(async move {
             let terms = Terms { epoch: read.epoch, id, read_index: read.index, blind: true, is_part: true };

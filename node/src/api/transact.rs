@@ -4,7 +4,7 @@ use crate::api::ApiRole;
 use crate::api::fanout::{Question, Tally};
 use crate::api::version::resolve::reason_by;
 use crate::remote::view::Asking;
-use beam_wire::command::{Command, Rejection, TooLarge, Transact, Verdict};
+use beam_wire::command::{Command, Rejection, TRIPLE_TERMS_MAX, TooLarge, Transact, Verdict};
 use beam_wire::error::Retry;
 use beam_wire::message::api::{ApiTransact, TransactReply};
 use beam_wire::message::log::BODY_BYTES_MAX;
@@ -128,20 +128,27 @@ enum Checked {
 /// Decodes a transaction, and keeps only its [`Terms`] while it waits for the log. Decoded, a transaction may take sixteen times the memory
 /// of its entry, and many wait at once.
 fn check(body: &[u8]) -> Result<Checked, CallError> {
+    if Command::has_too_many_triple_terms(body) {
+        let message = format!("the transaction has more than {TRIPLE_TERMS_MAX} triple terms: split it");
+        return Err(CallError::never(Code::TooLarge, message));
+    }
     match Command::decode(body) {
         Ok(Command::Transact(transact)) => {
             transact.check_size().map_err(too_large)?;
             Ok(Checked::Whole(Terms::of(&transact)))
         }
         Ok(Command::Bulk(bulk)) => {
-            bulk.transact.check_size().map_err(too_large)?;
+            bulk.check_size().map_err(too_large)?;
             Ok(Checked::Bulk(Terms::of(&bulk.transact)))
         }
         Ok(Command::Part(part)) => {
             part.check_size().map_err(too_large)?;
             Ok(Checked::Part(part.id))
         }
-        Ok(Command::Piece(piece)) => Ok(Checked::Part(piece.id)),
+        Ok(Command::Piece(piece)) => {
+            piece.check_size().map_err(too_large)?;
+            Ok(Checked::Part(piece.id))
+        }
         Ok(_) => Err(CallError::never(Code::Denied, "clients may append nothing but transactions")),
         Err(error) => Err(CallError::never(Code::Invalid, error.to_string())),
     }

@@ -85,7 +85,7 @@ impl ApiRole {
     }
 
     /// What each entry of a run has changed, without those that changed nothing.
-    async fn changes(&self, epoch: Epoch, run: Run) -> Result<Vec<(Version, Vec<FactChange>)>, CallError> {
+    async fn changes(&self, epoch: Epoch, run: Run) -> Result<Vec<(Version, Changes)>, CallError> {
         let deadline = self.env.now() + STEP_TIMEOUT;
         let Some(last) = run.last() else { return Ok(Vec::new()) };
         let at = Version { epoch, index: last };
@@ -101,8 +101,8 @@ impl ApiRole {
         let Some(first) = written.first() else { return Ok(Vec::new()) };
         let before = Version { epoch, index: LogIndex(first.index.0 - 1) };
         let mut live = self.live(&written, before, deadline).await?;
-        let changes = written.iter().map(|w| (Version { epoch, index: w.index }, w.changes(&mut live)));
-        Ok(changes.filter(|(_, changes)| !changes.is_empty()).collect())
+        let changes = written.into_iter().map(|w| (Version { epoch, index: w.index }, w.changes(&mut live)));
+        Ok(changes.filter(|(_, changes)| changes.facts.len() > 0).collect())
     }
 
     /// Those of the touched facts that existed at a version.
@@ -159,7 +159,7 @@ impl Watcher<'_> {
     }
 
     /// Sends the last changes of a version, in as many replies as it takes.
-    async fn send(&mut self, version: Version, changes: Vec<FactChange>) -> Result<(), CallError> {
+    async fn send(&mut self, version: Version, changes: impl IntoIterator<Item = FactChange>) -> Result<(), CallError> {
         let changes = self.send_full(version, changes).await?;
         self.call.reply(&WatchReply::Changes { version, last: true, changes }).await?;
         (self.reached, self.sent_at) = (version, self.env.now());
@@ -175,7 +175,11 @@ impl Watcher<'_> {
     }
 
     /// Sends full replies, and returns the changes that remain.
-    async fn send_full(&mut self, version: Version, changes: Vec<FactChange>) -> Result<Vec<FactChange>, CallError> {
+    async fn send_full(
+        &mut self,
+        version: Version,
+        changes: impl IntoIterator<Item = FactChange>,
+    ) -> Result<Vec<FactChange>, CallError> {
         let (mut part, mut bytes) = (Vec::new(), 0);
         for change in changes {
             let more = Builder::bytes_of(&change.fact, change.graph.as_ref());
@@ -285,7 +289,7 @@ impl Written {
     }
 
     /// What it changes, given the facts that exist before it. Updates them to those that exist after it.
-    fn changes(&self, live: &mut HashSet<Fact>) -> Vec<FactChange> {
+    fn changes(self, live: &mut HashSet<Fact>) -> Changes {
         let inserts: HashSet<Fact> = self.transact.inserts.iter().map(|f| f.fact(&self.ids)).collect();
         let touched: BTreeMap<Fact, FactRef> = self.facts().collect();
         let (mut deleted, mut inserted) = (Vec::new(), Vec::new());
@@ -294,23 +298,35 @@ impl Written {
             match (live.contains(&fact), inserts.contains(&fact)) {
                 (false, true) => {
                     live.insert(fact);
-                    inserted.push(self.change(true, written));
+                    inserted.push((true, written));
                 }
                 (true, false) => {
                     live.remove(&fact);
-                    deleted.push(self.change(false, written));
+                    deleted.push((false, written));
                 }
                 (true, true) | (false, false) => {}
             }
         }
         deleted.append(&mut inserted);
-        deleted
+        Changes { terms: self.transact.terms, facts: deleted.into_iter() }
     }
+}
 
-    fn change(&self, inserted: bool, written: FactRef) -> FactChange {
-        let term = |number: u32| -> Term { self.transact.terms[number as usize].clone() };
+/// The changes of one transaction. Each gets its terms only when it is sent: thousands of facts may share one long term.
+struct Changes {
+    terms: Vec<Term>,
+    /// Each with whether it is inserted.
+    facts: std::vec::IntoIter<(bool, FactRef)>,
+}
+
+impl Iterator for Changes {
+    type Item = FactChange;
+
+    fn next(&mut self) -> Option<FactChange> {
+        let (inserted, written) = self.facts.next()?;
+        let term = |number: u32| self.terms[number as usize].clone();
         let fact = [written.subject, written.predicate, written.object].map(term);
-        FactChange { inserted, fact, graph: written.graph.map(term) }
+        Some(FactChange { inserted, fact, graph: written.graph.map(term) })
     }
 }
 

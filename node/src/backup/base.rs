@@ -12,6 +12,7 @@ use crate::private;
 use crate::view::bootstrap::progress::Unfinished;
 use crate::view::bootstrap::target::{FactVersion, Target};
 use crate::view::verdicts::checkpoint::version_among;
+use crate::view::verdicts::evict::first_evicted_among;
 use beam_wire::message::view::Served;
 use beam_wire::{LogIndex, Name, Range, Space, TermId, Version, codec};
 use bytes::Bytes;
@@ -38,7 +39,7 @@ pub struct BaseManifest {
     pub format: u32,
     /// The cluster.
     pub cluster: Name,
-    /// The version of the verdict state. The log is needed from the next entry on.
+    /// The log is needed after this version: that of the verdict state, or the one before its first evicted part.
     pub checkpoint: Option<Version>,
     /// Set when the base is complete.
     pub whole: Option<Whole>,
@@ -46,6 +47,9 @@ pub struct BaseManifest {
     pub unfinished: Option<Unfinished>,
     /// The files, in the order in which they were written.
     pub pieces: Vec<PieceRecord>,
+    /// No log node had the entries up to its version. It restores to that version only, and cannot be extended.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub without_log: bool,
 }
 
 /// The version of a complete base.
@@ -170,6 +174,7 @@ impl Base {
             whole: None,
             unfinished: None,
             pieces: Vec::new(),
+            without_log: false,
         };
         let manifest = BaseManifest::load(directory)?.unwrap_or_else(new);
         // Files that an interrupted backup did not list are overwritten, or removed at the end.
@@ -181,6 +186,13 @@ impl Base {
     /// The current manifest.
     pub fn manifest(&self) -> BaseManifest {
         self.state().manifest.clone()
+    }
+
+    /// Notes that it is [without log](BaseManifest::without_log).
+    pub fn end_without_log(&self) -> Result<(), ManifestError> {
+        let mut state = self.state();
+        state.manifest.without_log = true;
+        self.save(&mut state)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -251,6 +263,9 @@ impl Target for Base {
         self.add(Piece::Checkpoint(pieces.to_vec()))?;
         let mut state = self.state();
         state.manifest.checkpoint = version.or(state.manifest.checkpoint);
+        if let (Some(checkpoint), Some(evicted)) = (&mut state.manifest.checkpoint, first_evicted_among(pieces)) {
+            checkpoint.index = checkpoint.index.min(LogIndex(evicted.0.saturating_sub(1)));
+        }
         Ok(())
     }
 

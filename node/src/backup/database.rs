@@ -10,6 +10,8 @@
 
 use super::base::{Base, BaseManifest, EVERYTHING, Whole};
 use super::manifest::{Locked, Manifest, ManifestError, at};
+use super::no_quorum::{back_up_survivors, is_replacing, next_in, replace_by_next};
+use super::stalled::{ViewsWith, all_advance, begin_at, newest_version};
 use super::write::{self, Added, BackupError, back_up};
 use crate::private;
 use crate::remote::log::RemoteLog;
@@ -101,6 +103,16 @@ pub struct Taken {
     pub base: BaseManifest,
     /// What this run has added to the log's backup.
     pub added: Added,
+    /// Whether the log had a quorum. Without one, nodes that do not respond may hold newer versions.
+    pub has_quorum: bool,
+    /// Where the directory's previous backup is now, if that could not be extended.
+    pub earlier: Option<PathBuf>,
+}
+
+impl Taken {
+    pub(super) fn of(base: &Base) -> Taken {
+        Taken { base: base.manifest(), added: Added::default(), has_quorum: true, earlier: None }
+    }
 }
 
 /// The cluster to back up, and the connections to it.
@@ -124,18 +136,56 @@ pub async fn back_up_database<V: Views + Clone>(
     directory: &Path,
     mut tell: impl FnMut(&Taken),
 ) -> Result<Taken, DatabaseError> {
-    let Source { cluster, me, log, views, idle } = source;
     at(directory, private::create_directory(directory))?;
     let _locked = Locked::take(directory)?;
-    let base = Base::open(&base_in(directory), &cluster)?;
-    if base.manifest().cluster != cluster {
-        return Err(DatabaseError::OtherCluster { found: base.manifest().cluster, wanted: cluster });
+    if is_replacing(directory) {
+        replace_by_next(directory)?;
+    }
+    let has_quorum = source.log.has_leader().await;
+    let mut attempt = async |directory: &Path| match has_quorum {
+        true => Box::pin(back_up_running(env, &source, directory, &mut tell)).await,
+        false => Box::pin(back_up_survivors(env, &source, directory)).await,
+    };
+    if let Some(taken) = attempt(directory).await? {
+        return Ok(taken);
+    }
+    let next = next_in(directory);
+    let taken = match attempt(&next).await? {
+        Some(taken) => taken,
+        // An interrupted run has left it, and it is outdated, too. Or the views have advanced during the copy.
+        None => {
+            at(&next, std::fs::remove_dir_all(&next))?;
+            attempt(&next).await?.ok_or(DatabaseError::Unfinished { path: directory.to_owned() })?
+        }
+    };
+    Ok(Taken { earlier: Some(replace_by_next(directory)?), ..taken })
+}
+
+/// Opens the base of a backup, or creates an empty one.
+pub(super) fn open_base(directory: &Path, cluster: &Name) -> Result<Base, DatabaseError> {
+    let base = Base::open(&base_in(directory), cluster)?;
+    let found = base.manifest().cluster;
+    if found == *cluster { Ok(base) } else { Err(DatabaseError::OtherCluster { found, wanted: cluster.clone() }) }
+}
+
+/// Backs up a database whose log has a quorum. None if the directory's backup cannot be extended, and needs a new base.
+async fn back_up_running<V: Views + Clone>(
+    env: &Env,
+    source: &Source<V>,
+    directory: &Path,
+    mut tell: impl FnMut(&Taken),
+) -> Result<Option<Taken>, DatabaseError> {
+    let Source { cluster, me, log, views, idle } = source;
+    let (me, idle) = (me.clone(), *idle);
+    let base = open_base(directory, cluster)?;
+    if base.manifest().without_log {
+        return Ok(None);
     }
     let log_directory = log_in(directory);
-    let mut taken = Taken { base: base.manifest(), added: Added::default() };
+    let mut taken = Taken::of(&base);
     let mut add = async |tell: &mut dyn FnMut(&Taken)| {
         let from = base.manifest().checkpoint.map(|checkpoint| checkpoint.index.next());
-        let added = back_up(env, &log, &cluster, &log_directory, from, idle, |_| {}).await?;
+        let added = back_up(env, log, cluster, &log_directory, from, idle, |_| {}).await?;
         taken.added.absorb(&added);
         taken.base = base.manifest();
         tell(&taken);
@@ -144,7 +194,13 @@ pub async fn back_up_database<V: Views + Clone>(
     if base.manifest().whole.is_none() {
         // The log must continue from the base, so views that lack truncated entries can't be used.
         log.tail(false, env.now() + idle).await.map_err(BackupError::Log)?;
-        let first = write::first(env, &log, idle).await?;
+        let first = write::first(env, log, idle).await?;
+        if base.manifest().unfinished.is_none() && !all_advance(env, views).await {
+            begin_at(env, views, &base, newest_version(env, views, idle).await.ok_or(DatabaseError::NoViews)?).await?;
+        }
+        // Views that lack the version may never reach it.
+        let views =
+            ViewsWith::answering(views, base.manifest().unfinished.map(|copy| copy.at.index).unwrap_or_default());
         let missing = held_by_nobody(env, views.clone(), first, idle);
         let begun = Bootstrap::begin(env.clone(), me, views, base.clone(), &EVERYTHING, first);
         let bootstrap = tokio::select! {
@@ -175,7 +231,7 @@ pub async fn back_up_database<V: Views + Clone>(
         env.sleep(PAUSE).await;
     }
     check(directory)?;
-    Ok(taken)
+    Ok(Some(taken))
 }
 
 /// Returns once no usable views have covered all ranges for the time `idle`.
@@ -203,7 +259,7 @@ pub fn check(directory: &Path) -> Result<(BaseManifest, Whole, Manifest), Databa
     if log.cluster != base.cluster {
         return torn(format!("the base is of cluster {}, the log of {}", base.cluster, log.cluster));
     }
-    if log.first > checkpoint.index.next() {
+    if log.first > checkpoint.index.next() && !base.without_log {
         return torn(format!(
             "the log begins at entry {}, but the base needs it from {} on",
             log.first,

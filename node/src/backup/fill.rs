@@ -6,6 +6,7 @@ use super::database::{DatabaseError, base_in, check};
 use crate::view::bootstrap::target::{FactVersion, Target};
 use crate::view::storage::keys::Order;
 use crate::view::storage::{OpenError, StorageError, Store, StoreOptions, orders};
+use crate::view::verdicts::detach::detach_from_log;
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;
 use beam_wire::{Name, Point, Space, Version};
@@ -78,7 +79,11 @@ pub async fn fill(
         done += record.bytes;
         tell(done, all);
     }
-    env.blocking(move || Target::finish_copy(&store, whole.at, whole.oldest)).await?;
+    let finish = move || {
+        let lacks_history = base.without_log && detach_from_log(&store, whole.at.index)?;
+        Target::finish_copy(&store, whole.at, if lacks_history { whole.at.index } else { whole.oldest })
+    };
+    env.blocking(finish).await?;
     Ok(Filled { at: whole.at, facts })
 }
 

@@ -1,7 +1,7 @@
 //! `manifest.json`, which lists the files of a backup.
 
 use beam_wire::message::log::EpochStart;
-use beam_wire::{Epoch, LogIndex, Name};
+use beam_wire::{Epoch, LogIndex, Name, Version};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -137,6 +137,16 @@ impl Manifest {
     /// The index of the entry that comes next.
     pub fn next(&self) -> LogIndex {
         self.last().map_or(self.first, LogIndex::next)
+    }
+
+    /// The index before the next one: that of the newest entry, also if the backup begins after it.
+    pub fn end(&self) -> LogIndex {
+        LogIndex(self.next().0.saturating_sub(1))
+    }
+
+    /// The newest version that can be restored.
+    pub fn end_version(&self) -> Version {
+        Version { epoch: self.epoch(), index: self.end() }
     }
 
     /// The epoch of the newest entry.

@@ -10,6 +10,8 @@
 //!
 //! A backup of the database ([`database`]) is a [`base`], copied from views in the same way as a new replica, and a backup of the log from
 //! there on. [`fill`] creates a view's directory from the base, for any partitioning; the view reads the rest from the restored log.
+//! A database that has lost its quorum is backed up from what survives ([`no_quorum`]), and views that do not advance at the newest
+//! version that they hold ([`stalled`]).
 //!
 //! Missing: moving the base forward. A restore replays the log from the base on.
 
@@ -18,8 +20,10 @@ pub mod chunk;
 pub mod database;
 pub mod fill;
 pub mod manifest;
+mod no_quorum;
 pub mod restore;
 mod segment;
+mod stalled;
 pub mod verify;
 pub mod write;
 

@@ -110,9 +110,10 @@ pub async fn restore(
     if let Some(file) = disk.list().map_err(StoreError::from)?.first() {
         return Err(RestoreError::NotEmpty { file: file.clone() });
     }
-    let (first, last) = (manifest.first, manifest.last().unwrap_or_default());
+    let (first, last) = (manifest.first, manifest.end());
     let to = to.unwrap_or(last);
-    if manifest.chunks.is_empty() || to < first || to > last {
+    // The log of a backup without log has no entries, and ends where the base is.
+    if last == LogIndex(0) || to < first.min(last) || to > last {
         return Err(RestoreError::NotThere { to, first, last });
     }
     let epoch = Epoch(manifest.epoch().0 + EPOCHS_SKIPPED + env.random_below(EPOCHS_DRAWN) as u64);

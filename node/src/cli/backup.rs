@@ -43,6 +43,15 @@ pub fn backup(args: BackupArgs) -> Result<()> {
             HumanBytes(taken.added.bytes),
             (env.now() - began).as_secs_f64()
         );
+        if let Some(earlier) = &taken.earlier {
+            println!("The previous backup could not be extended. It is now in {}", earlier.display());
+        }
+        if !taken.has_quorum {
+            println!(
+                "The log has no quorum. Saved version {}, the newest that the responding nodes hold; other nodes may have later ones",
+                check(&args.directory)?.2.end_version()
+            );
+        }
         Ok(())
     })
 }
@@ -54,6 +63,9 @@ fn spinner() -> ProgressBar {
 }
 
 fn so_far(taken: &Taken) -> String {
+    if taken.base.without_log {
+        return format!("{}; without log", describe(&taken.base));
+    }
     let last = taken.added.last.map_or("none".to_owned(), |last| last.to_string());
     format!("{}; last log entry: {last}", describe(&taken.base))
 }
@@ -84,7 +96,10 @@ pub fn verify_backup(args: VerifyArgs) -> Result<()> {
         progress.finish_and_clear();
         let found = found?;
         println!("{}", describe(&base));
-        println!("log entries {} to {}", log.first, log.last().unwrap_or_default());
+        match log.last() {
+            Some(last) => println!("log entries {} to {last}", log.first),
+            None => println!("no log entries"),
+        }
         for (piece, why) in &pieces {
             println!("damaged: base/{}: {why}", piece.file);
         }
@@ -113,7 +128,7 @@ pub fn verify_backup(args: VerifyArgs) -> Result<()> {
             "intact: {}. The database can be restored to any entry from {} to {}",
             count((base.pieces.len() + log.chunks.len()) as u64, "file"),
             whole.at.index,
-            log.last().unwrap_or_default()
+            log.end()
         );
         Ok(())
     })
@@ -129,7 +144,7 @@ pub fn restore(args: RestoreArgs) -> Result<()> {
     let to = args.to.map(LogIndex);
     runtime()?.block_on(async {
         let (_, whole, entries) = check(&args.directory)?;
-        let (least, last) = (whole.at.index, entries.last().unwrap_or_default());
+        let (least, last) = (whole.at.index, entries.end());
         ensure!(to.is_none_or(|to| least <= to && to <= last), "--to must be from {least} to {last}");
         // Check everything before anything is created; no directory gets its final name before all are complete.
         for (name, wanted) in [("log", log), ("view", view)] {

@@ -31,6 +31,7 @@ const EXAMPLES: &[(&str, &str)] = &[
         "beam export all.nq.zst\n\
          beam export --graph http://example.org/people people.ttl\n\
          beam export --at 123456 yesterday.trig.gz\n\
+         beam export --data /mnt/view-1 --data /mnt/view-2 rescued.nq.zst\n\
          beam export | head",
     ),
     ("shell", "beam shell\nbeam shell < script.rq\necho 'ASK {}' | beam shell --format json"),
@@ -53,7 +54,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("log backup", "beam log backup /backup/log"),
     ("log verify-backup", "beam log verify-backup /backup/log"),
     ("log restore", "beam log restore /backup/log --node log-va --data /var/lib/beam"),
-    ("log upgrade", "beam log upgrade 2 --plan"),
+    ("log upgrade", "beam log upgrade 3 --plan"),
     ("log recover", "beam log recover"),
     ("log verify", "beam log verify --data /var/lib/beam"),
     ("log rebuild", "beam log rebuild --data /var/lib/beam"),

@@ -6,15 +6,20 @@ use super::query::position_of;
 use super::signals::stop_signal;
 use super::{Exit, runtime};
 use crate::export::output::Output;
+use crate::export::stopped::{StoppedError, StoppedViews};
 use crate::export::{ExportError, Progress, Wanted, export};
 use crate::rdf::quads::{QuadFormat, Quads, QuadsError};
 use crate::remote::view::{RemoteViews, Views};
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
+use beam_wire::env::Env;
+use beam_wire::env::dns::Resolver;
 use beam_wire::fact::GraphPattern;
-use beam_wire::{CallError, Code, Term, TermId, Version};
+use beam_wire::{CallError, Code, Epoch, LogIndex, Term, TermId, Version};
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 #[derive(clap::Args)]
@@ -34,6 +39,9 @@ pub struct Args {
     /// The version to export: latest (includes all committed writes), recent, or a past version as INDEX or EPOCH.INDEX
     #[arg(long, default_value = "latest")]
     at: String,
+    /// Read stopped views instead of a cluster: the data directory of a node, or a view's directory. Repeat it for each partition
+    #[arg(long, value_name = "DIR")]
+    data: Vec<PathBuf>,
     #[command(flatten)]
     connection: Connection,
 }
@@ -63,11 +71,16 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(async {
         let output = if to_stdout { Output::stdout() } else { Output::create(&args.file).map_err(written)? };
         let quads = Quads::new(format, graphs != GraphPattern::Any, output);
+        let new_bar =
+            || if to_stdout && std::io::stdout().is_terminal() { ProgressBar::hidden() } else { progress_bar() };
+        if !args.data.is_empty() {
+            return export_stopped(&args, graphs, quads, &name, new_bar()).await;
+        }
         let at = version_of(&args).await?;
         let (peers, directory, _, env) = args.connection.open_nodes().await?;
         let near = args.connection.near(&topology_at(&args.connection.topology)?)?;
         let views = RemoteViews::start(&env, peers, directory, near);
-        let bar = if to_stdout && std::io::stdout().is_terminal() { ProgressBar::hidden() } else { progress_bar() };
+        let bar = new_bar();
         let (began, shown) = (env.now(), bar.clone());
         let exporting = async {
             let wanted = Wanted { at, graphs, idle: args.connection.limit() };
@@ -81,7 +94,7 @@ pub fn run(args: Args) -> Result<()> {
             // Without a file, nothing has to be removed.
             signal = stop_signal(), if !to_stdout => {
                 signal?;
-                return Err(Exit { code: INTERRUPTED, why: format!("interrupted: {name} was not written") }.into());
+                return Err(interrupted(&name));
             }
         };
         bar.finish_and_clear();
@@ -90,11 +103,77 @@ pub fn run(args: Args) -> Result<()> {
             ExportError::Write(QuadsError::Output(error)) => written(error),
             ExportError::Write(error) => error.into(),
         })?;
-        let took = (env.now() - began).as_secs_f64();
-        let rate = HumanCount((facts as f64 / took.max(0.001)) as u64);
-        eprintln!("{name}: {} of version {at} in {took:.1} s ({rate} facts/s)", count(facts, "fact"));
+        report(&name, facts, at, env.now() - began);
         Ok(())
     })
+}
+
+/// Exports from the directories of stopped views.
+async fn export_stopped(
+    args: &Args,
+    graphs: GraphPattern,
+    mut quads: Quads<Output>,
+    name: &str,
+    bar: ProgressBar,
+) -> Result<()> {
+    let env = Env::real(Arc::new(Resolver::new(&[])?));
+    let (wanted, directories) = (past_version(&args.at)?, args.data.clone());
+    let is_interrupted = Arc::new(AtomicBool::new(false));
+    let (began, shown, interruption) = (env.now(), bar.clone(), is_interrupted.clone());
+    let mut exporting = std::pin::pin!(env.blocking(move || {
+        let views = StoppedViews::open(&directories)?;
+        let at = views.version(wanted)?;
+        let goes_on = |read| {
+            show(&shown, Progress { read, all: None });
+            !interruption.load(Ordering::Relaxed)
+        };
+        let facts = views.export(at, graphs, &mut quads, goes_on)?;
+        quads.finish()?.finish().map_err(QuadsError::Output)?;
+        Ok::<_, StoppedError>((facts, at))
+    }));
+    let ended = tokio::select! { biased;
+        ended = &mut exporting => ended,
+        signal = stop_signal() => {
+            signal?;
+            // The thread removes its temporary files.
+            is_interrupted.store(true, Ordering::Relaxed);
+            exporting.await
+        }
+    };
+    bar.finish_and_clear();
+    let (facts, at) = ended.map_err(|error| match error {
+        StoppedError::Interrupted => interrupted(name),
+        StoppedError::Write(QuadsError::Output(error)) => {
+            anyhow::Error::new(error).context(format!("cannot write {name}"))
+        }
+        error => error.into(),
+    })?;
+    report(name, facts, at, env.now() - began);
+    Ok(())
+}
+
+/// The epoch and index of `--at`; none for the newest version.
+fn past_version(at: &str) -> Result<Option<(Option<Epoch>, LogIndex)>> {
+    if ["latest", "recent"].contains(&at) {
+        return Ok(None);
+    }
+    let number = |text: &str| {
+        text.parse::<u64>().with_context(|| format!("--at must be latest, recent, INDEX or EPOCH.INDEX, not {at:?}"))
+    };
+    Ok(Some(match at.split_once('.') {
+        Some((epoch, index)) => (Some(Epoch(number(epoch)?)), LogIndex(number(index)?)),
+        None => (None, LogIndex(number(at)?)),
+    }))
+}
+
+fn report(name: &str, facts: u64, at: Version, took: Duration) {
+    let took = took.as_secs_f64();
+    let rate = HumanCount((facts as f64 / took.max(0.001)) as u64);
+    eprintln!("{name}: {} of version {at} in {took:.1} s ({rate} facts/s)", count(facts, "fact"));
+}
+
+fn interrupted(name: &str) -> anyhow::Error {
+    Exit { code: INTERRUPTED, why: format!("interrupted: {name} was not written") }.into()
 }
 
 /// What shells report for a program that Ctrl-C has ended.

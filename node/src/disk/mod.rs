@@ -1,5 +1,6 @@
 //! The directory of a log's files, or of a view's segments: a real one, or one in memory that simulates crashes ([`sim`]).
 
+pub mod budget;
 pub mod sim;
 
 use futures::future::BoxFuture;
@@ -77,6 +78,8 @@ pub struct Directory {
     dir: File,
     /// Locked until this is dropped.
     _lock: File,
+    /// Whether existing files are opened for writing, too.
+    is_writable: bool,
 }
 
 const LOCK: &str = "lock";
@@ -97,7 +100,12 @@ impl Directory {
             Err(TryLockError::Error(e)) => return Err(at(e)),
         }
         let dir = File::open(&path).map_err(at)?;
-        Ok(Self { path, dir, _lock: lock })
+        Ok(Self { path, dir, _lock: lock, is_writable: true })
+    }
+
+    /// Opens existing files for reading only.
+    pub fn read_only(self) -> Self {
+        Self { is_writable: false, ..self }
     }
 
     fn at<T>(&self, name: &str, result: io::Result<T>) -> io::Result<T> {
@@ -131,7 +139,7 @@ impl Disk for Directory {
     }
 
     fn open(&self, name: &str) -> io::Result<DiskFile> {
-        self.file(name, OpenOptions::new().read(true).write(true))
+        self.file(name, OpenOptions::new().read(true).write(self.is_writable))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {

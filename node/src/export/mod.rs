@@ -14,11 +14,14 @@
 //! - memory is bounded, however large the database, its terms, or the delay of the output: each step waits for the next one;
 //! - an error is returned before the end of the output is written, so the caller can discard it.
 //!
+//! [`stopped`] exports from the directories of views instead.
+//!
 //! It never changes anything, and needs no log node. One graph takes as long as the whole database: there is no index by graph.
 
 pub mod facts;
 pub mod output;
 mod plan;
+pub mod stopped;
 pub mod terms;
 #[cfg(test)]
 mod tests;

@@ -167,7 +167,8 @@ fn streamed(
     let (query, limits) =
         (parse_query(&format!("{PREFIX}{query}"), None)?, Limits { memory_bytes_max, ..Limits::default() });
     let data = Remote { source, facts_max: limits.facts_max };
-    let options = Options { spill: spills.then(std::env::temp_dir), ..Options::new(&env(), limits) };
+    let spill = spills.then(|| (std::env::temp_dir(), crate::disk::budget::Budget::new(|_| u64::MAX)));
+    let options = Options { spill, ..Options::new(&env(), limits) };
     let mut all = Vec::new();
     for event in run(execute(&query, &data, options).try_collect::<Vec<_>>())? {
         let Event::Rows(chunk) = event else { continue };

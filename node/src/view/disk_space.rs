@@ -40,6 +40,11 @@ pub fn free_bytes(directory: &Path) -> Option<u64> {
     space(directory).map(|(free, _)| free)
 }
 
+/// The free bytes of a directory's disk above all reserves.
+pub fn room(directory: &Path) -> u64 {
+    space(directory).map_or(u64::MAX, |(free, total)| free.saturating_sub(Reserve::Copying.of(total)))
+}
+
 fn space(directory: &Path) -> Option<(u64, u64)> {
     let found = rustix::fs::statvfs(directory).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);

@@ -1,9 +1,13 @@
 //! Why a view does not start, or stops.
 
-use super::apply::ApplyError;
+use super::apply::{ApplyError, Pace};
 use super::storage::{OpenError, StorageError};
 use crate::verify::compare::Finding;
 use beam_wire::{CallError, Epoch, LogIndex};
+use futures::FutureExt;
+use std::any::Any;
+use std::ops::RangeInclusive;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 /// Why a view does not start, or stops.
@@ -15,6 +19,15 @@ pub enum ViewError {
     /// It cannot apply what it reads, or its disk failed.
     #[error(transparent)]
     Apply(#[from] ApplyError),
+    /// Applying has failed, and the cause may be in the entries.
+    #[error("entries {} to {} cannot be applied: {}", .0.entries.start(), .0.entries.end(), .0.why)]
+    Entries(Box<FailedEntries>),
+    /// The disk is full, and holds parts of transactions that are not committed.
+    #[error("uncommitted transactions fill the disk")]
+    PartsFillDisk,
+    /// A task of the view has met a bug.
+    #[error("the view panicked: {0}")]
+    Panicked(String),
     /// The log cannot be read, and retrying would not help.
     #[error("the log cannot be read from entry {from} on: {why}")]
     Log {
@@ -54,7 +67,60 @@ pub enum ViewError {
     NoRanges,
 }
 
+/// Entries whose application has failed.
+#[derive(Debug)]
+pub struct FailedEntries {
+    /// All entries that were applied together.
+    pub entries: RangeInclusive<LogIndex>,
+    /// The pace at which that happened.
+    pub pace: Pace,
+    /// The error.
+    pub why: ApplyError,
+}
+
+impl FailedEntries {
+    /// Whether the view has read data that it does not expect.
+    pub fn looks_damaged(&self) -> bool {
+        matches!(self.why, ApplyError::Storage(_))
+    }
+}
+
+impl From<FailedEntries> for ViewError {
+    /// Errors of the disk and of the log are not blamed on the entries.
+    fn from(failed: FailedEntries) -> ViewError {
+        let is_of_entries = match &failed.why {
+            ApplyError::Storage(why) => why.is_damage() && !matches!(why, StorageError::Engine(_)),
+            ApplyError::UnknownFormat(_) | ApplyError::Judge(_) | ApplyError::Panicked(_) => true,
+            _ => false,
+        };
+        if is_of_entries { ViewError::Entries(Box::new(failed)) } else { failed.why.into() }
+    }
+}
+
+/// Turns a panic of some work into an error.
+pub async fn caught<T>(work: impl Future<Output = Result<T, ViewError>>) -> Result<T, ViewError> {
+    let outcome = AssertUnwindSafe(work).catch_unwind().await;
+    outcome.unwrap_or_else(|panic| Err(ViewError::Panicked(panic_text(panic))))
+}
+
+/// The message of a panic.
+pub fn panic_text(panic: Box<dyn Any + Send>) -> String {
+    let literal = panic.downcast_ref::<&str>().map(|text| text.to_string());
+    literal.or_else(|| panic.downcast::<String>().ok().map(|text| *text)).unwrap_or_else(|| "no message".into())
+}
+
 impl ViewError {
+    /// Whether a file could not be written for lack of space.
+    pub fn is_disk_full(&self) -> bool {
+        match self {
+            ViewError::Open(OpenError::Storage { why, .. }) | ViewError::Apply(ApplyError::Storage(why)) => {
+                why.is_disk_full()
+            }
+            ViewError::Reported(why) => why.is_disk_full(),
+            _ => false,
+        }
+    }
+
     /// Whether the view's data is damaged: then it can be rebuilt.
     pub fn is_damage(&self) -> bool {
         match self {

@@ -14,13 +14,15 @@
 //! | [`serve`] | answers calls of other nodes; [`refusal`] lists why one is refused |
 //! | [`integrity`] | whether the data on disk is what was applied |
 //! | [`maintenance`] | folding and merging, regular scans, and removal of old versions |
+//! | [`stopped`] | reads the directory of a view that does not run |
 //! | [`status`] | the state of a view, shared by its tasks |
 //!
 //! Guarantees:
 //! - a view that is killed resumes exactly where it was; after a power loss, from an earlier entry,
 //!   never from between two batches;
 //! - a look-up sees one version, completely, or fails;
-//! - an invalid entry gets a verdict, a failing disk stops the view, and the two are never confused;
+//! - an invalid entry gets a verdict, a failing disk stops the view from applying, and the two are never confused;
+//! - no entry and no disk ends the process: the view serves the last version that it could apply;
 //! - a view that was copied from replicas equals one that read the whole log;
 //! - views that hold the same data report the same checksums at every index, whatever their partitioning;
 //! - a view discards its data only when it can be rebuilt from the log, or from replicas that the log continues from.
@@ -40,6 +42,7 @@ mod query;
 pub mod refusal;
 pub mod serve;
 pub mod status;
+pub mod stopped;
 pub mod storage;
 pub mod verdicts;
 mod watched;

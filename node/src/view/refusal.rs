@@ -46,6 +46,12 @@ pub enum Refusal {
         /// The newest entry that the view has applied.
         reached: LogIndex,
     },
+    /// The view has stopped before an entry that the call needs.
+    #[error("this view cannot apply entry {entry}, and serves only the versions before it: see `beam status`")]
+    CannotApply {
+        /// The entry.
+        entry: LogIndex,
+    },
     /// An epoch has begun, and either the client or the view does not know it yet.
     #[error("version {at} is of another epoch than this view's data, which is of epoch {epoch}")]
     OtherEpoch {
@@ -140,7 +146,7 @@ impl From<Refusal> for CallError {
             NoData | Closed | NoCursor | NoCheckpoint => CallError::elsewhere(Code::Unavailable, message),
             Failed(_) | NotRebuilt(_) => CallError::elsewhere(Code::Storage, message),
             ScanAborted => CallError::elsewhere(Code::Internal, message),
-            Behind { .. } => CallError::elsewhere(Code::Ahead, message),
+            Behind { .. } | CannotApply { .. } => CallError::elsewhere(Code::Ahead, message),
             Overloaded { .. } => CallError::later(Code::Overloaded, OVERLOADED_MS, message),
             OtherEpoch { .. } => CallError::later(Code::WrongEpoch, EPOCH_MS, message),
             TooOld { .. } => CallError::never(Code::TooOld, message),

@@ -31,6 +31,8 @@ struct State {
     state: ViewState,
     /// Why applying has stopped.
     problem: Option<ViewProblem>,
+    /// A backup waits for a verdict checkpoint of the newest version.
+    is_checkpoint_wanted: bool,
     calls: u32,
     answered: u64,
     cancelled: u64,
@@ -57,6 +59,7 @@ impl SharedStatus {
             committed: LogIndex(0),
             state: ViewState::Booting,
             problem: None,
+            is_checkpoint_wanted: false,
             calls: 0,
             answered: 0,
             cancelled: 0,
@@ -83,6 +86,7 @@ impl SharedStatus {
     /// Resets the state after the view's data was discarded, including the errors found in that data.
     pub fn reset(&self) {
         self.set_state(ViewState::Booting);
+        self.set_resumed();
         self.state.update(|state| {
             (state.applied, state.durable, state.committed) = Default::default();
             (state.copied, state.failure) = (None, None);
@@ -131,6 +135,33 @@ impl SharedStatus {
         }
     }
 
+    /// Removes a problem with an entry or with the disk.
+    pub fn set_resumed(&self) {
+        use ViewProblem::{CannotApply, DiskFailed, DiskFull};
+        if self.state.read(|state| matches!(state.problem, Some(CannotApply { .. } | DiskFull | DiskFailed { .. }))) {
+            self.set_problem(None);
+        }
+    }
+
+    /// Asks for a verdict checkpoint of the newest version, and waits for it. Returns after `within` if the view cannot write one.
+    pub async fn ask_for_checkpoint(&self, env: &Env, within: Duration) {
+        self.set_checkpoint_wanted(true);
+        let written = self.state.wait_for(|state| (!state.is_checkpoint_wanted).then_some(()));
+        if env.timeout(within, written).await.is_err() {
+            tracing::info!("this view cannot write a verdict checkpoint now: the backup gets an older one");
+        }
+    }
+
+    /// See [`SharedStatus::ask_for_checkpoint`].
+    pub fn is_checkpoint_wanted(&self) -> bool {
+        self.state.read(|state| state.is_checkpoint_wanted)
+    }
+
+    /// See [`SharedStatus::ask_for_checkpoint`].
+    pub fn set_checkpoint_wanted(&self, wanted: bool) {
+        self.state.update(|state| state.is_checkpoint_wanted = wanted);
+    }
+
     /// Sets the number of records copied, plus those read to compute checksums; none when the view does neither any
     /// more.
     pub fn set_copied(&self, copied: Option<u64>) {
@@ -154,6 +185,11 @@ impl SharedStatus {
         });
     }
 
+    /// Removes the error that a task has reported, and returns it.
+    pub fn take_failure(&self) -> Option<Arc<ViewError>> {
+        self.state.update_silently(|state| state.failure.take())
+    }
+
     /// Waits until a task has found such an error.
     pub async fn failed(&self) -> Arc<ViewError> {
         self.state.wait_for(|state| state.failure.clone()).await
@@ -162,6 +198,7 @@ impl SharedStatus {
     /// Marks the view's data as damaged: the view answers nothing until it is rebuilt.
     pub fn set_damaged(&self, why: Arc<ViewError>) {
         self.set_state(ViewState::Damaged);
+        self.set_resumed();
         self.state.update(|state| (state.failure, state.damage) = (None, Some(why)));
     }
 
@@ -271,8 +308,14 @@ impl SharedStatus {
             return Ok(());
         }
         let deadline = deadline.unwrap_or_else(|| env.now() + WAIT_MAX);
-        let waited = self.state.wait_for(|state| (of(&state.applied) >= index).then_some(()));
-        env.timeout_at(deadline, waited).await.map_err(|_| Refusal::Behind { index, reached: reached() })
+        let waited = self.state.wait_for(|state| match &state.problem {
+            _ if of(&state.applied) >= index => Some(Ok(())),
+            Some(ViewProblem::CannotApply { index: entry, .. }) if *entry <= index => {
+                Some(Err(Refusal::CannotApply { entry: *entry }))
+            }
+            _ => None,
+        });
+        env.timeout_at(deadline, waited).await.unwrap_or_else(|_| Err(Refusal::Behind { index, reached: reached() }))
     }
 }
 

@@ -19,6 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 mod bulk;
+mod contain;
 mod crash;
 mod faults;
 mod instance;

@@ -59,6 +59,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ViewBlock => call::<view::ViewBlock>,
         Kind::ViewVerify => call::<view::ViewVerify>,
         Kind::ViewProblems => call::<view::ViewProblems>,
+        Kind::ViewSave => call::<view::ViewSave>,
         Kind::ViewLoad => call::<view::ViewLoad>,
         Kind::ApiQuery => call::<api::ApiQuery>,
         Kind::ApiUpdate => call::<api::ApiUpdate>,

@@ -5,6 +5,7 @@
 mod backup;
 mod bulk;
 mod certificates;
+mod containment;
 mod export;
 mod exposure;
 mod fallback;

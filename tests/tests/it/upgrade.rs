@@ -3,11 +3,12 @@
 use anyhow::{Context, Result, ensure};
 use beam_node::demo::checks;
 use beam_node::disk::sim::Loss;
-use beam_node::node::Ending;
 use beam_node::upgrade::{UpgradeRefused, decide, survey, upgrade};
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::command::FORMAT;
 use beam_wire::env::sim::SimWorld;
+use beam_wire::message::view::{ViewProblem, ViewProblems};
+use beam_wire::quic::Lane;
 use beam_wire::{Name, Position};
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const NEXT: u16 = FORMAT + 1;
 
 #[test]
-fn a_node_that_cannot_read_the_new_format_is_named_and_then_stops() {
+fn a_node_that_cannot_read_the_new_format_is_named_and_then_stops_applying() {
     with_large_stack(story);
 }
 
@@ -62,13 +63,21 @@ fn story() -> Result<()> {
         // If forced, the format takes effect at one index; the outdated node stops there.
         let at = upgrade(&log, NEXT, env.now() + PATIENCE).await?;
         env.sleep(Duration::from_secs(5)).await;
-        let Some(Ending::Failed(why)) = cluster.ended(&outdated) else { anyhow::bail!("{outdated} has not stopped") };
+        let why_it_stopped = async || {
+            let node = directory.find(&outdated).context("its address")?;
+            let peer = peers.peer(&node.target(), Lane::Calls).await?;
+            match peer.ask(&ViewProblems, env.now() + PATIENCE).await?.problems.pop() {
+                Some((_, ViewProblem::CannotApply { why, .. })) => Ok(why),
+                other => anyhow::bail!("{outdated} has not stopped: {other:?}"),
+            }
+        };
+        let why = why_it_stopped().await?;
         let expected = format!(
             "entry {} puts command format {NEXT} in force, and this version of Beam reads formats up to {FORMAT}",
             at.index
         );
         ensure!(why.contains(&expected), "{why}");
-        for node in cluster.topology.nodes.iter().filter(|node| node.name != outdated) {
+        for node in &cluster.topology.nodes {
             ensure!(cluster.ended(&node.name).is_none(), "{} has stopped", node.name);
         }
         for client in clients.values() {
@@ -83,7 +92,7 @@ fn story() -> Result<()> {
         cluster.wipe_view(&outdated)?;
         cluster.start_node(&outdated).await?;
         env.sleep(Duration::from_secs(30)).await;
-        ensure!(matches!(cluster.ended(&outdated), Some(Ending::Failed(_))), "it serves entries that it cannot read");
+        ensure!(why_it_stopped().await?.contains(&expected), "it serves entries that it cannot read");
         Ok(())
     })
 }

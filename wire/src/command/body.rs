@@ -13,6 +13,7 @@ use crate::ids::LogIndex;
 use crate::term::{Term, TermError, TermId};
 use bytes::Bytes;
 use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
+use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 
@@ -101,14 +102,7 @@ impl Command {
         if found > FORMAT {
             return Err(CommandError::Format { found, known: FORMAT });
         }
-        let (header, content) =
-            body.split_at_checked(HEADER_BYTES).ok_or_else(|| malformed("the compression byte is missing"))?;
-        let command: Command = match header[2] {
-            PLAIN => codec::decode(content),
-            LZ4 => codec::decode(&decompress(content, bytes_max(found))?),
-            mark => return Err(malformed(format!("unknown compression {mark}"))),
-        }
-        .map_err(|e| malformed(e.to_string()))?;
+        let command: Command = codec::decode(&unpack(body)?).map_err(|e| malformed(e.to_string()))?;
         if command.format() > found {
             return Err(malformed(format!("the command needs format {}", command.format())));
         }
@@ -143,6 +137,17 @@ pub(super) fn pack(format: u16, command: Vec<u8>) -> Bytes {
     body.push(PLAIN);
     body.extend(command);
     body.into()
+}
+
+/// The command of a body, in postcard.
+pub(super) fn unpack(body: &[u8]) -> Result<Cow<'_, [u8]>, CommandError> {
+    let (header, content) =
+        body.split_at_checked(HEADER_BYTES).ok_or_else(|| malformed("the compression byte is missing"))?;
+    match header[2] {
+        PLAIN => Ok(content.into()),
+        LZ4 => Ok(decompress(content, bytes_max(Command::format_of(body)?))?.into()),
+        mark => Err(malformed(format!("unknown compression {mark}"))),
+    }
 }
 
 fn bytes_max(format: u16) -> usize {
@@ -285,13 +290,29 @@ pub(super) fn clears<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<GraphPattern
 }
 
 pub(super) fn parts<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<Vec<LogIndex>>, D::Error> {
-    at_most(d, PARTS_MAX)
+    #[derive(serde::Deserialize)]
+    struct Entries(#[serde(deserialize_with = "entries")] Vec<LogIndex>);
+    fn entries<'de, D: Deserializer<'de>>(d: D) -> Result<Vec<LogIndex>, D::Error> {
+        at_most(d, PARTS_MAX)
+    }
+    // The limit is on the entries of all parts together.
+    let parts = weighing_at_most(d, PARTS_MAX, |part: &Entries| part.0.len().max(1))?;
+    Ok(parts.into_iter().map(|part| part.0).collect())
 }
 
 /// A sequence of at most `max` values. A longer one is rejected before memory is allocated.
 fn at_most<'de, D: Deserializer<'de>, T: Deserialize<'de>>(d: D, max: usize) -> Result<Vec<T>, D::Error> {
-    struct AtMost<T>(usize, PhantomData<T>);
-    impl<'de, T: Deserialize<'de>> Visitor<'de> for AtMost<T> {
+    weighing_at_most(d, max, |_| 1)
+}
+
+/// A sequence of values whose weights, of at least 1 each, add up to at most `max`.
+fn weighing_at_most<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    d: D,
+    max: usize,
+    weigh: impl Fn(&T) -> usize,
+) -> Result<Vec<T>, D::Error> {
+    struct AtMost<T, W>(usize, W, PhantomData<T>);
+    impl<'de, T: Deserialize<'de>, W: Fn(&T) -> usize> Visitor<'de> for AtMost<T, W> {
         type Value = Vec<T>;
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
             write!(f, "at most {} values", self.0)
@@ -303,8 +324,10 @@ fn at_most<'de, D: Deserializer<'de>, T: Deserialize<'de>>(d: D, max: usize) -> 
             }
             // The length is not trusted: memory grows with the values that really follow.
             let mut values = Vec::with_capacity(length.min(4096));
+            let mut weight = 0;
             while let Some(value) = seq.next_element()? {
-                if values.len() == self.0 {
+                weight += self.1(&value);
+                if weight > self.0 {
                     return Err(A::Error::invalid_length(self.0 + 1, &self));
                 }
                 values.push(value);
@@ -312,7 +335,7 @@ fn at_most<'de, D: Deserializer<'de>, T: Deserialize<'de>>(d: D, max: usize) -> 
             Ok(values)
         }
     }
-    d.deserialize_seq(AtMost(max, PhantomData))
+    d.deserialize_seq(AtMost(max, weigh, PhantomData))
 }
 
 #[cfg(test)]

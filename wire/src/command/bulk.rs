@@ -15,6 +15,12 @@ use std::collections::{BTreeSet, HashMap};
 /// The maximum number of entries with parts of one transaction.
 pub const PARTS_MAX: usize = 1 << 16;
 
+/// The maximum number of pieces of one part: enough for a part with one fact of the maximum size, if it does not compress.
+pub const PIECES_MAX: usize = 20;
+
+/// The maximum size of all pieces of one part together, in bytes.
+pub const JOINED_BYTES_MAX: usize = PIECES_MAX * BODY_BYTES_MAX;
+
 /// The size of a [`Piece`] without its bytes, at most.
 const PIECE_BYTES: usize = 64;
 

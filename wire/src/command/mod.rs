@@ -9,12 +9,13 @@ mod access;
 mod body;
 mod builder;
 mod bulk;
+mod nesting;
 mod size;
 
 pub use access::AccessPath;
 pub use body::CommandError;
 pub use builder::Builder;
-pub use bulk::{Bulk, CLEARS_MAX, PARTS_MAX, Part, PartBuilder, Piece};
+pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece};
 pub use size::{FACT_BYTES_MAX, TooLarge};
 
 use crate::fact::Fact;
@@ -23,10 +24,14 @@ use crate::term::{Term, TermId};
 use serde::{Deserialize, Serialize};
 
 /// The newest command format that this program reads and writes. Each command is written in the oldest format that has it.
-pub const FORMAT: u16 = 2;
+pub const FORMAT: u16 = 3;
 
 /// The format that has [`Command::Part`], [`Command::Piece`] and [`Command::Bulk`].
 pub const BULK_FORMAT: u16 = 2;
+
+/// From this format on, views reject a command with more than [`TRIPLE_TERMS_MAX`] triple terms, and pieces that exceed
+/// [`JOINED_BYTES_MAX`] or the limits of a part.
+pub const LIMITS_FORMAT: u16 = 3;
 
 /// The maximum size of a read set. A transaction that read more uses wider access paths.
 pub const READS_MAX: usize = 4096;
@@ -34,6 +39,9 @@ pub const READS_MAX: usize = 4096;
 /// The maximum number of terms in one transaction. A term takes at least 2 bytes in the body and 50 in memory: without a limit, a
 /// small body could allocate many times its size.
 pub const TERMS_MAX: usize = 1 << 18;
+
+/// The maximum number of triple terms in one command, nested ones included. They take up to 60 MB of memory.
+pub const TRIPLE_TERMS_MAX: usize = TERMS_MAX;
 
 /// The maximum number of deletes in one transaction, and also of inserts.
 pub const FACTS_MAX: usize = 1 << 18;

@@ -1,8 +1,10 @@
 //! Size limits of transactions: a transaction must fit into a log entry, and each of its facts into a reply.
 //!
-//! They are checked before an append only. Entries that are already in the log are always valid.
+//! They are checked before an append. Views check only those of [`LIMITS_FORMAT`](super::LIMITS_FORMAT).
 
-use super::{Builder, Command, FACTS_MAX, FactRef, Part, TERMS_MAX, Transact, body};
+use super::{
+    Builder, Bulk, Command, FACTS_MAX, FactRef, PIECES_MAX, Part, Piece, TERMS_MAX, TRIPLE_TERMS_MAX, Transact, body,
+};
 use crate::message::log::BODY_BYTES_MAX;
 use crate::term::Term;
 use bytes::Bytes;
@@ -76,7 +78,36 @@ impl Part {
     }
 }
 
+impl Piece {
+    /// Checks its size before compression.
+    ///
+    /// # Errors
+    /// If it is larger than an entry.
+    pub fn check_size(&self) -> Result<(), TooLarge> {
+        within("bytes in one piece", self.bytes.len(), BODY_BYTES_MAX)
+    }
+}
+
+impl Bulk {
+    /// As [`Transact::check_size`], and checks the number of pieces of each part.
+    ///
+    /// # Errors
+    /// If the transaction exceeds one of these limits.
+    pub fn check_size(&self) -> Result<(), TooLarge> {
+        self.parts.iter().try_for_each(|pieces| within("pieces in one part", pieces.len(), PIECES_MAX))?;
+        self.transact.check_size()
+    }
+}
+
+fn triple_terms(term: &Term) -> usize {
+    match term {
+        Term::Triple(components) => 1 + components.iter().map(triple_terms).sum::<usize>(),
+        _ => 0,
+    }
+}
+
 fn check_terms(terms: &[Term], inserts: &[FactRef]) -> Result<(), TooLarge> {
+    within("triple terms", terms.iter().map(triple_terms).sum(), TRIPLE_TERMS_MAX)?;
     let bytes: Vec<usize> = terms.iter().map(Builder::bytes_of_term).collect();
     let of = |number: u32| bytes.get(number as usize).copied().unwrap_or_default();
     for fact in inserts {

@@ -37,6 +37,8 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         ApiQueries => (&[], Some(ClientRole::Admin)),
         // Only operators change which ranges a node holds.
         ViewHold | ViewDrop => (&[], Some(ClientRole::Admin)),
+        // For backups.
+        ViewSave => (&[], Some(ClientRole::Admin)),
         // Api nodes copy facts for updates and watchers of any size.
         ViewCopy => (&[View, Api], Some(ClientRole::Admin)),
         // Views copy from replicas and compare checksums with them. Operators do so for backups and checks.
@@ -127,6 +129,7 @@ mod tests {
         ViewTraverse   - - A  - - a
         ViewPieceOf    - - A  - - a
         ViewProblems   - V A  - - a
+        ViewSave       - - -  - - a
         ClientClaim    - - A  - - -
     ";
 

@@ -83,12 +83,13 @@ pub enum Kind {
     ViewTraverse = 117,
     ViewPieceOf = 120,
     ViewProblems = 121,
+    ViewSave = 125,
     ClientClaim = 128,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 61] = [
+    pub const ALL: [Kind; 62] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -149,6 +150,7 @@ impl Kind {
         Kind::ViewTraverse,
         Kind::ViewPieceOf,
         Kind::ViewProblems,
+        Kind::ViewSave,
         Kind::ClientClaim,
     ];
 

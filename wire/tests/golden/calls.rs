@@ -387,6 +387,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", ViewProblemsReply { problems: vec![(2, ViewProblem::DiskFull)] });
             names::<ViewProblems>(kind)
         }
+        Kind::ViewSave => {
+            samples.add("one", ViewSave);
+            names::<ViewSave>(kind)
+        }
         Kind::ViewHold => {
             samples.add("one", ViewHold { serves: view_status().serves });
             names::<ViewHold>(kind)

@@ -12,7 +12,7 @@ use crate::export::facts::{FactVersion, copy_versions};
 use crate::export::terms::Terms;
 use crate::export::{FACTS_MAX, Wanted};
 
-use beam_wire::command::Verdict;
+use beam_wire::command::{Builder, Verdict};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::FactChange;
 use beam_wire::{CallError, Code, Fact, LogIndex, TermId, Version};
@@ -23,6 +23,9 @@ use tokio::sync::mpsc;
 
 /// Batches of changes that wait for the watcher.
 const WAITING_MAX: usize = 1;
+
+/// The size of a batch without its last change, in bytes. Thousands of facts may share one long term.
+const BATCH_BYTES: usize = 4 << 20;
 
 impl ApiRole {
     /// Sends what the transaction at a version has changed, if it was committed.
@@ -74,8 +77,17 @@ impl ApiRole {
                         fact: [fact.subject, fact.predicate, fact.object].map(term),
                         graph: (fact.graph != TermId::DEFAULT_GRAPH).then(|| term(fact.graph)),
                     };
-                    // Without a receiver, the watcher has left.
-                    let _ = changes.send(now.iter().map(change).collect()).await;
+                    let (mut batch, mut bytes) = (Vec::new(), 0);
+                    for (number, fact) in now.iter().enumerate() {
+                        let change = change(fact);
+                        bytes += Builder::bytes_of(&change.fact, change.graph.as_ref());
+                        batch.push(change);
+                        if bytes >= BATCH_BYTES || number + 1 == now.len() {
+                            // Without a receiver, the watcher has left.
+                            let _ = changes.send(std::mem::take(&mut batch)).await;
+                            bytes = 0;
+                        }
+                    }
                     left = later;
                 }
             }

@@ -9,6 +9,7 @@ use super::ids::{Id, Ids, UNBOUND};
 use super::memory::{Held, Memory};
 use super::operators::{Caches, Indexes};
 use super::traversal::Traversed;
+use crate::disk::budget::Budget;
 use crate::query::meter::Meter;
 use crate::query::{Limits, Reads};
 use beam_wire::env::Env;
@@ -46,8 +47,8 @@ pub struct Options {
     pub repeatable: bool,
     /// The read set that it adds to, in a transaction.
     pub reads: Option<Reads>,
-    /// A directory for what does not fit into memory.
-    pub spill: Option<PathBuf>,
+    /// A directory for what does not fit into memory, and the budget that those files count against.
+    pub spill: Option<(PathBuf, Budget)>,
     /// A join of more steps runs in parts, in the order of its text.
     pub join_steps_max: usize,
 }

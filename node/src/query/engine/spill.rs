@@ -6,6 +6,7 @@ use super::bits::Bits;
 use super::context::Cx;
 use super::hash::ABSENT;
 use super::table::KeySet;
+use crate::disk::budget::Share;
 use crate::query::QueryError;
 use beam_wire::{CallError, Code, codec};
 use futures::stream::{self, StreamExt};
@@ -23,6 +24,7 @@ const PARTITIONS: u64 = 16;
 /// Batches in a file.
 pub struct Spilled {
     file: File,
+    share: Share,
     end: u64,
     /// The offset, length and checksum of each.
     batches: Vec<(u64, usize, u64)>,
@@ -35,8 +37,9 @@ impl Spilled {
     }
 
     pub fn create(cx: Cx<'_>) -> Result<Spilled> {
-        let file = tempfile::tempfile_in(cx.options.spill.as_ref().expect("it is due")).map_err(failed)?;
-        Ok(Spilled { file, end: 0, batches: Vec::new() })
+        let (directory, budget) = cx.options.spill.as_ref().expect("it is due");
+        let file = tempfile::tempfile_in(directory).map_err(failed)?;
+        Ok(Spilled { file, share: budget.share(directory), end: 0, batches: Vec::new() })
     }
 
     pub fn write(&mut self, cx: Cx<'_>, batch: &Batch) -> Result<()> {
@@ -47,6 +50,9 @@ impl Spilled {
                 advice: "make it more selective, or raise [query] memory_mib",
             });
         }
+        if !self.share.grow(bytes.len() as u64) {
+            return Err(no_room());
+        }
         self.file.write_all_at(&bytes, self.end).map_err(failed)?;
         self.batches.push((self.end, bytes.len(), xxh3_64(&bytes)));
         self.end += bytes.len() as u64;
@@ -54,17 +60,31 @@ impl Spilled {
     }
 
     pub fn read<'a>(self) -> Rows<'a> {
+        let Spilled { file, share, batches, .. } = self;
         let read = move |(offset, length, checksum)| {
+            // The file counts for as long as it is open.
+            let _share = &share;
             let mut bytes = vec![0; length];
-            self.file.read_exact_at(&mut bytes, offset).map_err(failed)?;
+            file.read_exact_at(&mut bytes, offset).map_err(failed)?;
             let batch = codec::decode(&bytes).ok().filter(|_| xxh3_64(&bytes) == checksum);
             batch.ok_or_else(|| failed(io::Error::other("wrong checksum")))
         };
-        stream::iter(self.batches.into_iter().map(read)).boxed()
+        stream::iter(batches.into_iter().map(read)).boxed()
+    }
+}
+
+/// Not retried: the query would fill the disks of the other replicas, too.
+fn no_room() -> QueryError {
+    QueryError::TooLarge {
+        what: "its temporary files need more disk space than the view can spare".into(),
+        advice: "make it more selective, run fewer such queries at once, or free space on the view's disk",
     }
 }
 
 fn failed(error: io::Error) -> QueryError {
+    if matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+        return no_room();
+    }
     CallError::elsewhere(Code::Storage, format!("a temporary file of the query failed: {error}")).into()
 }
 

@@ -3,19 +3,23 @@
 
 use super::bulk::BulkApply;
 use super::facts::FactWriter;
+use super::pace::Pace;
 use super::settle::Sweep;
 use super::terms::TermWriter;
+use crate::disk::budget::Share;
 use crate::view::disk_space::Reserve;
 use crate::view::integrity::load_checksums;
 use crate::view::lookup::SharedState;
 use crate::view::storage::checksums::{ChecksumChanges, ChecksumRanges, Checksums, ChecksumsAt};
 use crate::view::storage::{Batch, HeldRanges, Progress, StorageError, Store};
 use crate::view::verdicts::outcomes::Outcome;
-use crate::view::verdicts::{CommittedBulk, JudgeError, Judged, UnknownFormat, VerdictState, WrittenFacts, checkpoint};
-use beam_wire::command::{BULK_FORMAT, Command, NewEpoch, Verdict};
+use crate::view::verdicts::{
+    CommittedBulk, JudgeError, Judged, StoredParts, UnknownFormat, VerdictState, WrittenFacts, checkpoint,
+};
+use beam_wire::command::{BULK_FORMAT, Command, FORMAT, NewEpoch, Verdict};
 use beam_wire::message::log::Entry;
 use beam_wire::message::view::Served;
-use beam_wire::{Epoch, LogIndex, Name, Space};
+use beam_wire::{Epoch, LogIndex, Name, Space, TransactionId};
 use bytes::Bytes;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -69,6 +73,12 @@ pub enum ApplyError {
     /// The log uses a command format that this program cannot read.
     #[error(transparent)]
     UnknownFormat(#[from] UnknownFormat),
+    /// An entry cannot be judged, for another reason than these two.
+    #[error(transparent)]
+    Judge(JudgeError),
+    /// Applying has met a bug.
+    #[error("applying it panicked: {0}")]
+    Panicked(String),
     /// The view has applied entries that are not in the log any more.
     #[error(
         "this view has applied entries up to {applied} of epoch {ours}, but epoch {found} began after entry {kept}: \
@@ -99,6 +109,7 @@ impl From<JudgeError> for ApplyError {
         match error {
             JudgeError::UnknownFormat(error) => error.into(),
             JudgeError::Storage(error) => error.into(),
+            JudgeError::PartTooLarge | JudgeError::Evicted { .. } => ApplyError::Judge(error),
         }
     }
 }
@@ -110,7 +121,7 @@ pub struct Applied {
     pub progress: Progress,
     /// The last entry judged. Lower than what is applied while a restarted view catches up.
     pub judged: LogIndex,
-    /// The index of the newest verdict checkpoint.
+    /// The view needs the log after this index: that of the newest verdict checkpoint, or the one before the first evicted part.
     pub checkpoint: LogIndex,
 }
 
@@ -129,6 +140,9 @@ pub struct Applier {
     checkpoint: LogIndex,
     /// Bytes of entries since that checkpoint.
     unsaved_bytes: u64,
+    pace: Pace,
+    /// The disk space of staged parts.
+    parts_share: Share,
     terms: TermWriter,
     pub(super) facts: FactWriter,
     pub(super) ranges: ChecksumRanges,
@@ -156,7 +170,11 @@ impl Applier {
         verdicts.set_newest_format(options.format);
         let newest = ChecksumsAt { ranges: checksums, verdicts: verdicts.hash() };
         let checksums = Checksums::new(ranges.clone(), newest, applied, judged, progress.unsettled.is_empty());
+        let mut parts_share = store.budget().share(store.directory());
+        parts_share.set(verdicts.staged().stored_bytes());
         let applier = Applier {
+            pace: Pace::default(),
+            parts_share,
             options,
             shared: Arc::new(SharedState::new(applied, outcomes, checksums)),
             verdicts,
@@ -194,7 +212,19 @@ impl Applier {
 
     /// The current state.
     pub fn applied(&self) -> Applied {
-        Applied { progress: self.progress.clone(), judged: self.verdicts.judged(), checkpoint: self.checkpoint }
+        let before_evicted = self.verdicts.staged().first_evicted().map(|first| LogIndex(first.0 - 1));
+        let checkpoint = before_evicted.map_or(self.checkpoint, |before| before.min(self.checkpoint));
+        Applied { progress: self.progress.clone(), judged: self.verdicts.judged(), checkpoint }
+    }
+
+    /// How its caller is to divide entries into runs.
+    pub fn pace(&self) -> &Pace {
+        &self.pace
+    }
+
+    /// See [`Applier::pace`].
+    pub fn set_pace(&mut self, pace: Pace) {
+        self.pace = pace;
     }
 
     /// Applies a run completely. An `Ok` result is the same on every view; an `Err` stops only this one.
@@ -228,8 +258,8 @@ impl Applier {
         if last > self.progress.applied || due || !parts.is_empty() {
             let store = self.store.clone();
             let mut batch = store.batch();
-            for (index, body) in &parts {
-                checkpoint::write_part(&mut batch, *index, body);
+            for (index, id, body) in &parts {
+                self.write_part(&mut batch, *index, *id, body)?;
             }
             self.write(&mut batch, &transactions)?;
             self.commit(batch, last, due)?;
@@ -240,6 +270,26 @@ impl Applier {
             self.begin_bulk(judged, bulk);
         }
         self.share_history();
+        Ok(())
+    }
+
+    /// Adds a part to a batch: its body if the node's budget allows that, else its stub.
+    fn write_part(
+        &mut self,
+        batch: &mut Batch<'_>,
+        index: LogIndex,
+        id: TransactionId,
+        body: &Bytes,
+    ) -> Result<(), StorageError> {
+        // It is stored already if the entry is judged again.
+        if self.store.part(index)?.as_ref() == Some(body) {
+            return Ok(());
+        }
+        if self.parts_share.grow(body.len() as u64) {
+            checkpoint::write_part(batch, index, body);
+        } else if let Some(stub) = self.verdicts.evict_part(index, id) {
+            checkpoint::write_part(batch, index, &stub);
+        }
         Ok(())
     }
 
@@ -273,6 +323,7 @@ impl Applier {
         batch.put_progress(&self.progress);
         self.write_checksums(&mut batch);
         batch.commit()?;
+        self.parts_share.set(self.verdicts.staged().stored_bytes());
         self.facts.cool(self.progress.oldest)?;
         if checkpoint {
             self.checkpoint = self.verdicts.judged();
@@ -284,6 +335,11 @@ impl Applier {
     /// Whether a checkpoint would save a restart, or a replica that copies this view, much judging.
     pub fn wants_checkpoint(&self) -> bool {
         self.bulk.is_none() && self.unsaved_bytes >= RESTING_CHECKPOINT_BYTES
+    }
+
+    /// Whether a checkpoint would be of the newest version.
+    pub fn can_checkpoint(&self) -> bool {
+        self.bulk.is_none() && self.verdicts.rules().is_some() && self.verdicts.judged() == self.progress.applied
     }
 
     /// Writes a verdict checkpoint, durably.
@@ -342,9 +398,9 @@ impl Applier {
                     }
                     Outcome::Judged(Verdict::Committed)
                 }
-                Judged::Staged => {
+                Judged::Staged(id) => {
                     if let Entry::Data { body, .. } = entry {
-                        found.parts.push((index, body.clone()));
+                        found.parts.push((index, id, body.clone()));
                     }
                     Outcome::Judged(Verdict::Committed)
                 }
@@ -426,12 +482,12 @@ struct Found {
     /// The transactions to apply.
     transactions: Vec<(LogIndex, Box<WrittenFacts>)>,
     /// The bodies of entries with parts of large transactions.
-    parts: Vec<(LogIndex, Bytes)>,
+    parts: Vec<(LogIndex, TransactionId, Bytes)>,
     /// The large transaction to apply.
     bulk: Option<Box<CommittedBulk>>,
 }
 
 /// Whether an entry belongs to a large transaction. It is judged alone, so that all parts before it are stored.
 pub fn is_bulk(entry: &Entry) -> bool {
-    matches!(entry, Entry::Data { body, .. } if Command::format_of(body) == Ok(BULK_FORMAT))
+    matches!(entry, Entry::Data { body, .. } if Command::format_of(body).is_ok_and(|format| (BULK_FORMAT..=FORMAT).contains(&format)))
 }

@@ -6,7 +6,7 @@
 
 use super::applier::{Applied, Applier, ApplyError};
 use crate::view::storage::{Clear, StorageError};
-use crate::view::verdicts::{CommittedBulk, WrittenFacts, read_part};
+use crate::view::verdicts::{CommittedBulk, Joined, WrittenFacts, read_part};
 use beam_wire::{LogIndex, Space};
 use std::collections::VecDeque;
 
@@ -75,9 +75,10 @@ impl Applier {
         let mut written = match step.part {
             None => bulk.own(&step),
             Some(part) => {
-                let part = read_part(bulk.transaction.id, &bulk.transaction.parts[part], &self.store)?;
-                let (part, ids) =
-                    part.ok_or_else(|| StorageError::Damaged(format!("a part of entry {at} is invalid")))?;
+                let entries = &bulk.transaction.parts[part];
+                let Joined::Part(part, ids) = read_part(bulk.transaction.id, entries, &self.store, false)? else {
+                    return Err(StorageError::Damaged(format!("a part of entry {at} is invalid")).into());
+                };
                 WrittenFacts::of_part(part, ids)
             }
         };

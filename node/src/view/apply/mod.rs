@@ -13,12 +13,14 @@
 //! and their rows follow ([`settle`]).
 //!
 //! Applying reads no clock and asks no other node. An invalid entry gets a verdict, the same on every view; an error
-//! stops only this view. After a kill, a view continues exactly where its last batch ended.
+//! stops only this view, before the entry that causes it ([`Pace`]). After a kill, a view continues exactly where its last batch ended.
 
 mod applier;
 mod bulk;
 mod facts;
+mod pace;
 mod settle;
 mod terms;
 
 pub use applier::{Applied, Applier, ApplyError, ApplyOptions, CHECKPOINT_INDEXES, HISTORY, Run, is_bulk};
+pub use pace::Pace;

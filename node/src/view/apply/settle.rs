@@ -6,6 +6,7 @@
 use super::applier::{Applied, Applier, ApplyError};
 use crate::view::storage::HeldRanges;
 use crate::view::storage::keys::{Key, Order};
+use beam_wire::command::CLEARS_MAX;
 use beam_wire::message::view::KeyInterval;
 use beam_wire::{LogIndex, Range, Space};
 use bytes::Bytes;
@@ -14,6 +15,10 @@ use bytes::Bytes;
 const ROWS: usize = if cfg!(test) { 3 } else { 8192 };
 /// Facts that one call settles: each takes several rows.
 const FACTS: usize = if cfg!(test) { 2 } else { 1024 };
+
+/// With more clears than this, entries wait for the pass: each clear is written with every batch, and is compared with every row that
+/// is read.
+const CLEARS_UNSETTLED_MAX: usize = 16 * CLEARS_MAX;
 
 /// One pass over all live rows.
 pub(super) struct Sweep {
@@ -27,6 +32,11 @@ impl Applier {
     /// Whether there may be rows of cleared graphs.
     pub fn is_unsettled(&self) -> bool {
         !self.progress.unsettled.clears.is_empty()
+    }
+
+    /// Whether rows must be settled before more entries are applied.
+    pub fn must_settle(&self) -> bool {
+        self.progress.unsettled.clears.len() > CLEARS_UNSETTLED_MAX
     }
 
     /// Reads some rows, and settles those of cleared graphs. Does nothing while a large transaction is being applied.

@@ -72,7 +72,7 @@ pub async fn begin<T: Target>(
 
 /// Copies a view's verdict checkpoint, and returns its version. The outer error is the target's, the inner one the
 /// view's.
-async fn take_checkpoint<T: Target>(
+pub async fn take_checkpoint<T: Target>(
     env: &Env,
     views: &impl Views,
     source: &View,

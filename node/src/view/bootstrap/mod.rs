@@ -11,7 +11,7 @@
 //! The sending side reads its data in slices ([`slice`]), in one scan for all views that copy from it
 //! ([`shared_scan`]).
 
-mod begin;
+pub mod begin;
 pub mod compare;
 pub mod copy;
 pub mod error;

@@ -5,18 +5,20 @@
 //! A large transaction is applied part by part, and entries after it wait. Rows of cleared graphs are settled in between.
 //! About once a second, all applied entries are synced to disk.
 
-use crate::view::apply::{Applied, Applier, Run, is_bulk};
+use crate::view::apply::{Applied, Applier, ApplyError, Pace, Run, is_bulk};
 use crate::view::disk_space::Reserve;
-use crate::view::error::ViewError;
+use crate::view::error::{FailedEntries, ViewError, panic_text};
 use crate::view::status::SharedStatus;
 use crate::view::storage::Store;
 use beam_wire::command::Command;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Entries, Entry};
-use beam_wire::message::view::ViewState;
+use beam_wire::message::view::{ViewProblem, ViewState};
 use beam_wire::{CallError, LogIndex};
 use futures::{Stream, StreamExt};
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +42,9 @@ const PERSIST_EVERY: Duration = Duration::from_secs(1);
 /// A view rests when no entry has arrived for this long.
 const RESTING_AFTER: Duration = Duration::from_secs(2);
 
+/// How often a view whose disk is full tries to free space by itself.
+const RECLAIM_EVERY: Duration = Duration::from_secs(30);
+
 /// Entries that wait to be applied.
 struct Queue {
     next: LogIndex,
@@ -56,9 +61,12 @@ enum Work {
     Settle,
     Checkpoint,
     Persist,
+    /// Free space on a full disk.
+    Reclaim,
 }
 
-/// Applies the entries of `log`, from [`Applier::next`] on, until something fails.
+/// Applies the entries of `log`, from [`Applier::next`] on, until something fails. No thread writes to the store
+/// when this returns.
 pub async fn follow(
     env: Env,
     applier: Applier,
@@ -68,6 +76,7 @@ pub async fn follow(
 ) -> Result<(), ViewError> {
     let applied_at_start = applier.applied().progress.applied;
     let mut queue = Queue { next: applier.next(), entries: VecDeque::new(), bytes: 0 };
+    let pace = applier.pace().clone();
     let mut idle = Some(applier);
     let mut busy = None;
     let mut persisted = applied_at_start;
@@ -75,30 +84,55 @@ pub async fn follow(
     let mut persist_due = false;
     // The end of the log when this view first received entries. The view serves once it has applied them up to there.
     let mut target = None;
-    // The disk may have been full when this view last followed the log.
-    status.set_disk_full(false);
     let mut is_full = false;
+    let mut reclaim_at = env.now();
+    // Parts that were just evicted or fetched are left as they are until then.
+    let evict_at = env.now() + 2 * RECLAIM_EVERY;
     // Settling takes turns with applying, so that neither waits for the other to end.
     let mut settled = false;
+    let mut is_checkpointing = false;
     // When entries last arrived, and until when the next run of a load may wait.
     let (mut arrived, mut load_until) = (env.now(), env.now());
-    loop {
+    let error = loop {
+        if pace.entries_max(queue.next) == 0 {
+            // The view goes on reading, to learn how far the log is, and whether it was recovered.
+            queue.skip_all();
+        }
         let run_at = load_until.min(arrived + LOAD_PAUSE);
         let waits = idle.is_some() && queue.bytes < RUN_BYTES && env.now() < run_at;
         if let Some(applier) = idle.take() {
-            let work = if persist_due && applier.applied().progress.applied > persisted {
+            let applied = applier.applied().progress.applied;
+            let has_resumed = applied > applied_at_start || target.is_some_and(|target| applier.next() > target);
+            if has_resumed && !is_full && !pace.stops() {
+                status.set_resumed();
+            }
+            let work = if persist_due && applied > persisted {
                 Some(Work::Persist)
             } else {
                 // While the disk is full, this is checked again with the next tick.
                 let was_full = std::mem::replace(&mut is_full, !store.has_room(Reserve::Applying));
-                if is_full != was_full {
+                if is_full != was_full && !pace.stops() {
                     status.set_disk_full(is_full);
                     log_disk_space(is_full, queue.next);
                 }
+                // It cannot catch up, so it serves what it has.
+                serve_when(&status, is_full && target.is_some() && applied > LogIndex(0));
+                let has_parts = applier.verdicts().staged().stored_bytes() > 0 && !applier.is_applying();
+                let may_evict = !pace.has_single_entries_from(applier.next()) || env.now() >= evict_at;
+                if is_full && has_parts && may_evict && !pace.stops() {
+                    break ViewError::PartsFillDisk;
+                }
                 let settle = applier.is_unsettled().then_some(Work::Settle);
                 let work = match () {
+                    () if pace == Pace::Halted => None,
+                    () if is_full && env.now() >= reclaim_at => {
+                        reclaim_at = env.now() + RECLAIM_EVERY;
+                        Some(Work::Reclaim)
+                    }
                     () if is_full => None,
                     () if applier.is_applying() => Some(Work::Advance),
+                    () if status.is_checkpoint_wanted() && applier.can_checkpoint() => Some(Work::Checkpoint),
+                    () if applier.must_settle() => settle,
                     () if waits => None,
                     () if queue.entries.is_empty()
                         && env.now() >= arrived + RESTING_AFTER
@@ -106,13 +140,14 @@ pub async fn follow(
                     {
                         Some(Work::Checkpoint)
                     }
-                    () if settled => queue.take_run().map(Work::Apply).or(settle),
-                    () => settle.or_else(|| queue.take_run().map(Work::Apply)),
+                    () if settled => queue.take_run(&pace).map(Work::Apply).or(settle),
+                    () => settle.or_else(|| queue.take_run(&pace).map(Work::Apply)),
                 };
                 settled = matches!(work, Some(Work::Settle));
                 work
             };
             persist_due = false;
+            is_checkpointing = matches!(work, Some(Work::Checkpoint));
             if let Some(Work::Apply(run)) = &work {
                 let is_load = run.entries.iter().filter(|entry| bytes(entry) >= LOAD_ENTRY_BYTES).count() > 1;
                 load_until = env.now() + if is_load { LOAD_WAIT_MAX } else { Duration::ZERO };
@@ -124,7 +159,7 @@ pub async fn follow(
         }
         tokio::select! {
             biased;
-            why = status.failed() => return Err(ViewError::Reported(why)),
+            why = status.failed() => break ViewError::Reported(why),
             (applier, outcome) = async { busy.as_mut().expect("guarded").await }, if busy.is_some() => {
                 busy = None;
                 match outcome? {
@@ -134,6 +169,9 @@ pub async fn follow(
                         status.set_durable(persisted);
                     }
                 }
+                if is_checkpointing && applier.can_checkpoint() {
+                    status.set_checkpoint_wanted(false);
+                }
                 serve_when(&status, target.is_some_and(|target| applier.next() > target));
                 idle = Some(applier);
             }
@@ -141,21 +179,17 @@ pub async fn follow(
                 let entries = match more {
                     Some(Ok(entries)) => entries,
                     ended => {
-                        // The caller may open the store again, so no other thread may still be writing to it.
-                        if let Some(busy) = busy.take() {
-                            busy.await.1?;
-                        }
                         let needed = queue.end();
-                        return Err(match ended {
+                        break match ended {
                             Some(Err(why)) => ViewError::Log { from: needed, why },
                             _ => ViewError::Ended { at: needed },
-                        });
+                        };
                     }
                 };
                 // A newer epoch is fine: the log node has checked that the log still contains what this view has
                 // applied, and the entry that began the epoch follows.
                 if let Some(ours) = status.epoch().filter(|ours| *ours > entries.epoch) {
-                    return Err(ViewError::OtherEpoch { found: entries.epoch, ours });
+                    break ViewError::OtherEpoch { found: entries.epoch, ours };
                 }
                 status.set_committed(entries.committed);
                 let target = *target.get_or_insert(entries.committed);
@@ -169,14 +203,24 @@ pub async fn follow(
             () = env.sleep_until(tick_at) => {
                 tick_at = env.now() + PERSIST_EVERY;
                 persist_due = true;
-                if busy.is_some() {
-                    // A commit would wait forever for a worker of the engine that has died.
-                    let store = store.clone();
-                    env.blocking(move || store.check_engine()).await?;
+                // The engine's worker may have failed in the background.
+                let store = store.clone();
+                if let Err(why) = env.blocking(move || store.check_engine()).await {
+                    // Reported at once: a commit that waits for that worker may never end.
+                    status.set_problem(Some(ViewProblem::DiskFailed { why: "the storage engine has failed".into() }));
+                    break why.into();
                 }
             }
         }
+    };
+    // The caller may open the store again, so no other thread may still be writing to it.
+    if let Some(busy) = busy
+        && let Err(later) = busy.await.1
+        && !error.is_damage()
+    {
+        return Err(later);
     }
+    Err(error)
 }
 
 fn log_disk_space(is_full: bool, next: LogIndex) {
@@ -202,23 +246,45 @@ async fn perform(
     work: Work,
 ) -> (Applier, Result<Option<Applied>, ViewError>) {
     env.blocking(move || {
-        let outcome = match work {
-            Work::Apply(run) => applier.begin(&run).map(Some).map_err(ViewError::from),
-            Work::Advance => applier.advanced().map(Some).map_err(ViewError::from),
-            Work::Settle => applier.settle().map(Some).map_err(ViewError::from),
-            Work::Checkpoint => applier.write_checkpoint().map(Some).map_err(ViewError::from),
-            Work::Persist => {
-                let persisted = store.persist();
-                // Versions are dropped only after it is durable that they can't be read any more.
-                persisted
-                    .map(|()| store.allow_pruning(applier.applied().progress.oldest))
-                    .map(|()| None)
-                    .map_err(ViewError::from)
-            }
-        };
+        let entries = work.entries(&applier);
+        let outcome = catch_unwind(AssertUnwindSafe(|| work.run(&mut applier, &store)));
+        let outcome = outcome.unwrap_or_else(|panic| Err(ApplyError::Panicked(panic_text(panic))));
+        let outcome =
+            outcome.map_err(|why| ViewError::from(FailedEntries { entries, pace: applier.pace().clone(), why }));
         (applier, outcome)
     })
     .await
+}
+
+impl Work {
+    fn run(self, applier: &mut Applier, store: &Store) -> Result<Option<Applied>, ApplyError> {
+        match self {
+            Work::Apply(run) => applier.begin(&run).map(Some),
+            Work::Advance => applier.advanced().map(Some),
+            Work::Settle => applier.settle().map(Some),
+            Work::Checkpoint => applier.write_checkpoint().map(Some),
+            Work::Persist => {
+                store.persist()?;
+                // Versions are dropped only after it is durable that they can't be read any more.
+                store.allow_pruning(applier.applied().progress.oldest);
+                Ok(None)
+            }
+            Work::Reclaim => {
+                store.reclaim_space()?;
+                Ok(Some(applier.applied()))
+            }
+        }
+    }
+
+    /// The entries that are not applied if this work fails.
+    fn entries(&self, applier: &Applier) -> RangeInclusive<LogIndex> {
+        let Applied { progress, judged, .. } = applier.applied();
+        match self {
+            Work::Apply(run) => run.first..=LogIndex(run.first.0 + run.entries.len() as u64 - 1),
+            Work::Advance => judged..=judged,
+            _ => progress.applied.next()..=progress.applied.next(),
+        }
+    }
 }
 
 impl Queue {
@@ -237,9 +303,16 @@ impl Queue {
         LogIndex(self.next.0 + self.entries.len() as u64)
     }
 
-    fn take_run(&mut self) -> Option<Run> {
+    fn skip_all(&mut self) {
+        self.next = self.end();
+        self.entries.clear();
+        self.bytes = 0;
+    }
+
+    fn take_run(&mut self, pace: &Pace) -> Option<Run> {
+        let entries_max = pace.entries_max(self.next).min(RUN_ENTRIES as u64) as usize;
         let (first, mut entries, mut taken) = (self.next, Vec::new(), 0);
-        while taken < RUN_BYTES && entries.len() < RUN_ENTRIES {
+        while taken < RUN_BYTES && entries.len() < entries_max {
             let Some(entry) = self.entries.pop_front() else { break };
             taken += bytes(&entry);
             let last = is_bulk(&entry);

@@ -4,18 +4,18 @@ use super::log_entries::log_entries;
 use super::options::{ClusterContext, ViewOptions};
 use super::run::Lifecycle;
 use crate::view::apply::Applied;
-use crate::view::error::ViewError;
+use crate::view::error::{ViewError, caught};
 use crate::view::maintenance::fold::fold_regularly;
 use crate::view::maintenance::prune::prune_regularly;
 use crate::view::maintenance::verify::scan_regularly;
 use crate::view::serve::service::{CurrentService, ViewService};
 use crate::view::status::SharedStatus;
-use crate::view::storage::StorageError;
+use crate::view::storage::{OpenError, StorageError};
 use beam_wire::env::{Env, Task};
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::{ViewState, ViewStatusReply};
 use beam_wire::{CallError, Epoch, LogIndex, Name};
-use futures::{FutureExt, Stream};
+use futures::Stream;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -63,14 +63,18 @@ impl Instance {
         let lifecycle =
             Lifecycle { env: env.clone(), options, cluster, status: status.clone(), service: service.clone() };
         // A view that has data answers as soon as this returns.
-        let data = lifecycle.open().await?;
-        let following = env.tasks().own::<ViewError>("view.follow", lifecycle.run(data, log));
+        let data = match caught(lifecycle.open()).await {
+            // The node was started with a wrong directory, or twice. Waiting would not help.
+            Err(error @ ViewError::Open(OpenError::OtherView { .. } | OpenError::InUse { .. })) => return Err(error),
+            data => data,
+        };
+        let following = env.tasks().own::<ViewError>("view.follow", lifecycle.run_contained(data, log));
         let scanning = scan_every.map(|every| {
             let scanning = scan_regularly(env.clone(), every, status.clone(), service.clone());
             env.tasks().serve("view.scan", scanning)
         });
         let pruning = env.tasks().serve("view.prune", prune_regularly(env.clone(), service.clone()));
-        let folding = env.tasks().own::<ViewError>("view.fold", fold_regularly(env.clone(), service.clone()).map(Ok));
+        let folding = env.tasks().serve("view.fold", fold_regularly(env.clone(), service.clone()));
         let following = Mutex::new(Some(following));
         Ok(Arc::new(Instance {
             env: env.clone(),

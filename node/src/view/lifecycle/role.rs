@@ -16,7 +16,8 @@ use crate::view::watched::Watched;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::view::{
-    self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblems, ViewProblemsReply, ViewState,
+    self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem, ViewProblems, ViewProblemsReply,
+    ViewSave, ViewState,
 };
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code};
@@ -37,6 +38,9 @@ const DRAIN_PAUSE: Duration = Duration::from_millis(50);
 /// How long to wait for the engine to close before its files are removed.
 const CLOSING_MAX: Duration = Duration::from_secs(10);
 
+/// How long a view may take to write a verdict checkpoint on request. It looks for requests once a second.
+const CHECKPOINT_WITHIN: Duration = Duration::from_secs(5);
+
 /// The view role of a node. It stops when it is dropped.
 pub struct ViewRole {
     env: Env,
@@ -47,6 +51,8 @@ pub struct ViewRole {
     holdings: tokio::sync::Mutex<Holdings>,
     /// The views that run, by number.
     instances: Watched<Instances>,
+    /// Why the list of views cannot be read. The node then has none.
+    unreadable: Option<String>,
 }
 
 type Instances = BTreeMap<u64, Arc<Instance>>;
@@ -58,7 +64,10 @@ impl ViewRole {
             return Err(ViewError::NoRanges);
         }
         let directory = options.directory.clone();
-        let saved = Holdings::load(&directory)?;
+        let (saved, unreadable) = match Holdings::load(&directory) {
+            Ok(saved) => (saved, None),
+            Err(error) => (None, Some(format!("{error}. Restart the node when that is fixed"))),
+        };
         let was_changed = saved.is_some();
         let holdings = saved.unwrap_or_else(|| Holdings::of_topology(options.serves.clone()));
         let role = Arc::new(ViewRole {
@@ -67,8 +76,17 @@ impl ViewRole {
             cluster,
             holdings: tokio::sync::Mutex::new(holdings.clone()),
             instances: Watched::default(),
+            unreadable,
         });
-        role.remove_unlisted(&holdings, was_changed).await?;
+        if let Some(why) = &role.unreadable {
+            tracing::error!("this node runs without its views: {why}");
+            return Ok(role);
+        }
+        match role.remove_unlisted(&holdings, was_changed).await {
+            Ok(()) => {}
+            Err(error @ ViewError::Open(OpenError::InUse { .. })) => return Err(error),
+            Err(error) => tracing::warn!("the data of dropped views stays until the next start: {error}"),
+        }
         for holding in holdings.views.into_iter().filter(|view| !view.dropped) {
             role.start_view(holding.number, holding.serves).await?;
         }
@@ -106,6 +124,13 @@ impl ViewRole {
         match call.kind {
             Kind::ViewInstances => async move { role.report(call.open()?).await }.boxed(),
             Kind::ViewProblems => async move { call.open::<ViewProblems>()?.reply(&role.problems()).await }.boxed(),
+            Kind::ViewSave => async move {
+                let mut call: Handle<ViewSave> = call.open()?;
+                let statuses: Vec<_> = role.instances().values().map(|view| view.shared_status().clone()).collect();
+                join_all(statuses.iter().map(|status| status.ask_for_checkpoint(&role.env, CHECKPOINT_WITHIN))).await;
+                call.reply(&()).await
+            }
+            .boxed(),
             Kind::ViewHold => async move {
                 let mut call: Handle<ViewHold> = call.open()?;
                 let (holder, serves, (send, started)) = (role.clone(), call.request.serves.clone(), oneshot::channel());
@@ -181,11 +206,15 @@ impl ViewRole {
     /// What keeps its views from applying the log.
     pub fn problems(&self) -> ViewProblemsReply {
         let problem_of = |(number, instance): (u64, Arc<Instance>)| Some((number, instance.shared_status().problem()?));
-        ViewProblemsReply { problems: self.instances().into_iter().filter_map(problem_of).collect() }
+        let unreadable = self.unreadable.clone().map(|why| (0, ViewProblem::DiskFailed { why }));
+        ViewProblemsReply { problems: self.instances().into_iter().filter_map(problem_of).chain(unreadable).collect() }
     }
 
     /// Starts a view of these ranges, unless there is one.
     async fn hold(&self, serves: Vec<Served>) -> Result<(), CallError> {
+        if let Some(why) = &self.unreadable {
+            return Err(CallError::never(Code::Storage, format!("this node cannot change its views: {why}")));
+        }
         let mut holdings = self.holdings.lock().await;
         let mut next = holdings.clone();
         let Some(number) = next.hold(serves.clone())? else { return Ok(()) };

@@ -74,7 +74,7 @@ impl Lifecycle {
     }
 
     /// Turns a damage error into [`Data::Damaged`] if the view can be rebuilt.
-    fn or_damaged(&self, data: Result<Data, ViewError>) -> Result<Data, ViewError> {
+    pub(super) fn or_damaged(&self, data: Result<Data, ViewError>) -> Result<Data, ViewError> {
         match data {
             Err(error) if error.is_damage() && self.cluster.is_some() => Ok(Data::Damaged(Arc::new(error))),
             data => data,
@@ -83,7 +83,7 @@ impl Lifecycle {
 
     /// Follows the log, and gets or rebuilds the view's data when necessary. Ends only with an error.
     pub async fn run<S>(
-        self,
+        &self,
         mut data: Data,
         mut log: impl FnMut(Option<Epoch>, LogIndex, Option<Name>) -> S,
     ) -> Result<(), ViewError>
@@ -188,7 +188,7 @@ impl Lifecycle {
     }
 
     /// Opens the data of the store, and answers calls from it.
-    async fn serve_from(&self, store: Store) -> Result<Data, StorageError> {
+    pub(super) async fn serve_from(&self, store: Store) -> Result<Data, StorageError> {
         let ViewOptions { cluster, serves, format, history, checkpoint_indexes, .. } = self.options.clone();
         let held = Arc::new(HeldRanges::new(&serves));
         let apply = ApplyOptions { cluster, serves, format, history, checkpoint_indexes };

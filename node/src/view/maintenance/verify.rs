@@ -119,6 +119,26 @@ impl ViewService {
     }
 }
 
+/// Checks the data of a view that has read something unexpected. If it is damaged, the view stops.
+pub async fn look_for_damage(service: ViewService) {
+    let checking = async {
+        // Files come first: a scan waits for as long as a large transaction is half applied.
+        let files: Vec<_> = service.store.snapshot().files().cloned().collect();
+        for file in files {
+            for block in 0..file.hashes().blocks.len() {
+                let file = file.clone();
+                service.read(move || file.block(block)).await.map_err(|e| service.refuse(e.into()))?;
+            }
+        }
+        let now = service.status.reply();
+        service.scan(newer_half(now.oldest, now.applied), now.applied).await
+    };
+    match service.while_open(checking).await {
+        Ok(scanned) => tracing::info!("scanned {} records: no damage found", scanned.records),
+        Err(why) => tracing::info!("the scan has ended early: {why}"),
+    }
+}
+
 /// Scans the view regularly, for as long as it runs.
 pub async fn scan_regularly(env: Env, every: Duration, status: Arc<SharedStatus>, service: CurrentService) {
     // Random, so that replicas that were started together are not all slower at the same time.

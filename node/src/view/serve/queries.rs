@@ -247,7 +247,8 @@ impl ViewService {
 
     pub(super) fn options(&self, limits: Limits) -> Options {
         let limits = Limits { pool: self.pool.clone(), ..limits };
-        Options { spill: Some(self.store.directory().into()), ..Options::new(&self.env, limits) }
+        let spill = Some((self.store.directory().into(), self.store.budget().clone()));
+        Options { spill, ..Options::new(&self.env, limits) }
     }
 
     /// For a query that may be parked: it must not own the cursors that own it.

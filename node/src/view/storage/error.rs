@@ -5,7 +5,7 @@ use beam_segments::SegmentError;
 use std::io;
 use std::path::PathBuf;
 
-/// Reading or writing failed, or returned data that was never written. The view must stop; its replicas take over.
+/// Reading or writing failed, or returned data that was never written. The view stops applying.
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
     /// The storage engine could not read or write.
@@ -20,9 +20,15 @@ pub enum StorageError {
 }
 
 impl StorageError {
-    /// Whether a file could not be written for lack of space. The store is then as it was before.
+    /// Whether a file could not be written for lack of space.
     pub fn is_disk_full(&self) -> bool {
-        matches!(self, StorageError::Io(e) if matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
+        use fjall::{Error, LsmError};
+        match self {
+            StorageError::Io(e) | StorageError::Engine(Error::Io(e) | Error::Storage(LsmError::Io(e))) => {
+                matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+            }
+            _ => false,
+        }
     }
 
     /// Whether the data on disk is not what was written. Otherwise the disk itself has failed or is full, and

@@ -45,6 +45,7 @@
 //! restarts verify. Data copied from other views is compared with all replicas by checksums as soon as the view serves.
 
 mod batch;
+mod borrow;
 pub mod checksums;
 mod copy;
 mod download;
@@ -64,6 +65,7 @@ mod open;
 mod options;
 mod progress;
 mod prune;
+mod reclaim;
 mod row;
 mod scan;
 mod snapshot;
@@ -73,6 +75,7 @@ mod testing;
 mod writer;
 
 pub use batch::Batch;
+pub use borrow::BorrowedStore;
 pub use download::Download;
 pub use error::{OpenError, StorageError};
 pub use files::StoredFile;

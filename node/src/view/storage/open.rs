@@ -32,9 +32,9 @@ use std::sync::{Arc, Mutex};
 /// The version of the disk format. Layout 1 had no segments, and is converted.
 pub const LAYOUT: u16 = 2;
 
-const IDENTITY: &str = "view.txt";
-const ENGINE: &str = "facts";
-const SEGMENTS: &str = "segments";
+pub(super) const IDENTITY: &str = "view.txt";
+pub(super) const ENGINE: &str = "facts";
+pub(super) const SEGMENTS: &str = "segments";
 const PAST: &str = "past-";
 /// The maximum number of open files of one view: a dozen views stay below the usual limit of a process.
 const FILES_MAX: usize = 64;

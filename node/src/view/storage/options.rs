@@ -1,6 +1,8 @@
 //! How much memory a store takes, when it makes segments, and where it keeps them.
 
+use crate::disk::budget::Budget;
 use crate::disk::{Directory, Disk};
+use crate::view::disk_space::room;
 use std::fmt::Debug;
 use std::io;
 use std::path::Path;
@@ -24,6 +26,8 @@ pub struct StoreOptions {
     pub block_bytes: u32,
     /// Where segments are kept.
     pub disks: Arc<dyn Disks>,
+    /// The disk space for temporary files and uncommitted parts. All views of a node share it.
+    pub budget: Budget,
 }
 
 impl Default for StoreOptions {
@@ -37,6 +41,7 @@ impl Default for StoreOptions {
             direct_rows: if cfg!(test) { 48 } else { 6_000 },
             block_bytes: 512 << 10,
             disks: Arc::new(FileSystem),
+            budget: Budget::new(room),
         }
     }
 }
@@ -54,6 +59,7 @@ impl StoreOptions {
             direct_rows: 16,
             block_bytes: 512,
             disks,
+            budget: Budget::new(room),
         }
     }
 

@@ -132,6 +132,11 @@ impl Snapshot {
         Ok(self.engine().get(&self.store.checkpoint, key)?)
     }
 
+    /// The pieces of the newest verdict checkpoint whose keys have a prefix, without the file of the write history.
+    pub fn checkpoint_rows(&self, prefix: &[u8]) -> Scan {
+        Scan::new(self, self.engine().prefix(&self.store.checkpoint, prefix).map(|row| Ok(row.into_inner()?)))
+    }
+
     /// As [`Store::prunable`]: the snapshot does not protect past versions from compaction.
     pub fn prunable(&self) -> LogIndex {
         self.store.prunable()

@@ -10,6 +10,7 @@ use super::options::StoreOptions;
 use super::progress::{Progress, count_key, read_count};
 use super::snapshot::{Committed, Snapshot};
 use super::writer::WriterState;
+use crate::disk::budget::Budget;
 use crate::view::disk_space::Reserve;
 use beam_segments::{Memory, Segment};
 use beam_wire::message::view::Served;
@@ -84,6 +85,11 @@ pub(super) const CHECKSUM_FORMAT: u16 = 1;
 
 /// fjall slows commits down from 20 runs of new tables of one order on, and stops them at 30.
 const NEW_TABLES_MAX: usize = 16;
+
+/// fjall blocks a commit at four sealed memtables or 30 runs of new tables, and goes on blocking if its worker fails. The store could
+/// then never be closed. So commits wait here, a little earlier.
+const SEALED_MAX: usize = 3;
+const BLOCKING_TABLES: usize = 27;
 
 impl Store {
     /// Where it is.
@@ -161,6 +167,16 @@ impl Store {
         Ok(self.db.persist(PersistMode::Buffer)?)
     }
 
+    /// Whether nothing can be written until the store is opened again: the engine has failed, or a writer has panicked.
+    pub fn is_broken(&self) -> bool {
+        self.writer.is_poisoned() || self.merging.is_poisoned() || self.check_engine().is_err()
+    }
+
+    /// See [`StoreOptions::budget`].
+    pub fn budget(&self) -> &Budget {
+        &self.options.budget
+    }
+
     /// Whether its disk has more free space than the reserve.
     pub fn has_room(&self, reserve: Reserve) -> bool {
         reserve.is_left_at(&self.directory)
@@ -204,6 +220,13 @@ impl Store {
             {
                 largest.rotate_memtable()?;
             }
+            self.check_engine()?;
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        let would_block = |keyspace: &Keyspace| {
+            keyspace.sealed_memtable_count() >= SEALED_MAX || keyspace.tree.l0_run_count() >= BLOCKING_TABLES
+        };
+        while snapshot.keyspaces().any(would_block) {
             self.check_engine()?;
             std::thread::sleep(Duration::from_millis(5));
         }

@@ -167,7 +167,7 @@ async fn a_view_serves_again_once_its_disk_has_room() {
 }
 
 #[tokio::test]
-async fn a_view_that_cannot_continue_stops_with_a_reason() {
+async fn a_view_that_cannot_follow_the_log_reports_the_reason() {
     let discarded = || Err(CallError::never(Code::Discarded, "entry 1 was discarded, the log begins at 9"));
     let genesis = || vec![model::genesis(10)];
     let other_cluster = || {
@@ -180,15 +180,12 @@ async fn a_view_that_cannot_continue_stops_with_a_reason() {
         };
         vec![model::command(beam_wire::command::Command::Genesis(genesis))]
     };
-    let newer = beam_wire::command::FORMAT + 1;
-    let upgrades = || (2..=newer).map(|format| model::command(beam_wire::command::Command::Upgrade(format))).collect();
     let of = |epoch, first, entries| {
         Ok(Entries { epoch: Epoch(epoch), committed: LogIndex(9), first: LogIndex(first), entries })
     };
     let cases = [
         (vec![discarded()], "entry 1 was discarded"),
         (vec![of(1, 1, other_cluster())], "cluster other"),
-        (vec![of(1, 1, genesis()), of(1, 2, upgrades())], &*format!("format {newer}")),
         (vec![of(1, 1, genesis()), of(3, 2, vec![model::begin(3, 1)]), of(2, 3, Vec::new())], "epoch 2"),
     ];
     for (frames, reason) in cases {
@@ -202,9 +199,15 @@ async fn a_view_that_cannot_continue_stops_with_a_reason() {
             status.applied(&env, LogIndex(next - 1), None).await.unwrap();
             send.send(frame).unwrap();
         }
-        let ended = env.tasks().ended().await;
-        assert_eq!(ended.name, "view.follow");
-        assert!(ended.why.contains(reason), "{} does not contain {reason}", ended.why);
+        let problem = loop {
+            let version = status.version();
+            match status.problem() {
+                Some(problem) => break format!("{problem:?}"),
+                None => status.changed_since(version).await,
+            }
+        };
+        assert!(problem.contains(reason), "{problem} does not contain {reason}");
+        assert_eq!(env.tasks().ended().now_or_never(), None);
     }
 }
 

@@ -9,7 +9,8 @@
 //! slots/ number(4, BE)    8,192 slots, little-endian indexes; missing means never written
 //! last-clear              postcard: the last entry that cleared a graph; missing without one
 //! log/   number(8, BE)    postcard: outcome codes and committed ids of 1,024 indexes
-//! part/  index(8, BE)     the body of an entry with a part of a large transaction
+//! part/  index(8, BE)     the body of an entry with a part of a large transaction; or, if that is evicted, two zero bytes and
+//!                         postcard: id, whether it is a piece, whether it deletes, hash
 //! sum                     postcard: index judged, hash of history and ids
 //! ```
 //!
@@ -25,7 +26,7 @@ use super::outcomes::Outcomes;
 use super::parts::{StagedPart, StagedParts, StoredParts};
 use super::write_history::{WriteHistory, hash_chunk, hash_clear};
 use crate::view::storage::{Batch, Rules, SLOTS, Snapshot, StorageError, Store, slots_key};
-use beam_wire::command::{Command, SLOTS_LOG2};
+use beam_wire::command::SLOTS_LOG2;
 use beam_wire::{LogIndex, SetHash, TransactionId, Version, codec};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -39,7 +40,7 @@ const PIECE_INDEXES: u64 = 1024;
 const HEAD: &[u8] = b"head";
 const CLEARED: &[u8] = b"last-clear";
 const LOG: &[u8] = b"log/";
-const PART: &[u8] = b"part/";
+pub(super) const PART: &[u8] = b"part/";
 const HASH: &[u8] = b"sum";
 
 #[derive(Serialize, Deserialize)]
@@ -107,7 +108,7 @@ pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outc
     batch.put_checkpoint_piece(HASH, &codec::encode(&(judged, verdicts.hash())));
 }
 
-/// Stores the body of a part.
+/// Stores the body of a part, or its stub.
 pub fn write_part(batch: &mut Batch<'_>, index: LogIndex, body: &[u8]) {
     batch.put_checkpoint_piece(&part_key(index), body);
 }
@@ -178,10 +179,9 @@ impl Record<'_> {
         if key == CLEARED {
             return Ok(Record::Cleared(codec::decode(value).map_err(|_| damaged("the last clear"))?));
         }
-        if let Some(index) = key.strip_prefix(PART) {
-            let index = index.try_into().map(u64::from_be_bytes).map(LogIndex).map_err(|_| damaged("a key"))?;
-            let part = Command::decode(value).ok().and_then(|command| StagedPart::of(index, &command, value));
-            let (id, part) = part.ok_or_else(|| damaged("a part"))?;
+        if key.starts_with(PART) {
+            let index = index_of_part(key)?;
+            let (id, part) = StagedPart::read(index, value)?;
             return Ok(Record::Part(index, id, part));
         }
         if let Some(number) = key.strip_prefix(SLOTS) {
@@ -283,8 +283,13 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
     Ok((VerdictState::restore(head.judged, head.rules, history, committed, staged, hash), outcomes))
 }
 
-fn part_key(index: LogIndex) -> Vec<u8> {
+pub(super) fn part_key(index: LogIndex) -> Vec<u8> {
     [PART, &index.0.to_be_bytes()].concat()
+}
+
+pub(super) fn index_of_part(key: &[u8]) -> Result<LogIndex, StorageError> {
+    let index = key.strip_prefix(PART).and_then(|index| index.try_into().ok()).ok_or_else(|| damaged("a key"))?;
+    Ok(LogIndex(u64::from_be_bytes(index)))
 }
 
 fn log_key(number: u64) -> Vec<u8> {

@@ -11,12 +11,13 @@ use super::parts::{Completeness, StagedPart, StagedParts, StoredParts};
 use super::write_history::{SLOTS_PER_CHUNK, WriteHistory, hash_clear, hash_slot};
 use crate::view::storage::{Rules, StorageError};
 use beam_wire::command::{
-    AccessPath, Bulk, Command, CommandError, FORMAT, FactRef, Genesis, NewEpoch, Part, Rejection, Transact, Verdict,
+    AccessPath, Bulk, Command, CommandError, FORMAT, FactRef, Genesis, JOINED_BYTES_MAX, LIMITS_FORMAT, NewEpoch, Part,
+    Rejection, Transact, Verdict,
 };
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::log::Entry;
 use beam_wire::{LogIndex, Point, SetHash, Term, TermId, TransactionId};
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 
 /// The format in force until the genesis sets one.
 const FIRST_FORMAT: u16 = 1;
@@ -53,8 +54,8 @@ pub enum Judged {
     EpochBegan(NewEpoch),
     /// The transaction is committed, and must be applied.
     Committed(Box<WrittenFacts>),
-    /// A part of a large transaction. Its body must be stored.
-    Staged,
+    /// A part of a large transaction. Its body must be stored, or evicted.
+    Staged(TransactionId),
     /// The large transaction is committed, and must be applied. The writes of its parts are not in the history yet.
     Bulk(Box<CommittedBulk>),
 }
@@ -126,6 +127,19 @@ pub enum JudgeError {
     /// A part cannot be read.
     #[error(transparent)]
     Storage(#[from] StorageError),
+    /// An older program may commit it, so rejecting it could make replicas differ.
+    #[error(
+        "it commits a transaction with a part of more than {} MiB, which no client of Beam writes. Command format \
+         {LIMITS_FORMAT} rejects such entries",
+        JOINED_BYTES_MAX >> 20
+    )]
+    PartTooLarge,
+    /// It commits parts whose bodies must be read from the log again.
+    #[error("it commits {} parts that are not on the disk", .parts.len())]
+    Evicted {
+        /// Their entries.
+        parts: BTreeSet<LogIndex>,
+    },
 }
 
 impl VerdictState {
@@ -213,6 +227,29 @@ impl VerdictState {
         self.staged.take_dropped()
     }
 
+    /// The parts of large transactions that are not committed yet.
+    pub fn staged(&self) -> &StagedParts {
+        &self.staged
+    }
+
+    /// As [`StagedParts::evict`]. That changes no verdict.
+    pub fn evict_part(&mut self, index: LogIndex, id: TransactionId) -> Option<Vec<u8>> {
+        self.staged.evict(index, id)
+    }
+
+    /// Drops all parts of the transactions that have evicted ones, as if they had expired.
+    pub(super) fn drop_evicted(&mut self) {
+        for id in self.staged.with_evicted() {
+            self.hash -= self.staged.drop_of(&id);
+        }
+    }
+
+    /// Judges the next entry as one without data.
+    pub(super) fn skip(&mut self) {
+        self.judged = self.judged.next();
+        self.drop_expired();
+    }
+
     /// Judges the next entry. `stored` has the bodies of all parts so far.
     ///
     /// # Panics
@@ -235,6 +272,10 @@ impl VerdictState {
             Ok(format) if format <= in_force => {}
             Ok(_) | Err(CommandError::Format { .. }) => return rejected(Rejection::FormatNotInForce),
             Err(CommandError::Malformed(_)) => return rejected(Rejection::Malformed),
+        }
+        let has_limits = in_force >= LIMITS_FORMAT;
+        if has_limits && Command::has_too_many_triple_terms(body) {
+            return rejected(Rejection::Malformed);
         }
         // This program reads the format: otherwise it would have stopped when that was put in force.
         let Ok((command, ids)) = Command::decode_with_ids(body) else { return rejected(Rejection::Malformed) };
@@ -268,9 +309,12 @@ impl VerdictState {
             },
             (Command::Bulk(bulk), Some(rules)) => match self.refusal(index, rules, &bulk.transact) {
                 Some(verdict) => Ok(Judged::Refused(verdict)),
-                None => match self.staged.complete(&bulk, stored)? {
+                None => match self.staged.complete(&bulk, stored, has_limits)? {
                     Completeness::Missing => rejected(Rejection::PartMissing),
                     Completeness::Invalid => rejected(Rejection::Malformed),
+                    Completeness::TooLarge if has_limits => rejected(Rejection::Malformed),
+                    Completeness::TooLarge => Err(JudgeError::PartTooLarge),
+                    Completeness::Evicted(parts) => Err(JudgeError::Evicted { parts }),
                     Completeness::Complete { deletes } => {
                         Ok(Judged::Bulk(Box::new(self.commit_bulk(index, bulk, ids, deletes))))
                     }
@@ -283,7 +327,7 @@ impl VerdictState {
                     None => {
                         self.hash += part.hash();
                         self.staged.add(index, id, part);
-                        Ok(Judged::Staged)
+                        Ok(Judged::Staged(id))
                     }
                 }
             }

@@ -138,7 +138,7 @@ fn verdict(state: &mut VerdictState, entry: &Entry) -> Result<Option<Verdict>, U
         Ok(Judged::Refused(verdict)) => Ok(Some(verdict)),
         Ok(_) => Ok(Some(Verdict::Committed)),
         Err(JudgeError::UnknownFormat(error)) => Err(error),
-        Err(JudgeError::Storage(error)) => panic!("{error}"),
+        Err(error) => panic!("{error}"),
     }
 }
 

@@ -98,3 +98,14 @@ impl Call for ViewCheckpoint {
     type Item = ();
     type Reply = CheckpointChunk;
 }
+
+/// Makes the views of a node write a verdict checkpoint of their newest version, so that a backup needs no log entries before it. The
+/// reply comes when they have, or after five seconds.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewSave;
+
+impl Call for ViewSave {
+    const KIND: Kind = Kind::ViewSave;
+    type Item = ();
+    type Reply = ();
+}
