@@ -103,7 +103,21 @@ impl Processes {
 
     /// Waits until the log accepts appends.
     pub async fn wait_for_leader(&self) -> Result<()> {
-        wait_for_first_leader(&self.env, &self.log(0)?, &self.topology).await.map(drop)
+        let leader = wait_for_first_leader(&self.env, &self.log(0)?, &self.topology).await;
+        leader.map(drop).with_context(|| self.describe_nodes())
+    }
+
+    /// Whether each node still runs, and what it has printed. The files go with the cluster.
+    fn describe_nodes(&self) -> String {
+        let describe = |(name, child): (&Name, &Child)| {
+            // A child that has ended stays a zombie until it is waited for.
+            let status = std::fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap_or_default();
+            let state = status.lines().find_map(|line| line.strip_prefix("State:")).unwrap_or("unknown").trim();
+            let state = if state.starts_with('Z') { "has ended" } else { state };
+            let output = std::fs::read_to_string(self.home.path().join(format!("{name}.stderr")));
+            format!("{name}: {state}; its output:\n{}", output.unwrap_or_else(|e| e.to_string()))
+        };
+        self.running.iter().map(describe).collect::<Vec<_>>().join("\n")
     }
 
     /// The log nodes.

@@ -3,14 +3,22 @@
 use crate::answer::{Answer, QueryResult};
 use crate::client::{Client, lock};
 use crate::error::ClientError;
+use crate::reach::Changes;
 use crate::transaction::{Committed, Transaction};
 use beam_wire::command::Builder;
-use beam_wire::message::api::Outcome;
-use beam_wire::{Position, Version};
+use beam_wire::message::Kind;
+use beam_wire::message::api::{ApiIdentity, Outcome};
+use beam_wire::message::log::LogIdentity;
+use beam_wire::{CallError, Code, Position, Version};
 use std::sync::Mutex;
+use std::time::Duration;
+
+/// The log is checked beside a query, which costs no time. After a query that took longer than this it is checked again: the query
+/// may have waited until a new database was there.
+const CHECK_HOLDS: Duration = Duration::from_millis(250);
 
 /// A session guarantees that you read your writes, and that reads are monotonic: each call reads a version at least as new as
-/// those that the session has read or written, whichever api node or datacenter answers. That costs nothing while the views keep
+/// those that the session has read or written, whichever api node or datacenter answers. That adds no delay to a query while the views keep
 /// up with the log, unlike [`Position::Latest`], which needs a round trip to a quorum.
 ///
 /// ```no_run
@@ -33,6 +41,8 @@ struct Seen {
     /// The newest version of an older epoch, if the session has written in a newer one since. It is not checked yet whether the
     /// newer epoch includes it.
     unchecked: Option<Version>,
+    /// The log that these versions are of, once an api node has named it.
+    log: Option<LogIdentity>,
 }
 
 impl Client {
@@ -41,7 +51,8 @@ impl Client {
         Session::new(self.clone(), None)
     }
 
-    /// Continues a session at the version that [`Session::seen`] has returned, possibly in another process.
+    /// Continues a session at the version that [`Session::seen`] has returned, possibly in another process. A version does
+    /// not name its log: the session takes it for one of the database that answers first.
     pub fn session_from(&self, seen: Version) -> Session {
         Session::new(self.clone(), Some(seen))
     }
@@ -49,7 +60,7 @@ impl Client {
 
 impl Session {
     fn new(client: Client, seen: Option<Version>) -> Session {
-        Session { client, seen: Mutex::new(Seen { newest: seen, unchecked: None }) }
+        Session { client, seen: Mutex::new(Seen { newest: seen, ..Seen::default() }) }
     }
 
     /// The newest version that the session has read or written; none before the first call. Another session can continue from it:
@@ -86,6 +97,29 @@ impl Session {
         Ok(())
     }
 
+    /// Fails if the database has another log than the one that the session has used.
+    async fn check_log(&self) -> Result<(), ClientError> {
+        let asking = self.client.anywhere(Kind::ApiIdentity, Changes::Nothing, |peer, deadline| {
+            Box::pin(async move {
+                let log = match peer.ask(&ApiIdentity, deadline).await {
+                    Err(error) if error.code == Code::UnknownKind => None,
+                    reply => reply?.log,
+                };
+                Ok((peer.info().hello.name.clone(), log))
+            })
+        });
+        let (node, Some(found)) = Box::pin(asking).await? else { return Ok(()) };
+        let known = *lock(&self.seen).log.get_or_insert(found);
+        if known == found {
+            return Ok(());
+        }
+        let message = format!(
+            "this session has used log {known}, and the database now has log {found}: what the session has read and written is not \
+             in it. Reset the session, and read the newest version"
+        );
+        Err(ClientError::EpochChanged { node, error: CallError::never(Code::WrongEpoch, message) })
+    }
+
     fn position(&self) -> Position {
         self.seen().map_or(Position::Recent, Position::AtLeast)
     }
@@ -93,15 +127,21 @@ impl Session {
     /// As [`Client::query`], at a version that is at least as new as all that the session has read or written.
     ///
     /// # Errors
-    /// As [`Client::query`]; [`ClientError::EpochChanged`] if a recovery or restore has lost such a version. The error persists
-    /// until [`Session::forget`].
+    /// As [`Client::query`]; [`ClientError::EpochChanged`] if a recovery or restore has lost such a version, or the log was
+    /// replaced by another. The error persists until [`Session::forget`].
     pub async fn query(&self, sparql: &str) -> Result<Answer, ClientError> {
         self.query_with(&self.client, sparql).await
     }
 
     async fn query_with(&self, client: &Client, sparql: &str) -> Result<Answer, ClientError> {
         self.check().await?;
-        let answer = client.query(sparql, self.position()).await?;
+        let began = client.env().now();
+        let (checked, answer) = futures::join!(self.check_log(), client.query(sparql, self.position()));
+        checked?;
+        if client.env().now() - began > CHECK_HOLDS {
+            self.check_log().await?;
+        }
+        let answer = answer?;
         self.observe_read(answer.version());
         Ok(answer)
     }
@@ -120,6 +160,7 @@ impl Session {
     /// # Errors
     /// As [`Client::update`].
     pub async fn update(&self, sparql: &str) -> Result<Outcome, ClientError> {
+        self.check_log().await?;
         self.check().await?;
         let outcome = self.client.update_at_least(sparql, self.seen()).await?;
         self.observe_read(outcome.version);
@@ -136,6 +177,7 @@ impl Session {
         Fut: Future<Output = Result<T, E>>,
         E: From<ClientError>,
     {
+        self.check_log().await?;
         self.check().await?;
         let attempt = |transaction: Transaction| {
             let attempting = attempt(transaction.clone());
@@ -159,6 +201,10 @@ impl Session {
     /// # Errors
     /// As [`Client::write`].
     pub async fn write(&self, facts: Builder) -> Result<Version, ClientError> {
+        // A blind write depends on nothing that the session has seen, so it only learns the log.
+        if lock(&self.seen).log.is_none() {
+            self.check_log().await?;
+        }
         let version = self.client.write(facts).await?;
         self.observe_write(version);
         Ok(version)

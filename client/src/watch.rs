@@ -4,7 +4,8 @@ use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::reach::Changes;
 use beam_wire::message::Kind;
-use beam_wire::message::api::{ApiWatch, FactChange, WatchReply};
+use beam_wire::message::api::{ApiWatch, ApiWatchFrom, FactChange, WatchReply, Watched};
+use beam_wire::message::log::Place;
 use beam_wire::quic::{CallOptions, Caller};
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Name, Version};
@@ -41,19 +42,44 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// ```
 pub struct Watch {
     client: Client,
-    after: Version,
+    /// All changes up to this entry were returned. The log must have it for the stream to continue.
+    after: Place,
     open: Option<Open>,
     /// The changes of the next version that have arrived so far.
     partial: Vec<FactChange>,
     reconnect: Option<Reconnect>,
     /// The next stream, while it is being opened. It is kept if [`Watch::next`] is cancelled.
-    opening: Option<BoxFuture<'static, Result<(Open, Version), ClientError>>>,
+    opening: Option<BoxFuture<'static, Result<(Open, Place), ClientError>>>,
 }
 
 struct Open {
     node: Name,
-    replies: Caller<ApiWatch>,
+    replies: Replies,
     received: Instant,
+}
+
+enum Replies {
+    Proving(Caller<ApiWatchFrom>),
+    /// From an api node of an older release, which names versions only.
+    Plain(Caller<ApiWatch>),
+}
+
+impl Replies {
+    /// `after` is the place before the reply.
+    async fn next(&mut self, after: Place) -> Result<Option<Watched>, CallError> {
+        match self {
+            Replies::Proving(call) => call.next().await,
+            Replies::Plain(call) => Ok(call.next().await?.map(|reply| {
+                let place = match reply {
+                    WatchReply::Changes { last: false, .. } => after,
+                    WatchReply::Changes { version, .. } | WatchReply::Reached(version) => {
+                        Place { log: after.log, ..Place::of(version) }
+                    }
+                };
+                Watched { reply, place }
+            })),
+        }
+    }
 }
 
 /// The state of reconnecting.
@@ -81,6 +107,7 @@ impl Client {
     /// Starts a change stream after a version: that of a query result ([`crate::Answer::version`]), or of the last processed
     /// change set. No request is sent before the first [`Watch::next`].
     pub fn watch(&self, after: Version) -> Watch {
+        let after = Place::of(after);
         Watch { client: self.clone(), after, open: None, partial: Vec::new(), reconnect: None, opening: None }
     }
 }
@@ -91,7 +118,7 @@ impl Watch {
     /// # Errors
     /// [`ClientError::Refused`] with [`Code::TooOld`] if the history is no longer retained back to this version: take a new
     /// snapshot, and watch from there. [`ClientError::EpochChanged`] if a recovery or restore has lost the version of the last
-    /// change set. [`ClientError::Unavailable`] if no api node could serve the stream within the timeout of the client; call
+    /// change set, or the log was replaced by another. [`ClientError::Unavailable`] if no api node could serve the stream within the timeout of the client; call
     /// again to continue.
     pub async fn next(&mut self) -> Result<ChangeSet, ClientError> {
         let env = self.client.env().clone();
@@ -112,20 +139,22 @@ impl Watch {
                 }
             };
             let silent = |_| Err(CallError::elsewhere(Code::Unavailable, "no heartbeat within 4 s"));
-            let reply =
-                env.timeout_at(open.received + HEARTBEAT_TIMEOUT, open.replies.next()).await.unwrap_or_else(silent);
+            let reply = env
+                .timeout_at(open.received + HEARTBEAT_TIMEOUT, open.replies.next(self.after))
+                .await
+                .unwrap_or_else(silent);
             open.received = env.now();
             match reply {
-                Ok(Some(WatchReply::Changes { version, last, changes })) => {
+                Ok(Some(Watched { reply: WatchReply::Changes { version, last, changes }, place })) => {
                     self.partial.extend(changes);
                     self.reconnect = None;
                     if last {
-                        self.after = version;
+                        self.after = place;
                         return Ok(ChangeSet { version, facts: std::mem::take(&mut self.partial) });
                     }
                 }
-                Ok(Some(WatchReply::Reached(version))) => {
-                    self.after = version;
+                Ok(Some(Watched { reply: WatchReply::Reached(_), place })) => {
+                    self.after = place;
                     self.reconnect = None;
                 }
                 Ok(None) => self.interrupted(CallError::elsewhere(Code::Disconnected, "the change stream ended"))?,
@@ -136,7 +165,7 @@ impl Watch {
 
     /// The version up to which all changes were returned. It also advances while there are no changes.
     pub fn reached(&self) -> Version {
-        self.after
+        self.after.version
     }
 
     /// The change sets as a [`Stream`], which ends after an error.
@@ -174,16 +203,21 @@ impl Watch {
     }
 }
 
-/// Opens a stream, and waits until it is served. Returns it with its start version, in terms of the newest epoch.
-async fn begin(client: Client, after: Version) -> Result<(Open, Version), ClientError> {
-    let request = ApiWatch { after };
+/// Opens a stream, and waits until it is served. Returns it with its start, in terms of the newest epoch.
+async fn begin(client: Client, after: Place) -> Result<(Open, Place), ClientError> {
     let begin = client.anywhere(Kind::ApiWatch, Changes::Nothing, |peer, _| {
-        let (request, env) = (request.clone(), client.env().clone());
+        let env = client.env().clone();
         Box::pin(async move {
-            let mut replies = peer.call(&request, CallOptions::default()).await?;
-            match replies.next().await? {
-                Some(WatchReply::Reached(version)) => {
-                    Ok((Open { node: peer.info().hello.name.clone(), replies, received: env.now() }, version))
+            let mut replies =
+                Replies::Proving(peer.call(&ApiWatchFrom { place: after }, CallOptions::default()).await?);
+            let mut first = replies.next(after).await;
+            if first.as_ref().is_err_and(|error| error.code == Code::UnknownKind) {
+                replies = Replies::Plain(peer.call(&ApiWatch { after: after.version }, CallOptions::default()).await?);
+                first = replies.next(after).await;
+            }
+            match first? {
+                Some(Watched { reply: WatchReply::Reached(_), place }) => {
+                    Ok((Open { node: peer.info().hello.name.clone(), replies, received: env.now() }, place))
                 }
                 _ => Err(CallError::elsewhere(Code::Internal, "the change stream has no start version")),
             }

@@ -280,6 +280,7 @@ pub fn log_options(topology: &Topology, node: &topology::Node) -> LogOptions {
     let member = |n: &topology::Node| LogNode { node: n.name.clone(), datacenter: n.datacenter.clone() };
     let members = topology.nodes_with(Role::Log).map(member).collect();
     let mut options = LogOptions::new(topology.cluster.clone(), node.name.clone(), node.datacenter.clone(), members);
+    options.views = topology.nodes_with(Role::View).map(|view| view.name.clone()).collect();
     options.preferred = topology.log.preferred.clone();
     options.hold_bytes = TruncateOptions::of(topology).hold_bytes;
     options.begin_body = begin_body;

@@ -200,6 +200,11 @@ impl SimCluster {
         self.disks.get(name).cloned()
     }
 
+    /// Gives a log node another disk, from its next start on.
+    pub fn set_disk(&mut self, name: &Name, disk: SimDisk) {
+        self.disks.insert(name.clone(), Arc::new(disk));
+    }
+
     /// The data directory of a view.
     pub fn view_directory(&self, name: &Name) -> PathBuf {
         self.views.path().join(name.as_str())

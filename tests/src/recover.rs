@@ -2,34 +2,43 @@
 
 use crate::SimCluster;
 use anyhow::Result;
-use beam_node::log::recovery::plan::plan;
-use beam_node::recovery::{carry_out, survey};
-use beam_wire::{Epoch, Name, Role};
-use std::sync::{Arc, Mutex};
+use beam_node::log::recovery::plan::{NoRecovery, Plan, plan};
+use beam_node::recovery::{add_voters, carry_out, survey};
+use beam_wire::{CallError, Epoch, Name, Role};
+use futures::future::{Either, select};
+use std::pin::pin;
 use std::time::Duration;
+
+/// The plan that `beam log recover` shows in a datacenter.
+pub async fn plan_recovery(cluster: &mut SimCluster, from: &Name) -> Result<Result<Plan, NoRecovery>> {
+    let (env, log) = (cluster.env(), cluster.log(from)?);
+    // Time for DNS to name the nodes.
+    env.sleep(Duration::from_secs(1)).await;
+    let nodes: Vec<Name> = cluster.topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
+    Ok(plan(&cluster.topology.cluster, &survey(&env, &log, &nodes).await))
+}
+
+/// Does what `beam log recover --apply` does, and restarts the nodes that request it.
+pub async fn apply_plan(cluster: &mut SimCluster, from: &Name, plan: &Plan, patience: Duration) -> Result<()> {
+    let (env, log) = (cluster.env(), cluster.log(from)?);
+    env.sleep(Duration::from_secs(1)).await;
+    println!("{plan}");
+    let mut applying = pin!(async {
+        carry_out(&env, &log, plan, env.now() + patience, |step| println!("{step}")).await?;
+        add_voters(&env, &log, plan, patience, |step| println!("{step}")).await?;
+        Ok::<_, CallError>(())
+    });
+    loop {
+        if let Either::Left((result, _)) = select(&mut applying, pin!(env.sleep(Duration::from_millis(20)))).await {
+            return Ok(result?);
+        }
+        cluster.restart_requested().await?;
+    }
+}
 
 /// Plans a recovery as seen from a datacenter, and carries it out. Returns the new epoch.
 pub async fn recover(cluster: &mut SimCluster, from: &Name, patience: Duration) -> Result<Epoch> {
-    let env = cluster.env();
-    let log = cluster.log(from)?;
-    // Time for DNS to name the log nodes.
-    env.sleep(Duration::from_secs(1)).await;
-    let nodes: Vec<Name> = cluster.topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
-    let plan = plan(&cluster.topology.cluster, &survey(&env, &log, &nodes).await)?;
-    let epoch = plan.epoch;
-    let ended = Arc::new(Mutex::new(None));
-    let (operator, end) = (env.clone(), ended.clone());
-    let _task = env.tasks().serve("operator", async move {
-        let deadline = operator.now() + patience;
-        let result = carry_out(&operator, &log, &plan, deadline, |step| println!("{step}")).await;
-        *end.lock().expect("not poisoned") = Some(result);
-    });
-    loop {
-        if let Some(result) = ended.lock().expect("not poisoned").take() {
-            result?;
-            return Ok(epoch);
-        }
-        cluster.restart_requested().await?;
-        env.sleep(Duration::from_millis(20)).await;
-    }
+    let plan = plan_recovery(cluster, from).await??;
+    apply_plan(cluster, from, &plan, patience).await?;
+    Ok(plan.epoch)
 }

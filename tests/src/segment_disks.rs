@@ -41,4 +41,13 @@ impl Disks for SegmentDisks {
         let new = || SimDisk::new(&self.env, SimDiskOptions::default());
         Ok(Arc::new(disks.entry(directory.to_owned()).or_insert_with(new).boot()))
     }
+
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let mut disks = self.disks.lock().expect("no holder panics");
+        let moved: Vec<_> = disks.extract_if(.., |path, _| path.starts_with(from)).collect();
+        for (path, disk) in moved {
+            disks.insert(to.join(path.strip_prefix(from).expect("chosen by this prefix")), disk);
+        }
+        if from.exists() { std::fs::rename(from, to) } else { Ok(()) }
+    }
 }

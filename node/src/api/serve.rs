@@ -3,11 +3,12 @@
 use crate::api::ApiRole;
 use crate::api::exposure::Origin;
 use crate::api::query::UNRESTRICTED;
+use crate::api::watch::WatchCall;
 use crate::query::Control;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{
-    ApiCommitted, ApiLoad, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate, ApiUpdateCounted, ApiWatch,
-    CountedOutcome,
+    ApiCommitted, ApiIdentity, ApiIdentityReply, ApiLoad, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate,
+    ApiUpdateCounted, CountedOutcome,
 };
 use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
 use beam_wire::message::metrics::ApiMetrics;
@@ -52,7 +53,12 @@ impl ApiRole {
                 }
                 Kind::ApiQueries => Box::pin(api.list_queries(call.open()?)).await,
                 Kind::ApiGraph => Box::pin(api.graph(call.open()?, deadline)).await,
-                Kind::ApiWatch => Box::pin(api.watch(call.open::<ApiWatch>()?)).await,
+                Kind::ApiWatch => Box::pin(api.watch(WatchCall::Plain(call.open()?))).await,
+                Kind::ApiWatchFrom => Box::pin(api.watch(WatchCall::Proving(call.open()?))).await,
+                Kind::ApiIdentity => {
+                    let mut call = call.open::<ApiIdentity>()?;
+                    call.reply(&ApiIdentityReply { log: Box::pin(api.identity()).await }).await
+                }
                 Kind::ApiCommitted => {
                     let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiCommitted>()?;

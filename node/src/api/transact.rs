@@ -95,7 +95,9 @@ impl ApiRole {
         self.check_epoch(version).map_err(|error| CallError { code: Code::OutcomeUnknown, ..error })?;
         // A transaction takes effect at its first copy, and only the verdict names that.
         let may_be_duplicate = receipt.is_resent && !terms.is_part;
-        if !wait && !may_be_duplicate && self.window().is_some_and(|window| certain(terms, version.index, window)) {
+        let may_be_forgotten = !self.progress.is_known_from(version.epoch, terms.id.born);
+        let needs_verdict = wait || may_be_duplicate || may_be_forgotten;
+        if !needs_verdict && self.window().is_some_and(|window| certain(terms, version.index, window)) {
             return Ok((version, None));
         }
         let verdict = self.verdict(version, deadline).await.map_err(|error| {

@@ -8,26 +8,27 @@
 //! the changes of each entry are computed in order. Large transactions are processed one by one ([`bulk`]).
 
 mod bulk;
+mod watcher;
+
+pub(super) use watcher::WatchCall;
 
 use crate::api::ApiRole;
 use crate::api::admit::Limit;
 use crate::api::fanout::{Question, Tally};
 use crate::query::{BATCH_MAX, Source};
 use crate::remote::view::Asking;
-use beam_wire::command::{Builder, Command, FactRef, Transact, Verdict};
-use beam_wire::env::Env;
+use beam_wire::command::{Command, FactRef, Transact, Verdict};
 use beam_wire::error::Retry;
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::message::api::{ApiWatch, FactChange, WatchReply};
-use beam_wire::message::log::{Entries, Entry};
+use beam_wire::message::api::FactChange;
+use beam_wire::message::log::{Entries, Entry, Place};
 use beam_wire::message::view::{VERDICTS_MAX, VerdictsChunk, ViewVerdicts};
-use beam_wire::quic::Handle;
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Range, Space, Term, TermId, Version};
 use futures::stream::{StreamExt, TryStreamExt};
 use std::collections::{BTreeMap, HashSet};
-use std::pin::pin;
 use std::time::Duration;
 use tokio::time::Instant;
+use watcher::Watcher;
 
 /// Watchers of one api node. Each has its own stream of the log, and its own questions to views.
 const WATCHERS_MAX: usize = 256;
@@ -39,25 +40,29 @@ pub(super) fn limit() -> Limit {
 /// How long one step may take: an answer from views, or finding the position in the log.
 const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A watcher receives at least one message in this time.
-const HEARTBEAT: Duration = Duration::from_secs(1);
-
 /// A run ends when its entries touch more facts than this. They take about four look-ups, which run at once.
 const RUN_FACTS: usize = 4 * BATCH_MAX;
 const LOOKUPS_IN_FLIGHT: usize = 4;
 
-/// Changes in one reply, in bytes: well below the limit of a frame.
-const REPLY_BYTES: usize = 128 << 10;
-
 impl ApiRole {
     /// Streams changes until the watcher closes the call.
-    pub(super) async fn watch(&self, call: Handle<ApiWatch>) -> Result<(), CallError> {
+    pub(super) async fn watch(&self, call: WatchCall) -> Result<(), CallError> {
         let _admitted = self.watchers.enter()?;
         let deadline = self.env.now() + STEP_TIMEOUT;
-        let after = self.current(call.request.after, deadline).await?;
+        let place = call.place();
+        let log = self.identity().await;
+        if let Some((theirs, ours)) = place.log.zip(log).filter(|(theirs, ours)| theirs != ours) {
+            let message = format!(
+                "version {} is of log {theirs}, and this database has log {ours}. Read the newest version and watch from there",
+                place.version
+            );
+            return Err(CallError::never(Code::WrongEpoch, message));
+        }
+        let after = self.current(place.version, deadline).await?;
         let after = self.existing(after, deadline).await?;
-        let mut reader = self.log.read(Some(after.epoch), after.index.next(), true);
-        let mut watcher = Watcher { env: &self.env, call, reached: after, sent_at: self.env.now() };
+        let place = Place { version: after, log: place.log.or(log), ..place };
+        let mut reader = self.log.resume(place, after.index.next(), true);
+        let mut watcher = Watcher::new(&self.env, call, place);
         watcher.send_reached().await?;
         loop {
             let Some(frame) = watcher.meanwhile(reader.next()).await?.map_err(too_old)? else {
@@ -65,10 +70,13 @@ impl ApiRole {
             };
             if frame.epoch != after.epoch {
                 // The watcher's version may be lost in the new epoch. A new call checks that, and translates it.
-                let message =
-                    format!("the database was recovered or restored after {}: watch again from there", watcher.reached);
+                let message = format!(
+                    "the database was recovered or restored after {}: watch again from there",
+                    watcher.reached.version
+                );
                 return Err(CallError { code: Code::Unavailable, message, retry: Retry::Later { after_ms: 500 } });
             }
+            watcher.ahead.extend(reader.places(&frame));
             for run in runs(frame) {
                 let last = run.end;
                 if run.is_bulk {
@@ -121,77 +129,6 @@ impl ApiRole {
                 Ok(live)
             });
         found.await
-    }
-}
-
-/// A watcher, and what it has received.
-struct Watcher<'a> {
-    env: &'a Env,
-    call: Handle<ApiWatch>,
-    /// All changes up to here were sent.
-    reached: Version,
-    sent_at: Instant,
-}
-
-impl Watcher<'_> {
-    /// Waits for `work`, and sends heartbeats to the watcher meanwhile. Without them the watcher would consider this node dead and start
-    /// again at another one, endlessly if the same step always takes this long.
-    async fn meanwhile<T>(&mut self, work: impl Future<Output = T>) -> Result<T, CallError> {
-        let mut work = pin!(work);
-        loop {
-            match self.env.timeout_at(self.sent_at + HEARTBEAT, &mut work).await {
-                Ok(done) => return Ok(done),
-                Err(_) => self.send_reached().await?,
-            }
-        }
-    }
-
-    /// Everything up to here is sent. Each heartbeat reports that to the watcher, also on a busy log.
-    async fn passed(&mut self, index: LogIndex) -> Result<(), CallError> {
-        self.reached.index = self.reached.index.max(index);
-        if self.env.now() < self.sent_at + HEARTBEAT { Ok(()) } else { self.send_reached().await }
-    }
-
-    async fn send_reached(&mut self) -> Result<(), CallError> {
-        self.call.reply(&WatchReply::Reached(self.reached)).await?;
-        self.sent_at = self.env.now();
-        Ok(())
-    }
-
-    /// Sends the last changes of a version, in as many replies as it takes.
-    async fn send(&mut self, version: Version, changes: impl IntoIterator<Item = FactChange>) -> Result<(), CallError> {
-        let changes = self.send_full(version, changes).await?;
-        self.call.reply(&WatchReply::Changes { version, last: true, changes }).await?;
-        (self.reached, self.sent_at) = (version, self.env.now());
-        Ok(())
-    }
-
-    /// Sends some changes of a version. More follow.
-    async fn send_part(&mut self, version: Version, changes: Vec<FactChange>) -> Result<(), CallError> {
-        let changes = self.send_full(version, changes).await?;
-        self.call.reply(&WatchReply::Changes { version, last: false, changes }).await?;
-        self.sent_at = self.env.now();
-        Ok(())
-    }
-
-    /// Sends full replies, and returns the changes that remain.
-    async fn send_full(
-        &mut self,
-        version: Version,
-        changes: impl IntoIterator<Item = FactChange>,
-    ) -> Result<Vec<FactChange>, CallError> {
-        let (mut part, mut bytes) = (Vec::new(), 0);
-        for change in changes {
-            let more = Builder::bytes_of(&change.fact, change.graph.as_ref());
-            if bytes + more > REPLY_BYTES && !part.is_empty() {
-                let changes = std::mem::take(&mut part);
-                self.call.reply(&WatchReply::Changes { version, last: false, changes }).await?;
-                bytes = 0;
-            }
-            bytes += more;
-            part.push(change);
-        }
-        Ok(part)
     }
 }
 

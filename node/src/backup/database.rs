@@ -195,6 +195,10 @@ async fn back_up_running<V: Views + Clone>(
         // The log must continue from the base, so views that lack truncated entries can't be used.
         log.tail(false, env.now() + idle).await.map_err(BackupError::Log)?;
         let first = write::first(env, log, idle).await?;
+        if base.manifest().unfinished.is_some() {
+            // The rest of the base must not come from the views of another log.
+            add(&mut tell).await?;
+        }
         if base.manifest().unfinished.is_none() && !all_advance(env, views).await {
             begin_at(env, views, &base, newest_version(env, views, idle).await.ok_or(DatabaseError::NoViews)?).await?;
         }

@@ -21,6 +21,7 @@ pub mod database;
 pub mod fill;
 pub mod manifest;
 mod no_quorum;
+mod place;
 pub mod restore;
 mod segment;
 mod stalled;

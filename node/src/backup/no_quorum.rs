@@ -14,15 +14,16 @@ use super::base::{Base, EVERYTHING};
 use super::database::{DatabaseError, Source, Taken, base_in, check, log_in, open_base};
 use super::manifest::ManifestError::NoBackup;
 use super::manifest::{Manifest, at, sync_directory};
+use super::place;
 use super::stalled::{ViewsWith, begin_at, newest_version};
 use super::write::{Added, BackupError, Writer, back_up};
 use crate::private;
 use crate::remote::log::RemoteLog;
-use crate::remote::view::Views;
+use crate::remote::view::{self, Views};
 use crate::view::bootstrap::copy::Bootstrap;
 use beam_wire::env::Env;
-use beam_wire::message::log::EpochStart;
-use beam_wire::{Epoch, LogIndex, Version};
+use beam_wire::message::log::{EpochStart, LogIdentity, Place};
+use beam_wire::{CallError, Code, Epoch, LogIndex, Version};
 use futures::future::join_all;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -43,6 +44,7 @@ pub async fn back_up_survivors<V: Views + Clone>(
     directory: &Path,
 ) -> Result<Option<Taken>, DatabaseError> {
     let base = open_base(directory, &source.cluster)?;
+    let log_of_views = check_log_of_views(env, source, directory).await?;
     let views = ViewsWith::data(&source.views, LogIndex(0));
     let (newest, survivor) = futures::join!(newest_version(env, &views, source.idle), survivor(env, &source.log));
     if base.manifest().whole.is_none() {
@@ -53,7 +55,7 @@ pub async fn back_up_survivors<V: Views + Clone>(
         let from = base.manifest().checkpoint.map(|checkpoint| checkpoint.index.next());
         match back_up(env, &log, &source.cluster, &log_in(directory), from, source.idle, |_| {}).await {
             Ok(more) => added = more,
-            Err(BackupError::Manifest(error)) => return Err(error.into()),
+            Err(error @ (BackupError::Manifest(_) | BackupError::OtherLog(_))) => return Err(error.into()),
             Err(why) => tracing::warn!("the surviving log node cannot extend the backup: {why}"),
         }
     } else if newest.is_none() {
@@ -69,12 +71,31 @@ pub async fn back_up_survivors<V: Views + Clone>(
     match (end, base_version) {
         (Some(_), _) if end >= newest => {}
         (None, Some(version)) if base_version >= newest => {
-            end_without_log(&base, directory, version)?;
+            end_without_log(&base, directory, Place { log: log_of_views, ..Place::of(version) })?;
             added = Added::default();
         }
         _ => return Ok(None),
     }
     Ok(Some(Taken { added, has_quorum: false, ..Taken::of(&base) }))
+}
+
+/// The log that the views have followed, if they know it. Fails if the directory has a backup of another one.
+async fn check_log_of_views<V>(
+    env: &Env,
+    source: &Source<V>,
+    directory: &Path,
+) -> Result<Option<LogIdentity>, DatabaseError> {
+    let (peers, nodes) = source.log.network();
+    let answers = view::places(env, peers, nodes, env.now() + ANSWER_WITHIN).await;
+    let logs: Vec<LogIdentity> =
+        answers.iter().flat_map(|(_, views)| views).flatten().filter_map(|view| view.place?.log).collect();
+    match (place::log_of(&log_in(directory))?, logs.first()) {
+        (Some(saved), Some(found)) if !logs.contains(&saved) => {
+            let why = format!("the backup is of log {saved}, and the views have followed log {found}");
+            Err(BackupError::OtherLog(CallError::never(Code::WrongEpoch, why)).into())
+        }
+        (saved, found) => Ok(saved.or(found.copied())),
+    }
 }
 
 /// The log as the node has it that knows most entries to be committed.
@@ -104,8 +125,8 @@ async fn copy_base<V: Views + Clone>(
 }
 
 /// Completes a backup with a log that has no entries, and begins after the base.
-fn end_without_log(base: &Base, directory: &Path, version: Version) -> Result<(), DatabaseError> {
-    let directory = log_in(directory);
+fn end_without_log(base: &Base, directory: &Path, place: Place) -> Result<(), DatabaseError> {
+    let (directory, version) = (log_in(directory), place.version);
     at(&directory, private::create_directory(&directory))?;
     let mut log = Manifest::new(base.manifest().cluster, version.index.next());
     if version.epoch > Epoch(1) {
@@ -114,6 +135,7 @@ fn end_without_log(base: &Base, directory: &Path, version: Version) -> Result<()
     }
     base.end_without_log()?;
     log.save(&directory)?;
+    place::save(&directory, &place)?;
     // Opening removes the chunks that no longer belong to it.
     Writer::open(&directory, log, Vec::new())?;
     Ok(())

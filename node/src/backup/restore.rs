@@ -2,6 +2,7 @@
 
 use super::chunk;
 use super::manifest::{Manifest, ManifestError};
+use super::place;
 use crate::disk::Disk;
 use crate::log::recovery::new_epoch::{AnnouncementBody, NewEpoch};
 use crate::log::recovery::restore::RestoredLog;
@@ -119,8 +120,9 @@ pub async fn restore(
     let epoch = Epoch(manifest.epoch().0 + EPOCHS_SKIPPED + env.random_below(EPOCHS_DRAWN) as u64);
     let new_epoch = NewEpoch { epoch, raft_id: env.random_u64(), node, body };
     let epochs = manifest.epochs.iter().filter(|began| began.kept < to).copied().collect();
+    let identity = place::log_of(directory)?;
     let settle = disk.clone();
-    let mut log = env.blocking(move || RestoredLog::create(disk, options, first, epochs, new_epoch)).await?;
+    let mut log = env.blocking(move || RestoredLog::create(disk, options, first, epochs, identity, new_epoch)).await?;
     for record in manifest.chunks.iter().filter(|chunk| chunk.first <= to) {
         let (from, of) = (directory.to_owned(), record.clone());
         let read = env.blocking(move || chunk::read(&from, &of)).await;

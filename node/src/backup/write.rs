@@ -2,6 +2,7 @@
 
 use super::chunk::{self, CHUNK_BYTES, CHUNK_ENTRIES};
 use super::manifest::{Locked, Manifest, ManifestError, at};
+use super::place;
 use crate::private;
 use crate::remote::log::RemoteLog;
 use beam_wire::env::Env;
@@ -63,6 +64,9 @@ pub enum BackupError {
         /// The last entry that both have.
         kept: LogIndex,
     },
+    /// The log does not have the backup's last entry.
+    #[error("the log does not continue this backup: {0}. Keep this backup, and start another in an empty directory")]
+    OtherLog(CallError),
     /// The backup belongs to another history of the log.
     #[error(
         "the backup is of epoch {ours}, from which the log's epoch {epoch} doesn't descend: start another backup in an empty \
@@ -134,7 +138,10 @@ pub async fn back_up(
             Writer::open(directory, Manifest::new(cluster.clone(), begin), epochs)?
         }
     };
-    let mut reader = log.read(Some(epoch), writer.manifest.next(), false);
+    let mut reader = match place::of(directory, &writer.manifest)? {
+        Some(place) => log.resume(place, writer.manifest.next(), false),
+        None => log.read(Some(epoch), writer.manifest.next(), false),
+    };
     loop {
         let next = env.timeout(idle, reader.next()).await;
         let Ok(next) = next else { return Err(BackupError::Silent { why: reader.last_error().cloned() }) };
@@ -146,6 +153,7 @@ pub async fn back_up(
                 let next = writer.next();
                 return Err(BackupError::Gap { next, first: self::first(env, log, idle).await.unwrap_or(next) });
             }
+            Err(e) if e.code == Code::WrongEpoch => return Err(BackupError::OtherLog(e)),
             Err(e) => return Err(e.into()),
         };
         // The log was recovered while it was read, and has kept what the backup has.
@@ -156,7 +164,12 @@ pub async fn back_up(
         (writer, _) = written(env, writer, move |writer| writer.push(entries.entries)).await?;
         tell(&writer.added);
     }
-    let (writer, ()) = written(env, writer, Writer::finish).await?;
+    let reached = reader.place();
+    let finish = move |writer: &mut Writer| {
+        writer.finish()?;
+        reached.map_or(Ok(()), |reached| place::save(&writer.directory, &reached))
+    };
+    let (writer, ()) = written(env, writer, finish).await?;
     Ok(writer.added)
 }
 

@@ -3,7 +3,9 @@
 use super::append::Appends;
 use super::append::queue::Queue;
 use super::forward::Forwarder;
+use super::identity::Identity;
 use super::outage::Outage;
+use super::place::Places;
 use super::readiness::Readiness;
 use super::status::Status;
 use super::tail::Tail;
@@ -31,6 +33,7 @@ pub(super) struct Log {
     pub group: Group,
     pub network: Network,
     pub readiness: Readiness,
+    pub identity: Arc<Identity>,
     pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
     pub commits: Arc<Commits>,
@@ -114,6 +117,16 @@ impl Log {
             leadership: self.leadership.clone(),
             commits: self.commits.clone(),
             lease: self.lease.clone(),
+        }
+    }
+
+    pub fn places(&self) -> Places {
+        Places {
+            group: self.group.clone(),
+            readiness: self.readiness.clone(),
+            identity: self.identity.clone(),
+            commits: self.commits.clone(),
+            tail: self.tail(),
         }
     }
 

@@ -8,6 +8,7 @@
 //! Guarantees:
 //! - an index that was returned to a writer names an entry on the disks of a majority;
 //! - readers see committed entries only, and all readers see the same ones;
+//! - a reader continues only if the log has its very last entry ([`place`], [`identity`]);
 //! - every proposal is answered within its deadline, with its index or with an error;
 //! - a message for another node, or from a sender that does not match its certificate, never reaches openraft
 //!   ([`envelope`](consensus::envelope));
@@ -37,9 +38,11 @@ pub mod consensus;
 mod contexts;
 mod error;
 mod forward;
+mod identity;
 mod info;
 pub(crate) mod membership;
 mod outage;
+mod place;
 mod read;
 mod readiness;
 pub mod recovery;
@@ -94,10 +97,9 @@ impl LogRole {
     pub fn answers(kind: Kind) -> bool {
         use Kind::*;
         let raft = matches!(kind, RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat);
-        raft || matches!(
-            kind,
-            LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover
-        )
+        let proves = matches!(kind, LogFollow | LogProve);
+        raft || proves
+            || matches!(kind, LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover)
     }
 
     pub fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {

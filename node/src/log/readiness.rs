@@ -8,7 +8,7 @@ use crate::log::recovery::superseded::Superseded;
 use crate::log::storage::store::LogStore;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{Epoch, LogIndex, Version};
-use beam_wire::message::log::shared_up_to;
+use beam_wire::message::log::{EpochStart, shared_up_to};
 use std::sync::Arc;
 
 /// See the top of this file. Cheap to clone.
@@ -30,6 +30,16 @@ impl Readiness {
         })
     }
 
+    /// The start of each epoch but the first. A node that joins learns them from the entries.
+    pub fn epochs(&self) -> Result<Vec<EpochStart>, CallError> {
+        let (mine, epochs) = (self.epoch()?, self.store.machine().course.epochs.clone());
+        if epochs.last().map_or(Epoch(1), |last| last.epoch) != mine {
+            let message = format!("this log node does not know yet where epoch {mine} began");
+            return Err(CallError::elsewhere(Code::Unavailable, message));
+        }
+        Ok(epochs)
+    }
+
     /// An index of this log, in its epoch.
     pub fn version(&self, index: u64) -> Result<Version, CallError> {
         Ok(Version { epoch: self.epoch()?, index: LogIndex(index) })
@@ -49,19 +59,13 @@ impl Readiness {
         }
     }
 
-    /// Refuses a reader of an earlier epoch that has read entries which this epoch has not kept.
+    /// Refuses a reader without a place that has read entries of an earlier epoch which this one may not have kept.
     pub fn check_reader(&self, asked: Option<Epoch>, from: LogIndex) -> Result<(), CallError> {
         let (Some(asked), Some(mine)) = (asked, self.store.epoch()) else { return self.check_epoch(asked) };
         if asked >= mine {
             return self.check_epoch(Some(asked));
         }
-        self.superseded.check()?;
-        let epochs = &self.store.machine().course.epochs;
-        if epochs.last().map_or(Epoch(1), |last| last.epoch) != mine {
-            let message = format!("this log node does not know yet where epoch {mine} began");
-            return Err(CallError::elsewhere(Code::Unavailable, message));
-        }
-        match shared_up_to(epochs, asked) {
+        match shared_up_to(&self.epochs()?, asked) {
             Some(kept) if from <= kept.next() => Ok(()),
             Some(kept) => Err(CallError::never(
                 Code::WrongEpoch,

@@ -11,12 +11,22 @@ use beam_wire::quic::{Handle, Incoming};
 pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
     match call.kind {
         Kind::LogAppend => append::append(&log.appends(), call.open()?).await,
-        Kind::LogRead => {
-            let call = call.open()?;
+        Kind::LogRead | Kind::LogFollow => {
+            let reading = async {
+                match call.kind {
+                    Kind::LogRead => read::read(&log.places(), call.open()?).await,
+                    _ => read::follow(&log.places(), call.open()?).await,
+                }
+            };
             tokio::select! { biased;
                 removed = log.readiness.removed.refusal(&log.group.options.node) => Err(removed),
-                read = read::read(&log.commits, &log.readiness, call) => read,
+                read = Box::pin(reading) => read,
             }
+        }
+        Kind::LogProve => {
+            let mut call: Handle<message::LogProve> = call.open()?;
+            let reply = log.places().prove(&call.request).await?;
+            call.reply(&reply).await
         }
         Kind::LogTail => {
             let mut call: Handle<message::LogTail> = call.open()?;

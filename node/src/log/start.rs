@@ -2,6 +2,7 @@
 
 use super::append::{self, queue::Queue};
 use super::contexts::Log;
+use super::identity::{self, Identity};
 use super::outage::{Outage, out_of_service};
 use super::readiness::Readiness;
 use crate::disk::Disk;
@@ -77,6 +78,7 @@ pub(super) async fn start(
     let files = disk.clone();
     let rejoin_marker = env.blocking(move || rejoin_marker::read(&*files)).await?;
     let store = LogStore::open(&env, disk.clone(), options.store.clone()).await?;
+    let identity = Arc::new(Identity::open(&env, disk.clone(), &store).await?);
     let bootstrap = Arc::new(Bootstrap::new());
     let machine = Machine::new(store.clone(), bootstrap.on_apply());
     let truncated = machine.truncated();
@@ -120,6 +122,7 @@ pub(super) async fn start(
     let log = Log {
         network,
         readiness: Readiness { store: store.clone(), bootstrap, removed, superseded },
+        identity,
         leadership,
         transfers,
         succession: Arc::new(succession),
@@ -164,6 +167,9 @@ fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, r
     tasks.serve("log.finish_change", change::finish(log.changes())).detach();
     tasks.serve("log.round_trips", round_trips::watch(group(), network(), timer_warnings.clone())).detach();
     tasks.serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone())).detach();
+    tasks
+        .serve("log.identity", identity::find(log.identity.clone(), group(), network(), log.readiness.clone()))
+        .detach();
     tasks.serve("log.connections", connections::run(group(), network())).detach();
     tasks.serve("log.full_disks", full_disks::run(full_disks.clone(), network())).detach();
     tasks.serve("log.hung_disk", hung_disk::run(group(), store(), leadership(), log.outage.clone())).detach();

@@ -2,6 +2,7 @@
 
 use super::runtime::Runtime;
 use beam_wire::ids::{Epoch, LogIndex, Name, Origin};
+use beam_wire::message::log::LeaderId;
 use bytes::Bytes;
 use openraft::alias;
 use serde::{Deserialize, Serialize};
@@ -45,7 +46,7 @@ pub enum LogCommand {
     Discard { before: u64 },
     /// From now on these datacenters are drained, and only these: the leader stays out of them.
     Drain { datacenters: BTreeSet<Name> },
-    /// Begins a new epoch, which keeps the entries of the epoch before up to `kept`. The body is for readers: it
+    /// Begins a new epoch, which has the same entries as the epoch before up to `kept`. The body is for readers: it
     /// informs the views.
     Begin { epoch: Epoch, kept: LogIndex, origin: Origin, body: Bytes },
 }
@@ -105,6 +106,11 @@ pub struct SnapshotData {
     pub epoch: Option<Epoch>,
     /// As of the sender, which may be ahead of the snapshot: applying entries again changes nothing.
     pub course: Course,
+}
+
+/// The leader of an entry, as readers get it.
+pub fn leader_of(id: LogId) -> LeaderId {
+    LeaderId { term: id.leader_id.term, raft_id: id.leader_id.node_id }
 }
 
 /// What readers get for an entry: Raft's own entries and the log's own commands are skips.

@@ -6,10 +6,12 @@
 
 mod append;
 mod ask;
+mod frames;
 mod nodes;
 pub(crate) mod pipeline;
 mod read;
 mod round;
+mod trail;
 
 pub use append::Appender;
 pub use read::Reader;
@@ -20,8 +22,8 @@ use beam_wire::identity::Role;
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::Call;
 use beam_wire::message::log::{
-    Apply, Change, EpochStart, LogChange, LogChangeReply, LogDiscard, LogInfo, LogInfoReply, LogRecover,
-    LogRecoverReply, LogStatus, LogStatusReply, LogTail,
+    Apply, Change, EpochStart, LogChange, LogChangeReply, LogDiscard, LogInfo, LogInfoReply, LogProve, LogProveReply,
+    LogRecover, LogRecoverReply, LogStatus, LogStatusReply, LogTail, Place,
 };
 use beam_wire::quic::Peers;
 use beam_wire::quic::directory::{Directory, NodeAddress};
@@ -30,6 +32,7 @@ use nodes::LogNodes;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
+use trail::Trail;
 
 /// The pause between two rounds over all log nodes.
 const BETWEEN_ROUNDS: Duration = Duration::from_millis(50);
@@ -70,7 +73,22 @@ impl RemoteLog {
 
     /// The entries from `from` on; when `follow`, without end. Refused if the log is in another epoch.
     pub fn read(&self, epoch: Option<Epoch>, from: LogIndex, follow: bool) -> Reader {
-        Reader::new(self.clone(), epoch, from, follow)
+        Reader::new(self.clone(), epoch, from, follow, Trail::default())
+    }
+
+    /// As [`RemoteLog::read`], for a reader that has read before. Refused unless the log has the very entry of its place.
+    pub fn resume(&self, place: Place, from: LogIndex, follow: bool) -> Reader {
+        Reader::new(self.clone(), Some(place.version.epoch), from, follow, Trail::at(place, from))
+    }
+
+    /// Where the log of one node comes from, and what it says of some places.
+    pub async fn prove(&self, node: &Name, places: Vec<Place>, deadline: Instant) -> Result<LogProveReply, CallError> {
+        self.ask_one(node, &LogProve { places }, deadline).await
+    }
+
+    /// The connections and the nodes that it uses, for calls to other roles.
+    pub fn network(&self) -> (&Peers, &Directory) {
+        (&self.peers, &self.directory)
     }
 
     /// Appends bodies in this order, and waits until all are in the log. At least once: when this fails, some may be in it. (After a change of

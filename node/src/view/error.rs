@@ -3,7 +3,7 @@
 use super::apply::{ApplyError, Pace};
 use super::storage::{OpenError, StorageError};
 use crate::verify::compare::Finding;
-use beam_wire::{CallError, Epoch, LogIndex};
+use beam_wire::{CallError, Code, Epoch, LogIndex};
 use futures::FutureExt;
 use std::any::Any;
 use std::ops::RangeInclusive;
@@ -129,6 +129,15 @@ impl ViewError {
             }
             ViewError::CopyDiffers(_) | ViewError::CopyOfDamaged(_) => true,
             ViewError::Reported(why) => why.is_damage(),
+            _ => false,
+        }
+    }
+
+    /// Whether the log does not have the entries that the view has applied.
+    pub fn is_out_of_line(&self) -> bool {
+        match self {
+            ViewError::Log { why, .. } => why.code == Code::WrongEpoch,
+            ViewError::OtherEpoch { .. } | ViewError::Apply(ApplyError::LeftBehind { .. }) => true,
             _ => false,
         }
     }

@@ -25,6 +25,7 @@
 //! - no entry and no disk ends the process: the view serves the last version that it could apply;
 //! - a view that was copied from replicas equals one that read the whole log;
 //! - views that hold the same data report the same checksums at every index, whatever their partitioning;
+//! - a view applies no entry on top of one that the log does not have;
 //! - a view discards its data only when it can be rebuilt from the log, or from replicas that the log continues from.
 //!
 //! A view never reads a clock while it applies entries, calls another view except to copy and compare data, writes to

@@ -5,7 +5,10 @@ use super::error::ViewError;
 use super::refusal::Refusal;
 use super::watched::Watched;
 use beam_wire::env::Env;
-use beam_wire::message::view::{Served, ViewLoadReply, ViewProblem, ViewRulesReply, ViewState, ViewStatusReply};
+use beam_wire::message::log::Place;
+use beam_wire::message::view::{
+    Rollback, Served, ViewLoadReply, ViewProblem, ViewRulesReply, ViewState, ViewStatusReply,
+};
 use beam_wire::{Epoch, LogIndex};
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,6 +36,9 @@ struct State {
     problem: Option<ViewProblem>,
     /// A backup waits for a verdict checkpoint of the newest version.
     is_checkpoint_wanted: bool,
+    /// The place of data that the view keeps, and does not answer from.
+    resting_place: Option<Place>,
+    rollback: Rollback,
     calls: u32,
     answered: u64,
     cancelled: u64,
@@ -60,6 +66,8 @@ impl SharedStatus {
             state: ViewState::Booting,
             problem: None,
             is_checkpoint_wanted: false,
+            resting_place: None,
+            rollback: Rollback::No,
             calls: 0,
             answered: 0,
             cancelled: 0,
@@ -160,6 +168,26 @@ impl SharedStatus {
     /// See [`SharedStatus::ask_for_checkpoint`].
     pub fn set_checkpoint_wanted(&self, wanted: bool) {
         self.state.update(|state| state.is_checkpoint_wanted = wanted);
+    }
+
+    /// Sets the place of intact data that the view does not answer from, because the log does not continue it.
+    pub fn set_resting_place(&self, place: Option<Place>) {
+        self.state.update_silently(|state| state.resting_place = place);
+    }
+
+    /// See [`SharedStatus::set_resting_place`].
+    pub fn resting_place(&self) -> Option<Place> {
+        self.state.read(|state| state.resting_place)
+    }
+
+    /// Sets how far the view is with going back to an earlier version.
+    pub fn set_rollback(&self, rollback: Rollback) {
+        self.state.update_silently(|state| state.rollback = rollback);
+    }
+
+    /// See [`SharedStatus::set_rollback`].
+    pub fn rollback(&self) -> Rollback {
+        self.state.read(|state| state.rollback)
     }
 
     /// Sets the number of records copied, plus those read to compute checksums; none when the view does neither any

@@ -23,6 +23,7 @@ mod sdk;
 mod sessions;
 mod simulation;
 mod status;
+mod survivors;
 mod texts;
 mod tidy;
 mod transactions;

@@ -13,8 +13,8 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // Api nodes append and truncate; log nodes forward that to their leader. `LogStatus` has the epochs.
         LogAppend | LogDiscard | LogStatus => (&[Log, Api], Some(ClientRole::Admin)),
         // Views follow; api nodes read for watchers and for the outcome of transactions.
-        LogRead => (&[View, Api], Some(ClientRole::Admin)),
-        LogTail | LogInfo => (&[Log, View, Api], Some(ClientRole::Admin)),
+        LogRead | LogFollow => (&[View, Api], Some(ClientRole::Admin)),
+        LogTail | LogInfo | LogProve => (&[Log, View, Api], Some(ClientRole::Admin)),
         // Operators change members. A log node that lost its disk requests its own replacement.
         LogChange => (&[Log], Some(ClientRole::Admin)),
         // Irreversible, so only for operators.
@@ -30,6 +30,9 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         ViewPieceOf | NodeRequest => (&[Api], Some(ClientRole::Admin)),
         // Every node keeps the list, so that it outlives any of them. Operators allow queries again with it.
         NodeSuspects => (&[Log, View, Api], Some(ClientRole::Admin)),
+        // Log nodes begin no new log while a view has data.
+        ViewPlaces => (&[Log, View, Api], Some(ClientRole::Admin)),
+        ApiIdentity | ApiWatchFrom => (&[], Some(ClientRole::Reader)),
         // The only call that clients serve.
         ClientClaim => (&[Api], None),
         ApiRetry | ApiProgress | ApiQuarantine => (&[], Some(ClientRole::Reader)),
@@ -78,6 +81,8 @@ mod tests {
         LogStatus      L - A  - - a
         LogChange      L - -  - - a
         LogRecover     - - -  - - a
+        LogFollow      - V A  - - a
+        LogProve       L V A  - - a
         RaftPipe       L - -  - - -
         RaftVote       L - -  - - -
         RaftSnapshot   L - -  - - -
@@ -121,6 +126,8 @@ mod tests {
         ApiRetry       - - -  r w a
         ApiProgress    - - -  r w a
         ApiQuarantine  - - -  r w a
+        ApiIdentity    - - -  r w a
+        ApiWatchFrom   - - -  r w a
         ViewQuery      - - A  - - a
         ViewNext       - - A  - - a
         ViewPiece      - - A  - - a
@@ -129,6 +136,7 @@ mod tests {
         ViewTraverse   - - A  - - a
         ViewPieceOf    - - A  - - a
         ViewProblems   - V A  - - a
+        ViewPlaces     L V A  - - a
         ViewSave       - - -  - - a
         ClientClaim    - - A  - - -
     ";

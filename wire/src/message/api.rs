@@ -1,5 +1,6 @@
 //! Calls that api nodes answer: queries, updates, transactions and change streams.
 
+use super::log::{LogIdentity, Place};
 use super::{Call, Kind, log::LogInfoReply, view::ViewLoadReply, view::ViewStatusReply};
 use crate::command::Verdict;
 use crate::ids::{LogIndex, Name, Position, TransactionId, Version};
@@ -140,6 +141,45 @@ impl Call for ApiWatch {
     const KIND: Kind = Kind::ApiWatch;
     type Item = ();
     type Reply = WatchReply;
+}
+
+/// As [`ApiWatch`], for a watcher that proves its place.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiWatchFrom {
+    /// Start after this entry.
+    pub place: Place,
+}
+
+/// An item of a change stream, and the place from which the stream can be continued.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Watched {
+    /// The item.
+    pub reply: WatchReply,
+    /// With this item, all changes up to here were sent.
+    pub place: Place,
+}
+
+impl Call for ApiWatchFrom {
+    const KIND: Kind = Kind::ApiWatchFrom;
+    type Item = ();
+    type Reply = Watched;
+}
+
+/// Returns the log whose versions the api node answers with. Sessions compare it from call to call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiIdentity;
+
+/// The log whose versions an api node answers with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiIdentityReply {
+    /// None if no serving view knows it.
+    pub log: Option<LogIdentity>,
+}
+
+impl Call for ApiIdentity {
+    const KIND: Kind = Kind::ApiIdentity;
+    type Item = ();
+    type Reply = ApiIdentityReply;
 }
 
 /// Returns whether a transaction was committed: for a client that lost the response and is about to retry.

@@ -2,13 +2,15 @@
 //! bodies of entries.
 //!
 //! This file has reading, appending and truncating. `log/status.rs` has what a node reports of itself, `log/change.rs` membership
-//! changes, and `log/recover.rs` the recovery from a lost quorum.
+//! changes, `log/place.rs` how a reader proves its place, and `log/recover.rs` the recovery from a lost quorum.
 
 mod change;
+mod place;
 mod recover;
 mod status;
 
 pub use change::*;
+pub use place::*;
 pub use recover::*;
 pub use status::*;
 

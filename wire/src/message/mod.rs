@@ -32,6 +32,8 @@ pub enum Kind {
     LogStatus = 21,
     LogChange = 22,
     LogRecover = 23,
+    LogFollow = 24,
+    LogProve = 25,
     RaftPipe = 32,
     RaftVote = 33,
     RaftSnapshot = 34,
@@ -75,6 +77,8 @@ pub enum Kind {
     ApiRetry = 105,
     ApiProgress = 106,
     ApiQuarantine = 107,
+    ApiIdentity = 108,
+    ApiWatchFrom = 109,
     ViewQuery = 112,
     ViewNext = 113,
     ViewPiece = 114,
@@ -83,13 +87,14 @@ pub enum Kind {
     ViewTraverse = 117,
     ViewPieceOf = 120,
     ViewProblems = 121,
+    ViewPlaces = 122,
     ViewSave = 125,
     ClientClaim = 128,
 }
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 62] = [
+    pub const ALL: [Kind; 67] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -99,6 +104,8 @@ impl Kind {
         Kind::LogStatus,
         Kind::LogChange,
         Kind::LogRecover,
+        Kind::LogFollow,
+        Kind::LogProve,
         Kind::RaftPipe,
         Kind::RaftVote,
         Kind::RaftSnapshot,
@@ -142,6 +149,8 @@ impl Kind {
         Kind::ApiRetry,
         Kind::ApiProgress,
         Kind::ApiQuarantine,
+        Kind::ApiIdentity,
+        Kind::ApiWatchFrom,
         Kind::ViewQuery,
         Kind::ViewNext,
         Kind::ViewPiece,
@@ -150,6 +159,7 @@ impl Kind {
         Kind::ViewTraverse,
         Kind::ViewPieceOf,
         Kind::ViewProblems,
+        Kind::ViewPlaces,
         Kind::ViewSave,
         Kind::ClientClaim,
     ];

@@ -7,12 +7,14 @@
 mod copy;
 mod image;
 mod instances;
+mod places;
 mod problems;
 mod verify;
 
 pub use copy::*;
 pub use image::*;
 pub use instances::*;
+pub use places::*;
 pub use problems::*;
 pub use verify::*;
 

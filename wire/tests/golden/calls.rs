@@ -169,6 +169,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("refound", LogRecover { order: Some(order(refound)) });
             let set_aside = RecoverPart::SetAside { epoch: Epoch(70_001), founder: name("log-va") };
             samples.add("set-aside", LogRecover { order: Some(order(set_aside)) });
+            let with_committed = RecoverPart::Continue { epoch: Epoch(70_001), committed: LogIndex(69_000) };
+            samples.add("continue", LogRecover { order: Some(order(with_committed)) });
+            let found = RecoverPart::Found { base: base(), epochs: log_status().epochs, log: place().log };
+            samples.add("found", LogRecover { order: Some(order(found)) });
             let survivor = LogRecoverReply {
                 status: log_status(),
                 voters: vec![vec![1, 300], vec![300]],
@@ -179,6 +183,51 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("survivor", survivor.clone());
             samples.add("leader", LogRecoverReply { majority_ms_ago: Some(20), pending: Some(1 << 60), ..survivor });
             names::<LogRecover>(kind)
+        }
+        Kind::LogFollow => {
+            let read = LogRead { epoch: None, from: LogIndex(300), follow: true };
+            samples.add("proving", LogFollow { read: read.clone(), place: Some(place()) });
+            samples.add("new", LogFollow { read, place: None });
+            let entries =
+                Entries { epoch: Epoch(3), committed: LogIndex(301), first: LogIndex(300), entries: vec![Entry::Skip] };
+            samples.add("one", Followed { entries, log: place().log, leader: place().leader });
+            names::<LogFollow>(kind)
+        }
+        Kind::LogProve => {
+            use Standing::*;
+            samples.add("two", LogProve { places: vec![place(), Place::of(version())] });
+            let reply = LogProveReply {
+                raft_id: 300,
+                epoch: Some(Epoch(3)),
+                epochs: log_status().epochs,
+                first: LogIndex(200),
+                lineage: Some(Lineage { log: LogIdentity(1 << 60), base: Some(base()) }),
+                last_leader: place().leader,
+                members_at: place().leader.zip(Some(LogIndex(7))),
+                standings: vec![Holds, NotYet, Truncated, Lost, Newer, Foreign],
+            };
+            samples.add("all", reply);
+            names::<LogProve>(kind)
+        }
+        Kind::ViewPlaces => {
+            samples.add("one", ViewPlaces);
+            let view =
+                ViewPlace { status: view_status(), place: Some(place()), format: Some(2), rollback: Rollback::No };
+            samples.add("serving", view);
+            samples.add("no", Rollback::No);
+            samples.add("able", Rollback::Able);
+            samples.add("begun", Rollback::Begun);
+            names::<ViewPlaces>(kind)
+        }
+        Kind::ApiIdentity => {
+            samples.add("one", ApiIdentity);
+            samples.add("known", ApiIdentityReply { log: place().log });
+            names::<ApiIdentity>(kind)
+        }
+        Kind::ApiWatchFrom => {
+            samples.add("one", ApiWatchFrom { place: place() });
+            samples.add("reached", Watched { reply: WatchReply::Reached(version()), place: place() });
+            names::<ApiWatchFrom>(kind)
         }
         Kind::RaftPipe => raft!(RaftPipe),
         Kind::RaftVote => raft!(RaftVote),
@@ -538,4 +587,17 @@ fn piece() -> ViewPiece {
 
 fn query_text() -> QueryText {
     QueryText { fingerprint: 300, beginning: "ASK {}".into() }
+}
+
+fn place() -> Place {
+    Place {
+        log: Some(LogIdentity(1 << 60)),
+        version: version(),
+        leader: Some(LeaderId { term: 9, raft_id: 300 }),
+        proposed: Some(Proposed { index: LogIndex(299), boot: 1 << 40, sequence: 7 }),
+    }
+}
+
+fn base() -> Base {
+    Base { version: version(), epoch: Epoch(70_001), format: 2 }
 }

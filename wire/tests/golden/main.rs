@@ -102,7 +102,7 @@ fn encodings_have_not_changed() {
 #[test]
 fn every_type_of_a_message_has_golden_bytes() {
     /// Types that are part of the samples of other types.
-    const PARTS: [&str; 37] = [
+    const PARTS: [&str; 44] = [
         "QueryText",
         "Suspect",
         "Incident",
@@ -138,6 +138,13 @@ fn every_type_of_a_message_has_golden_bytes() {
         "Proposal",
         "Envelope",
         "RecoverOrder",
+        "LogIdentity",
+        "LeaderId",
+        "Proposed",
+        "Place",
+        "Lineage",
+        "Base",
+        "Standing",
         "RecoverPart",
         "LogEnd",
     ];

@@ -65,6 +65,14 @@ impl Lag {
         }
     }
 
+    /// A quorum, asked at this time, has said where the log ends. What was seen beyond that before was of another log.
+    pub fn ends_at(&mut self, end: Version, asked_at: Duration) {
+        let is_beyond = |(at, index): &(Duration, LogIndex)| *index > end.index && *at + MARK_EVERY < asked_at;
+        if self.epoch > Some(end.epoch) || (self.epoch == Some(end.epoch) && self.marks.back().is_some_and(is_beyond)) {
+            *self = Lag::default();
+        }
+    }
+
     /// The lag of views that cover the version `covered` now.
     pub fn behind(&mut self, covered: Version, now: Duration) -> Behind {
         if Some(covered.epoch) != self.epoch {

@@ -6,6 +6,7 @@
 //! translates older versions.
 
 mod epoch;
+mod identity;
 mod lag;
 pub(super) mod latest;
 pub(super) mod position;

@@ -1,6 +1,7 @@
 //! What the views report about versions, taken together. Plain data in, plain data out.
 
 use crate::remote::view::View;
+use beam_wire::message::view::ViewState;
 use beam_wire::space::overlay;
 use beam_wire::{Epoch, LogIndex, Point, Range, Space, Version};
 
@@ -61,10 +62,11 @@ pub fn committed(table: &[View]) -> Option<Version> {
     Some(Version { epoch, index })
 }
 
-/// The number of newest entries whose verdicts every view knows.
+/// The number of newest entries whose verdicts every view knows. Views that have refused the log, or are damaged, judge nothing.
 pub fn window(table: &[View]) -> Option<u64> {
     let epoch = epoch(table)?;
-    let reported = table.iter().filter(|v| v.status.epoch == Some(epoch)).map(|v| v.status.window);
+    let judges = |view: &&View| view.status.epoch == Some(epoch) && view.status.state != ViewState::Damaged;
+    let reported = table.iter().filter(judges).map(|v| v.status.window);
     reported.filter(|window| *window > 0).min()
 }
 
@@ -72,7 +74,6 @@ pub fn window(table: &[View]) -> Option<u64> {
 mod tests {
     use super::*;
     use crate::remote::view::tests::view;
-    use beam_wire::message::view::ViewState;
 
     const ALL: &[(Space, Range)] =
         &[(Space::Subject, Range::ALL), (Space::Object, Range::ALL), (Space::Term, Range::ALL)];

@@ -3,7 +3,7 @@
 use super::lag::{AGE_MAX, Behind, Lag};
 use super::position::{self, Uncovered};
 use crate::remote::view::View;
-use beam_wire::Version;
+use beam_wire::{Epoch, LogIndex, Version};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -17,6 +17,8 @@ struct State {
     covered: Option<Covered>,
     /// The newest version that a reader of `Recent` has received.
     given: Option<Version>,
+    /// The first version that this node has seen in the log, of the newest epoch.
+    first_seen: Option<Version>,
 }
 
 /// The newest versions that views cover.
@@ -33,7 +35,20 @@ struct Covered {
 impl Progress {
     /// The log has reached a version.
     pub fn saw_in_log(&self, end: Version, now: Duration) {
-        self.state().lag.saw(end, now);
+        let mut state = self.state();
+        state.lag.saw(end, now);
+        state.first_seen = state.first_seen.filter(|first| first.epoch == end.epoch).or(Some(end));
+    }
+
+    /// See [`Lag::ends_at`].
+    pub fn log_ends_at(&self, end: Version, asked_at: Duration) {
+        self.state().lag.ends_at(end, asked_at);
+    }
+
+    /// Whether views certainly know all that was committed in an epoch from an index on, as far as it is within their window.
+    /// An epoch that a recovery from views has begun knows no earlier ids.
+    pub fn is_known_from(&self, epoch: Epoch, index: LogIndex) -> bool {
+        epoch == Epoch(1) || self.state().first_seen.is_some_and(|first| first.epoch == epoch && first.index <= index)
     }
 
     /// For how long some range has had no view with this version; none if every range has one.

@@ -86,8 +86,10 @@ impl ApiRole {
 
     /// A version that includes everything that was acknowledged before.
     pub(in crate::api) async fn tail(&self, deadline: Instant) -> Result<Version, CallError> {
+        let asked_at = self.uptime();
         let tail = self.latest.version(reason_by(self.env.now(), deadline)).await?;
         self.check_epoch(tail)?;
+        self.progress.log_ends_at(tail, asked_at);
         self.saw_in_log(tail);
         Ok(tail)
     }

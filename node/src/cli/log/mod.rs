@@ -104,7 +104,8 @@ enum Command {
     Restore(RestoreArgs),
     /// Upgrade the command format, once every node can read it
     Upgrade(upgrade::Args),
-    /// Recover the log after a majority of its nodes is lost for good: shows a plan first
+    /// Continue from the newest copy after a majority of the log nodes is lost for good, and make log nodes voters again:
+    /// shows a plan first
     Recover(recover::Args),
     /// Check all segments of this machine's log. Stop its node first
     Verify(disk::Verify),

@@ -1,9 +1,11 @@
-//! `beam log recover`: continues a log that has lost its majority for good. It shows a plan, and with `--apply` carries it out.
+//! `beam log recover`: continues a database whose log has lost its majority for good, and makes log nodes voters again.
+//! It shows a plan, and with `--apply` carries it out.
 
 use crate::cli::connect::{Connection, topology_at};
-use crate::log::recovery::plan::{self, NoRecovery, Replies};
+use crate::log::recovery::plan::{self, NoRecovery};
+use crate::log::recovery::survey::{LogNodeState, Survey, ViewData};
 use crate::log::recovery::text::next_steps;
-use crate::recovery::{carry_out, survey};
+use crate::recovery::{add_voters, carry_out, survey};
 use anyhow::{Result, bail};
 use beam_wire::{CallError, Code, LogIndex, Name, Role};
 use comfy_table::{Table, presets};
@@ -20,14 +22,18 @@ pub struct Args {
 pub async fn run(args: Args) -> Result<()> {
     let connection = args.connection;
     let topology = topology_at(&connection.topology)?;
-    let (log, env) = connection.open_log().await?;
+    let (_, _, log, env) = connection.open_nodes().await?;
     let mut nodes: Vec<Name> = topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
     let in_dns = log.nodes().into_iter().map(|node| node.node);
     let more: Vec<Name> = in_dns.filter(|node| !nodes.contains(node)).collect();
     nodes.extend(more);
-    let replies = survey(&env, &log, &nodes).await;
-    println!("{}", table(&replies));
-    let plan = plan::plan(&topology.cluster, &replies).map_err(refused)?;
+    let mut survey = survey(&env, &log, &nodes).await;
+    survey.has_views |= topology.nodes_with(Role::View).next().is_some();
+    println!("{}", logs_table(&survey));
+    if survey.has_views {
+        println!("\n{}\n", views_table(&survey));
+    }
+    let plan = plan::plan(&topology.cluster, &survey).map_err(refused)?;
     println!("{plan}");
     let token = format!("{:016x}", plan.token);
     match args.apply {
@@ -36,11 +42,12 @@ pub async fn run(args: Args) -> Result<()> {
             Ok(())
         }
         Some(outdated) if outdated != token => bail!(
-            "the plan {outdated} is outdated: the log nodes have changed since. To carry out the one above: beam log recover \
+            "the plan {outdated} is outdated: the nodes have changed since. To carry out the one above: beam log recover \
              --apply {token}"
         ),
         Some(_) => {
             carry_out(&env, &log, &plan, env.now() + connection.limit(), |step| eprintln!("{step}")).await?;
+            add_voters(&env, &log, &plan, connection.limit(), |step| eprintln!("{step}")).await?;
             eprintln!("{}", next_steps(&plan));
             Ok(())
         }
@@ -49,20 +56,20 @@ pub async fn run(args: Args) -> Result<()> {
 
 fn refused(e: NoRecovery) -> anyhow::Error {
     match e {
-        NoRecovery::NoReply => CallError::elsewhere(Code::Unavailable, e.to_string()).into(),
+        NoRecovery::NoReply { .. } => CallError::elsewhere(Code::Unavailable, e.to_string()).into(),
         e => e.into(),
     }
 }
 
 /// The state of each log node.
-fn table(replies: &Replies) -> Table {
+fn logs_table(survey: &Survey) -> Table {
     let mut table = Table::new();
     let header = ["NODE", "EPOCH", "FIRST", "LAST", "TERM", "COMMITTED", "RAFT ID", "LEADER"];
     table.load_style(presets::NOTHING).set_header(header);
     let text = |index: Option<LogIndex>| index.map_or("-".to_owned(), |i| i.to_string());
-    for (node, reply) in replies {
+    for (node, reply) in &survey.nodes {
         table.add_row(match reply {
-            Ok(reply) => {
+            Ok(LogNodeState { reply, .. }) => {
                 let (status, info) = (&reply.status, &reply.status.info);
                 vec![
                     node.to_string(),
@@ -77,6 +84,21 @@ fn table(replies: &Replies) -> Table {
             }
             Err(why) => vec![node.to_string(), why.clone()],
         });
+    }
+    table
+}
+
+/// What each view with data holds.
+fn views_table(survey: &Survey) -> Table {
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING).set_header(["VIEW", "VERSION", "OLDEST", "LOG", "RANGES"]);
+    for ViewData { node, serves, place, oldest, .. } in &survey.views {
+        let log = place.log.map_or("-".into(), |log| log.to_string());
+        let ranges: Vec<String> = serves.iter().map(|served| format!("{} {}", served.space, served.range)).collect();
+        table.add_row([node.to_string(), place.version.to_string(), oldest.to_string(), log, ranges.join(", ")]);
+    }
+    for node in &survey.silent_views {
+        table.add_row([node.as_str(), "no answer"]);
     }
     table
 }

@@ -1,13 +1,14 @@
 //! Bootstrap of the cluster, once.
 //!
 //! A log node whose disk is empty draws a random Raft id. The first log node of the topology asks all others; when all
-//! answer and none has ever held an entry or voted, it makes them the first members. The first leader then appends
+//! answer and none has ever held an entry or voted, and no view [has data](super::old_data), it makes them the first members. The first leader then appends
 //! the first entry, with the settings that all views must agree on, before any other proposal. A node that has lost its disk
 //! has another Raft id, so it is no longer a member and does not vote.
 
 use super::group::{Group, names};
 use super::machine::OnApply;
 use super::network::Network;
+use super::old_data::OldData;
 use crate::log::append::queue::Queue;
 use crate::log::info::info;
 use crate::log::runtime::{self, Sender};
@@ -30,6 +31,10 @@ use std::time::Duration;
 const ASK_EVERY: Duration = Duration::from_millis(250);
 /// How long a log node may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// A node that is not initialized says why after this time, in which the nodes of a new cluster have usually found one another.
+const REPORT_FIRST_AFTER: Duration = Duration::from_secs(5);
+/// The interval at which it says so again.
+const REPORT_EVERY: Duration = Duration::from_secs(60);
 /// Between two attempts of a new leader to reach a majority.
 const RETRY_EVERY: Duration = Duration::from_millis(20);
 
@@ -59,6 +64,10 @@ pub enum Blocker {
     Unreachable(Vec<(Name, String)>),
     /// Two log nodes have drawn the same Raft id.
     DuplicateRaftId,
+    /// All log nodes are empty, but these views have data of a log.
+    ViewsHaveData(Vec<Name>),
+    /// These views have not said yet whether they have data.
+    WaitingForViews(Vec<Name>),
     /// This node waits for the first log node of the topology, which bootstraps the cluster.
     WaitingFor(Name),
 }
@@ -83,6 +92,14 @@ impl fmt::Display for Blocker {
                 write!(f, "log nodes not responding: {}", nodes.join(", "))
             }
             Self::DuplicateRaftId => f.write_str("two log nodes have drawn the same Raft id: empty the disk of one"),
+            Self::ViewsHaveData(views) => write!(
+                f,
+                "all log nodes are empty, but the views of {} have data of an existing log, so no new log is created. If the \
+                 log's disks are missing, check their mounts and --data. If they are lost, run beam log recover to continue \
+                 from the views. To start an empty database instead, stop these views and move their directories away",
+                names(views)
+            ),
+            Self::WaitingForViews(views) => write!(f, "asking the views of {} whether they have data", names(views)),
             Self::WaitingFor(node) => write!(f, "waiting for {node} to bootstrap the cluster"),
         }
     }
@@ -153,14 +170,20 @@ impl Bootstrapper {
     pub async fn run(self, first_entry: Bytes, mut truncated: Watch<Option<LogId>>) -> Result<(), String> {
         let Self { group, bootstrap, .. } = &self;
         let fatal = |e: openraft::errors::Fatal<_>| e.to_string();
+        let mut old_data = OldData::default();
+        let mut report_at = group.env.now() + REPORT_FIRST_AFTER;
         while !group.raft.is_initialized().await.map_err(fatal)? {
-            let blocker = match self.find_members().await {
+            let blocker = match self.find_members(&mut old_data).await {
                 Ok(members) => {
                     self.create_cluster(members).await?;
                     continue;
                 }
                 Err(blocker) => blocker,
             };
+            if group.env.now() >= report_at {
+                tracing::warn!("the log is not initialized: {blocker}");
+                report_at = group.env.now() + REPORT_EVERY;
+            }
             bootstrap.set(Stage::Blocked(blocker));
             group.env.sleep(ASK_EVERY).await;
         }
@@ -187,7 +210,7 @@ impl Bootstrapper {
 
     /// The first members, if this node is to create the cluster: all log nodes of the topology answer, and all are empty.
     /// (This node may have created it already, and lost power before that was on its disk: then it does so again.)
-    async fn find_members(&self) -> Result<BTreeMap<u64, LogNode>, Blocker> {
+    async fn find_members(&self, old_data: &mut OldData) -> Result<BTreeMap<u64, LogNode>, Blocker> {
         let options = &self.group.options;
         let me = options.node.clone();
         let answers = join_all(options.members.iter().map(|node| async move {
@@ -230,6 +253,7 @@ impl Bootstrapper {
         if distinct.len() != options.members.len() {
             return Err(Blocker::DuplicateRaftId);
         }
+        old_data.check(&self.group, &self.network).await?;
         if options.members[0].node != me {
             return Err(Blocker::WaitingFor(options.members[0].node.clone()));
         }
@@ -293,14 +317,19 @@ impl Bootstrapper {
         }
         let mut from = 0;
         while from <= committed.index {
-            let entries = self.store.read(from, committed.index, 64 << 10).await.map_err(|e| e.to_string())?;
+            let entries = match self.store.read(from, committed.index, 64 << 10).await {
+                Ok(entries) => entries,
+                // Truncated since the check.
+                Err(_) if self.store.state().purged.is_some() => return Ok(true),
+                Err(e) => return Err(e.to_string()),
+            };
             let Some((last, _)) = entries.last() else { break };
             from = last + 1;
             if entries.iter().any(|(_, content)| matches!(content, EntryContent::Data { .. })) {
                 return Ok(true);
             }
         }
-        Ok(false)
+        Ok(self.store.state().purged.is_some())
     }
 }
 

@@ -16,6 +16,7 @@ pub(in crate::log) mod leadership;
 pub(in crate::log) mod lease;
 pub mod machine;
 pub mod network;
+mod old_data;
 pub mod options;
 mod pauses;
 pub(in crate::log) mod quorum;

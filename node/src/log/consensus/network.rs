@@ -131,6 +131,12 @@ impl Network {
         self.shared.peers.peer(&target, lane).await
     }
 
+    /// A connection to a view node by name; none if it cannot be reached.
+    pub async fn view_peer(&self, node: &Name) -> Option<Peer> {
+        let target = Target { role: Some(Role::View), ..self.shared.directory.find(node)?.target() };
+        self.shared.peers.peer(&target, Lane::Calls).await.ok()
+    }
+
     /// Calls another log node. `within` limits the connection and the answer together.
     pub async fn ask<C: Call>(&self, node: &Name, call: &C, within: Duration) -> Result<C::Reply, CallError> {
         let env = &self.shared.env;

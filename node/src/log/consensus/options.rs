@@ -36,6 +36,8 @@ pub struct LogOptions {
     pub datacenter: Name,
     /// The log nodes of the topology, in its order: they are the first members.
     pub members: Vec<LogNode>,
+    /// The view nodes of the topology: no new log begins while one of them has data (default: none).
+    pub views: Vec<Name>,
     /// The timers that the topology sets. The others are derived from the measured round trips when the node
     /// starts (see [`super::timers`]); until then they fit round trips of up to 130 ms.
     pub timer_settings: TimerSettings,
@@ -84,6 +86,7 @@ impl LogOptions {
             node,
             datacenter,
             members,
+            views: Vec::new(),
             timer_settings: TimerSettings::default(),
             heartbeat,
             read_lease: false,

@@ -1,20 +1,23 @@
 //! Recovery after a loss of data: of a majority of the log nodes, or of the disk of one.
 //!
 //! Guarantees:
-//! - a log that has lost its majority continues with the newest log that is left, in a new epoch; nodes of the old
-//!   epoch can then neither vote nor acknowledge;
+//! - a log that has lost its majority continues from the newest version that a log node or the views hold whole, in a
+//!   new epoch; nodes of the old epoch can then neither vote nor acknowledge;
 //! - no file of a log is deleted unless the operator asks for it: old logs are archived under other names;
 //! - a node that has lost data never votes again under its old Raft id.
 //!
 //! It never starts by itself: an operator runs `beam log recover` or `beam log rebuild`.
 //!
-//! **A majority is lost.** [`plan`] chooses the log that is kept, and [`text`] explains the plan. [`recover`] accepts
+//! **A majority is lost.** A [`survey`] lists every copy. [`plan`] chooses among the [`logs`] and the views' [`copies`],
+//! and [`text`] explains the plan. [`recover`] accepts
 //! each node's part, which [`pending_order`] keeps until [`startup`] carries it out: it begins a [new epoch](new_epoch)
 //! or archives the log. A node that returns later notices that its log is [`superseded`]. [`restore`] builds a log from
 //! a backup the same way.
 //!
 //! **One node has lost data.** [`rebuild`] archives its log, and the node rejoins as a new member.
 
+mod copies;
+pub mod logs;
 pub mod new_epoch;
 pub mod pending_order;
 pub mod plan;
@@ -23,4 +26,5 @@ pub(in crate::log) mod recover;
 pub mod restore;
 pub mod startup;
 pub(in crate::log) mod superseded;
+pub mod survey;
 pub mod text;

@@ -6,8 +6,8 @@
 use crate::disk::Disk;
 use crate::log::storage::error::StoreError;
 use crate::log::storage::marker_file::MarkerFile;
-use beam_wire::ids::Epoch;
-use beam_wire::message::log::LogEnd;
+use beam_wire::ids::{Epoch, LogIndex};
+use beam_wire::message::log::{Base, EpochStart, LogEnd, LogIdentity};
 use serde::{Deserialize, Serialize};
 
 pub const PENDING: &str = "pending";
@@ -19,13 +19,19 @@ const FILE: MarkerFile =
 /// An order. Variants are only ever added, at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PendingOrder {
-    /// Begin a new epoch with the log of this node, as the only member.
+    /// As [`PendingOrder::ContinueLog`], from an older release, which took all entries for committed.
     BeginEpoch(BeginEpoch),
     /// Rename all files of the log, and start with an empty one.
     ArchiveLog(ArchiveLog),
+    /// Begin a new epoch with the log of this node, as the only member. Its entries are known to be committed up to the index.
+    ContinueLog(BeginEpoch, LogIndex),
+    /// Archive the log, and then do as [`PendingOrder::FoundLog`].
+    ReplaceLog(FoundLog),
+    /// Create a log that continues a version of the views. Whatever files of a log there are, an interrupted attempt has left them.
+    FoundLog(FoundLog),
 }
 
-/// See [`PendingOrder::BeginEpoch`].
+/// See [`PendingOrder::ContinueLog`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BeginEpoch {
     /// The token of the recovery plan.
@@ -48,11 +54,24 @@ pub struct ArchiveLog {
     pub epoch: Epoch,
 }
 
+/// See [`PendingOrder::FoundLog`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoundLog {
+    /// The plan, the log that it saw, and the new epoch.
+    pub begin: BeginEpoch,
+    pub log: LogIdentity,
+    pub base: Base,
+    /// The start of each epoch but the first, up to that of the base's version.
+    pub epochs: Vec<EpochStart>,
+}
+
 impl PendingOrder {
     /// The token of the recovery plan.
     pub fn token(&self) -> u64 {
         match self {
-            Self::BeginEpoch(BeginEpoch { token, .. }) | Self::ArchiveLog(ArchiveLog { token, .. }) => *token,
+            Self::BeginEpoch(begin) | Self::ContinueLog(begin, _) => begin.token,
+            Self::ReplaceLog(found) | Self::FoundLog(found) => found.begin.token,
+            Self::ArchiveLog(archive) => archive.token,
         }
     }
 }
@@ -84,7 +103,6 @@ mod tests {
     use super::*;
     use crate::disk::Directory;
     use beam_wire::codec;
-    use beam_wire::ids::LogIndex;
 
     fn orders() -> [PendingOrder; 2] {
         let seen = LogEnd { raft_id: 300, epoch: Some(Epoch(1)), term: Some(4), last: Some(LogIndex(5)) };

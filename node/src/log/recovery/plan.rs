@@ -1,74 +1,83 @@
-//! Decides how a log continues that has lost its majority. Data in, data out.
+//! Decides how a database continues whose log has lost its majority. Data in, data out.
 //!
-//! Of the log nodes that respond, the one with the newest log (Raft's order: the term of the last entry, then its
-//! index) begins a new epoch with all its entries. As in a Raft election, the newest log has every acknowledged entry
-//! that any of these nodes has. The logs of the others are archived, and they rejoin empty.
+//! It continues from the newest version that is left whole. That is the end of the newest [log](super::logs), unless the
+//! [views](super::copies) hold a newer one: then a new log begins after theirs. Either way one node begins a new epoch, the logs of
+//! the others are archived, and they join it.
 //!
-//! There is no plan while the log may still have its majority: while a majority of its voters responds, or a node
-//! recently heard from a leader that does not respond. Nothing is done twice: the token of a plan is a hash of
-//! everything it depends on, and each node compares its state with the one that the plan saw. The number of the new
-//! epoch comes from the same hash: two plans, made on two sides of a partition, get two epochs, and the nodes of one
+//! There is no plan while the log may still have its majority and views follow it, nor if no version is whole. Nothing is done twice:
+//! the token of a plan is a hash of everything it depends on, and each node compares its state with the one that the plan saw. The
+//! number of the new epoch comes from the same hash: two plans, made on two sides of a partition, get two epochs, and the nodes of one
 //! refuse those of the other.
 
+use super::copies::{Copies, Relation, Whole};
+use super::logs::{Logs, Responding};
+use super::survey::{Survey, ViewData};
+use crate::log::types::LogNode;
 use beam_wire::codec;
-use beam_wire::ids::{Epoch, LogIndex, Name};
-use beam_wire::message::log::{EpochStart, LogEnd, LogRecoverReply, RecoverOrder, RecoverPart, shared_up_to};
+use beam_wire::ids::{Epoch, LogIndex, Name, Version};
+use beam_wire::message::log::{Base, EpochStart, LogEnd, LogIdentity, Member, RecoverOrder, RecoverPart, shared_up_to};
 use serde::Serialize;
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
-
-/// A leader that was heard more recently than this may still lead where it can't be reached from here. Elections take a
-/// second.
-pub const LEADER_SILENT_MS: u64 = 10_000;
 
 /// The range from which the step to the new epoch is drawn: two plans get the same epoch once in a million times.
 const EPOCHS_DRAWN: u64 = 1 << 20;
 
-/// The reply of each log node, or why there is none.
-pub type Replies = Vec<(Name, Result<LogRecoverReply, String>)>;
-
-/// How the log continues.
+/// How the database continues.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     /// Identifies the plan, and the state of the nodes that it was made from.
     pub token: u64,
     /// The epoch in which the log continues.
     pub epoch: Epoch,
-    /// The log that is kept. None if the epoch has already begun.
-    pub chosen: Option<Chosen>,
+    /// What is kept.
+    pub source: Source,
     /// A node that is in the epoch, or will be.
     pub founder: Name,
-    /// What each node has to do, the chosen one first.
+    /// What each node has to do, the founder first.
     pub orders: Vec<RecoverOrder>,
-    /// Nodes that respond, and have no log of this cluster. They stay as they are.
-    pub empty: Vec<Name>,
-    /// Nodes that do not respond, and why.
+    /// The nodes that become voters afterwards.
+    pub joining: Vec<LogNode>,
+    /// Log nodes that do not respond, and why.
     pub unreachable: Vec<(Name, String)>,
     /// What the operator must know before applying the plan.
     pub warnings: Vec<Warning>,
 }
 
-/// The log that is kept.
+/// What an epoch continues from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Chosen {
-    pub node: Name,
-    /// Its first entry.
-    pub first: LogIndex,
-    /// Its last entry. Indexes up to it mean the same in both epochs.
-    pub kept: LogIndex,
-    /// The last entry that any responding node knows to be committed.
-    pub committed: Option<LogIndex>,
+pub enum Source {
+    /// The founder's log.
+    Log {
+        first: LogIndex,
+        last: LogIndex,
+        /// The last entry that a log node or a view knows to be committed.
+        committed: LogIndex,
+    },
+    /// A version that these views hold whole.
+    Views { version: Version, views: Vec<Name> },
+    /// The epoch has begun, and works.
+    Begun,
 }
 
 /// What an operator must know before applying a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Warning {
-    /// Acknowledged entries after this one are lost.
+    /// Acknowledged entries after this one are lost, if there are any.
     EntriesLost { after: LogIndex },
     /// The last entries are kept without knowing whether they were committed.
     MaybeUncommitted { count: u64, last: LogIndex },
+    /// These views have acknowledged entries up to `applied` that the views of other ranges lack. They go back to `kept`.
+    ViewsGoBack { views: Vec<Name>, applied: LogIndex, kept: LogIndex },
+    /// These views have data that the plan does not continue.
+    ViewsApart { views: Vec<Name> },
+    /// These view nodes may have a newer version.
+    ViewsSilent { views: Vec<Name> },
     /// A node has older entries than the chosen one. They were truncated, and are archived.
     OlderEntries { node: Name, first: LogIndex, chosen: Name, chosen_first: LogIndex },
+    /// The newest log has entries that the views don't. They are archived.
+    LogNotKept { node: Name, last: Version, is_apart: bool },
+    /// The entries up to the views' version are in no log.
+    NoEarlierEntries,
     /// If the unreachable nodes still run, both sides accept writes.
     UnreachableMayRun,
 }
@@ -76,10 +85,12 @@ pub enum Warning {
 /// Why there is no plan.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoRecovery {
-    /// No log node responds.
-    NoReply,
-    /// No responding node has a log.
+    /// No log node responds. The views hold this version whole.
+    NoReply { whole: Option<Version> },
+    /// No responding node has a log, and the views hold no version whole.
     NoLog { nodes: Vec<Name> },
+    /// The newest log was truncated, and the views do not hold everything before its first entry.
+    NotWhole { node: Name, first: LogIndex, whole: Option<Version> },
     /// A majority of the voters responds.
     HasMajority { responding: usize, voters: usize, leader: Option<Name> },
     /// A leader responds that has a majority.
@@ -88,145 +99,242 @@ pub enum NoRecovery {
     LeaderElsewhere { node: Name, leader: Option<Name>, ms_ago: u64 },
     /// The log was recovered on two sides of a partition.
     Diverged { a: Name, epoch_a: Epoch, b: Name, epoch_b: Epoch },
+    /// Two nodes have different logs.
+    TwoLogs { a: Name, log_a: LogIdentity, b: Name, log_b: LogIdentity },
+    /// Views follow the log, and others hold a version of another history.
+    TwoDatabases { following: Vec<Name>, version: Version, apart: Vec<Name> },
+    /// Only views have this version, and a node that is needed to continue from it is of an older release.
+    OlderRelease { version: Version },
     /// A node has not carried out an earlier plan yet.
     OtherPlanPending { node: Name, token: u64 },
 }
 
-/// A responding node that has a log.
-struct Candidate<'a> {
-    node: &'a Name,
-    epoch: Epoch,
-    reply: &'a LogRecoverReply,
-}
-
 /// Makes the plan.
-pub fn plan(cluster: &Name, replies: &Replies) -> Result<Plan, NoRecovery> {
-    let unreachable =
-        replies.iter().filter_map(|(n, r)| r.as_ref().err().map(|why| (n.clone(), why.clone()))).collect();
-    let responding: Vec<_> = replies.iter().filter_map(|(node, reply)| Some((node, reply.as_ref().ok()?))).collect();
-    if responding.is_empty() {
-        return Err(NoRecovery::NoReply);
+pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
+    let logs = Logs::of(survey)?;
+    let majority = logs.majority();
+    let has_majority = matches!(majority, Some(NoRecovery::HasLeader { .. } | NoRecovery::HasMajority { .. }));
+    let copies = Copies::new(survey, logs.newest.map(|newest| newest.state), logs.committed(), has_majority);
+    let newest_whole = copies.whole_versions().iter().map(|whole| whole.version).max();
+    if logs.all.is_empty() {
+        return Err(NoRecovery::NoReply { whole: newest_whole });
     }
-    let with_log = responding.iter().filter(|(_, reply)| reply.status.info.last.is_some());
-    let candidates: Vec<Candidate<'_>> =
-        with_log.filter_map(|(node, reply)| Some(Candidate { node, epoch: reply.status.info.epoch?, reply })).collect();
-    let has_log = |node: &Name| candidates.iter().any(|c| c.node == node);
-    let empty: Vec<Name> = responding.iter().map(|(node, _)| (*node).clone()).filter(|node| !has_log(node)).collect();
-    let Some(newest) = candidates.iter().max_by_key(|c| rank(c)) else {
-        return Err(NoRecovery::NoLog { nodes: empty });
+    let planner = Planner { cluster, survey, logs, copies };
+    let newer = match majority {
+        Some(NoRecovery::LeaderElsewhere { .. }) => None,
+        _ => planner.newer_than_log(has_majority),
     };
-    let epochs = &newest.reply.status.epochs;
-    if let Some(other) = candidates.iter().find(|c| !is_past(epochs, c.epoch, newest.epoch)) {
-        let (a, b) = (newest.node.clone(), other.node.clone());
-        return Err(NoRecovery::Diverged { a, epoch_a: newest.epoch, b, epoch_b: other.epoch });
-    }
-    let (current, superseded): (Vec<&Candidate<'_>>, Vec<_>) = candidates.iter().partition(|c| c.epoch == newest.epoch);
-    let founder = newest.node.clone();
-    let archive = |nodes: &[&Candidate<'_>], epoch| -> Vec<RecoverOrder> {
-        let part = RecoverPart::SetAside { epoch, founder: founder.clone() };
-        nodes.iter().map(|c| order(c, part.clone())).collect()
+    // Where views follow the log, the operator decides which of the two databases is given up.
+    let rivals = newer.as_ref().and_then(|whole| planner.two_databases(whole));
+    let plan = match (newer.filter(|_| rivals.is_none()), planner.logs.newest, majority) {
+        (Some(whole), ..) => planner.continue_views(&whole)?,
+        (None, Some(newest), Some(majority)) => planner.complete(newest).ok_or(rivals.unwrap_or(majority))?,
+        (None, Some(newest), None) if planner.copies.continue_with_log() => planner.continue_log(newest),
+        (None, Some(newest), None) => {
+            let (node, first) = (newest.name.clone(), newest.info().first);
+            return Err(NoRecovery::NotWhole { node, first, whole: newest_whole });
+        }
+        (None, None, _) => {
+            return Err(NoRecovery::NoLog { nodes: planner.logs.all.iter().map(|node| node.name.clone()).collect() });
+        }
     };
-    if let Err(no_recovery) = check_majority_lost(newest, &current) {
-        if superseded.is_empty() {
-            return Err(no_recovery);
+    planner.with_token(plan)
+}
+
+struct Planner<'a> {
+    cluster: &'a Name,
+    survey: &'a Survey,
+    logs: Logs<'a>,
+    copies: Copies<'a>,
+}
+
+impl Planner<'_> {
+    /// The newest version that views hold whole, and that the log does not lead to.
+    fn newer_than_log(&self, has_majority: bool) -> Option<Whole> {
+        let Self { logs, copies, .. } = self;
+        let is_log_usable = copies.continue_with_log();
+        let is_newer = |whole: &Whole| {
+            let Version { epoch, index } = whole.version;
+            match logs.newest {
+                Some(newest) if !whole.is_apart && Some(epoch) == newest.epoch() => {
+                    !has_majority && (index > copies.committed || (index == copies.committed && !is_log_usable))
+                }
+                // An earlier recovery gave these entries up. That is undone only if it has left nothing whole.
+                Some(newest) if !whole.is_apart => {
+                    !is_log_usable && Some(index) > shared_up_to(&newest.state.reply.status.epochs, epoch)
+                }
+                _ => true,
+            }
+        };
+        copies.whole_versions().into_iter().filter(is_newer).max_by_key(|whole| (whole.version, whole.log))
+    }
+
+    fn two_databases(&self, whole: &Whole) -> Option<NoRecovery> {
+        // After a recovery, such a view would take its own entry at that index for the one that was kept.
+        let is_mistakable = |view: &ViewData| view.place.log == whole.log && view.place.version >= whole.version;
+        let following = || self.copies.that_are(Relation::Within);
+        let are_two = whole.is_apart && (self.copies.follow_log() || following().any(is_mistakable));
+        let (version, apart) = (whole.version, whole.views.clone());
+        are_two.then(|| NoRecovery::TwoDatabases { following: nodes_of(following()), version, apart })
+    }
+
+    /// The newest log begins an epoch.
+    fn continue_log(&self, newest: Responding<'_>) -> Plan {
+        let (first, last) = (newest.info().first, newest.info().last.unwrap_or_default());
+        let (epoch, committed) = (self.new_epoch(newest, None), self.copies.committed);
+        let part = match newest.state.proof {
+            Some(_) => RecoverPart::Continue { epoch, committed },
+            None => RecoverPart::Refound { epoch },
+        };
+        let mut warnings = vec![Warning::EntriesLost { after: last }];
+        if last > committed {
+            warnings.push(Warning::MaybeUncommitted { count: last.0 - committed.0, last });
         }
-        // The newest epoch works. Nodes of an older one have returned.
-        let epoch = newest.epoch;
-        let orders = archive(&superseded, epoch);
-        let plan = Plan { token: 0, epoch, chosen: None, founder, orders, empty, unreachable, warnings: Vec::new() };
-        return with_token(plan, cluster, &candidates);
-    }
-    let drawn = hash(&(cluster, "epoch", newest.node, facts(&candidates))) % EPOCHS_DRAWN;
-    let epoch = Epoch(newest.epoch.0 + 1 + drawn);
-    let others: Vec<&Candidate<'_>> = current.iter().filter(|c| c.node != newest.node).copied().collect();
-    let mut orders = vec![order(newest, RecoverPart::Refound { epoch })];
-    orders.extend(archive(&others, epoch));
-    orders.extend(archive(&superseded, epoch));
-    let info = &newest.reply.status.info;
-    let committed = current.iter().filter_map(|c| c.reply.status.info.committed).max();
-    let chosen = Chosen { node: founder.clone(), first: info.first, kept: info.last.unwrap_or_default(), committed };
-    let warnings = warnings(&chosen, &current);
-    let plan = Plan { token: 0, epoch, chosen: Some(chosen), founder, orders, empty, unreachable, warnings };
-    with_token(plan, cluster, &candidates)
-}
-
-/// The log with the highest rank is kept: that of the newest epoch, then the newest, then the one that begins earliest.
-fn rank<'a>(c: &Candidate<'a>) -> (Epoch, Option<u64>, Option<LogIndex>, Reverse<LogIndex>, &'a Name) {
-    let info = &c.reply.status.info;
-    (c.epoch, c.reply.status.last_term, info.last, Reverse(info.first), c.node)
-}
-
-fn is_past(epochs: &[EpochStart], epoch: Epoch, newest: Epoch) -> bool {
-    epoch == newest || shared_up_to(epochs, epoch).is_some()
-}
-
-/// Checks that the responding nodes can't form a majority, and that there is no sign of one elsewhere.
-fn check_majority_lost(newest: &Candidate<'_>, current: &[&Candidate<'_>]) -> Result<(), NoRecovery> {
-    for c in current {
-        if let Some(ms_ago) = c.reply.majority_ms_ago.filter(|ms| *ms < LEADER_SILENT_MS) {
-            return Err(NoRecovery::HasLeader { leader: c.node.clone(), ms_ago });
+        warnings.extend(going_back(self.copies.that_are(Relation::Ahead), committed));
+        let apart = nodes_of(self.copies.that_are(Relation::Apart));
+        warnings.extend((!apart.is_empty()).then_some(Warning::ViewsApart { views: apart }));
+        for node in self.logs.current().filter(|node| node.info().first < first) {
+            warnings.push(Warning::OlderEntries {
+                node: node.name.clone(),
+                first: node.info().first,
+                chosen: newest.name.clone(),
+                chosen_first: first,
+            });
         }
+        self.begin(newest, part, epoch, Source::Log { first, last, committed }, warnings)
     }
-    let ids: BTreeSet<u64> = current.iter().map(|c| c.reply.status.info.raft_id).collect();
-    let responding = |voters: &Vec<u64>| voters.iter().filter(|id| ids.contains(id)).count();
-    // While the membership changes there are two sets of voters, and each needs its majority.
-    let sets = &newest.reply.voters;
-    if sets.iter().all(|voters| responding(voters) * 2 > voters.len()) {
-        let leader = newest.reply.status.info.leader.clone();
-        let (responding, voters) = (sets.first().map_or(0, responding), sets.first().map_or(0, Vec::len));
-        return Err(NoRecovery::HasMajority { responding, voters, leader });
-    }
-    for c in current {
-        let leader = &c.reply.status.info.leader;
-        let responds = leader.as_ref().is_some_and(|leader| current.iter().any(|other| other.node == leader));
-        if let Some(ms_ago) = c.reply.leader_ms_ago.filter(|ms| *ms < LEADER_SILENT_MS && !responds) {
-            return Err(NoRecovery::LeaderElsewhere { node: c.node.clone(), leader: leader.clone(), ms_ago });
+
+    /// A new log begins after a version of the views.
+    fn continue_views(&self, whole: &Whole) -> Result<Plan, NoRecovery> {
+        let Whole { version, log, format, views, is_apart } = whole.clone();
+        // An empty node, if there is one: it has nothing to archive before the epoch exists.
+        let able = self.logs.all.iter().copied().filter(|node| node.state.proof.is_some());
+        let founder = able.min_by_key(|node| (node.epoch().is_some(), node.name));
+        let (founder, format) = founder.zip(format).ok_or(NoRecovery::OlderRelease { version })?;
+        let epoch = self.new_epoch(founder, Some(version));
+        let mut epochs = match self.logs.newest {
+            Some(newest) if !is_apart => newest.state.reply.status.epochs.clone(),
+            // Views know their own epoch only, so nothing of an earlier one is known to be kept.
+            _ => vec![EpochStart { epoch: version.epoch, kept: LogIndex(0) }],
+        };
+        epochs.retain(|start| start.epoch > Epoch(1) && start.epoch <= version.epoch);
+        let part = RecoverPart::Found { base: Base { version, epoch, format }, epochs, log };
+
+        let mut warnings = vec![Warning::EntriesLost { after: version.index }];
+        let holders = self.survey.views.iter().filter(|view| views.contains(&view.node));
+        warnings.extend(going_back(holders, version.index));
+        if let Some(newest) = self.logs.newest {
+            let last =
+                Version { epoch: newest.epoch().unwrap_or(epoch), index: newest.info().last.unwrap_or_default() };
+            if is_apart || last > version {
+                warnings.push(Warning::LogNotKept { node: newest.name.clone(), last, is_apart });
+            }
         }
+        warnings.push(Warning::NoEarlierEntries);
+        Ok(self.begin(founder, part, epoch, Source::Views { version, views }, warnings))
     }
-    Ok(())
+
+    /// The plan in which one node begins an epoch, and all others join it.
+    fn begin(
+        &self,
+        founder: Responding<'_>,
+        part: RecoverPart,
+        epoch: Epoch,
+        source: Source,
+        mut warnings: Vec<Warning>,
+    ) -> Plan {
+        let others = || self.logs.all.iter().copied().filter(|node| node.name != founder.name);
+        let archive = RecoverPart::SetAside { epoch, founder: founder.name.clone() };
+        let archived = others().filter(|node| node.epoch().is_some()).map(|node| order(node, archive.clone()));
+        let orders = [order(founder, part)].into_iter().chain(archived).collect();
+        let (unreachable, silent) = (self.unreachable(), &self.survey.silent_views);
+        warnings.extend((!silent.is_empty()).then(|| Warning::ViewsSilent { views: silent.clone() }));
+        warnings.extend((!unreachable.is_empty()).then_some(Warning::UnreachableMayRun));
+        let (founder, joining) = (founder.name.clone(), others().map(log_node).collect());
+        Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings }
+    }
+
+    /// The log works. What an earlier recovery or a restore has left to do, if anything.
+    fn complete(&self, newest: Responding<'_>) -> Option<Plan> {
+        let (epoch, founder, members) = (newest.epoch()?, newest.name.clone(), &newest.info().members);
+        let archive = RecoverPart::SetAside { epoch, founder: founder.clone() };
+        let orders = self.logs.superseded().map(|node| order(node, archive.clone())).collect();
+        let should_vote = |node: &Responding<'_>| {
+            let mut listed = members.iter().filter(|member| member.node == *node.name).peekable();
+            match listed.peek() {
+                // A node with a log of this epoch was removed by an operator.
+                None => node.epoch() != Some(epoch),
+                // Learners may be wanted as such. A voter that has lost its disk replaces itself.
+                Some(_) => listed.all(|member| !member.voter) && depend_on_one_datacenter(members),
+            }
+        };
+        let joining: Vec<_> = self.logs.all.iter().copied().filter(should_vote).map(log_node).collect();
+        let (source, unreachable, warnings) = (Source::Begun, self.unreachable(), Vec::new());
+        let plan = Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings };
+        (!plan.orders.is_empty() || !plan.joining.is_empty()).then_some(plan)
+    }
+
+    /// An epoch above all that a log node or the views' version is in.
+    fn new_epoch(&self, founder: Responding<'_>, base: Option<Version>) -> Epoch {
+        let newest =
+            self.logs.all.iter().map(|node| node.info().epoch).max().flatten().max(base.map(|base| base.epoch));
+        let drawn = hash(&(self.cluster, "epoch", founder.name, base, self.facts())) % EPOCHS_DRAWN;
+        Epoch(newest.map_or(1, |epoch| epoch.0) + 1 + drawn)
+    }
+
+    fn unreachable(&self) -> Vec<(Name, String)> {
+        let why = |(node, state): &(Name, Result<_, String>)| Some((node.clone(), state.as_ref().err()?.clone()));
+        self.survey.nodes.iter().filter_map(why).collect()
+    }
+
+    /// The state of the log nodes that a new epoch depends on.
+    fn facts(&self) -> Vec<(&Name, LogEnd)> {
+        let mut facts: Vec<_> = self.logs.all.iter().map(|node| (node.name, node.state.reply.end())).collect();
+        facts.sort();
+        facts
+    }
+
+    /// Sets the token, unless a node still has to carry out another plan. What changes without affecting the plan is not included,
+    /// such as the end of a log that works.
+    fn with_token(&self, mut plan: Plan) -> Result<Plan, NoRecovery> {
+        let ordered: Vec<_> = plan.orders.iter().map(|order| (&order.node, &order.seen)).collect();
+        let token = hash(&(self.cluster, "plan", plan.epoch, ordered, &plan.joining));
+        let pending = |node: &Responding<'_>| {
+            Some((node.name.clone(), node.state.reply.pending.filter(|other| *other != token)?))
+        };
+        if let Some((node, token)) = self.logs.all.iter().find_map(pending) {
+            return Err(NoRecovery::OtherPlanPending { node, token });
+        }
+        plan.token = token;
+        plan.orders.iter_mut().for_each(|order| order.token = token);
+        Ok(plan)
+    }
 }
 
-fn order(c: &Candidate<'_>, part: RecoverPart) -> RecoverOrder {
-    RecoverOrder { token: 0, node: c.node.clone(), seen: c.reply.end(), part }
+fn order(node: Responding<'_>, part: RecoverPart) -> RecoverOrder {
+    RecoverOrder { token: 0, node: node.name.clone(), seen: node.state.reply.end(), part }
 }
 
-fn warnings(chosen: &Chosen, current: &[&Candidate<'_>]) -> Vec<Warning> {
-    let Chosen { node, first, kept, committed } = chosen;
-    let mut warnings = vec![Warning::EntriesLost { after: *kept }];
-    let count = kept.0.saturating_sub(committed.map_or(0, |c| c.0));
-    if count > 0 {
-        warnings.push(Warning::MaybeUncommitted { count, last: *kept });
-    }
-    for c in current.iter().filter(|c| c.reply.status.info.first < *first) {
-        warnings.push(Warning::OlderEntries {
-            node: c.node.clone(),
-            first: c.reply.status.info.first,
-            chosen: node.clone(),
-            chosen_first: *first,
-        });
-    }
-    warnings.push(Warning::UnreachableMayRun);
-    warnings
+fn log_node(node: Responding<'_>) -> LogNode {
+    LogNode { node: node.name.clone(), datacenter: node.state.datacenter.clone() }
 }
 
-/// The state that a plan depends on. What changes without affecting the plan is not included.
-fn facts<'a>(candidates: &[Candidate<'a>]) -> Vec<(&'a Name, LogEnd)> {
-    let mut facts: Vec<_> = candidates.iter().map(|c| (c.node, c.reply.end())).collect();
-    facts.sort();
-    facts
+/// The warning about those of the views that have applied more than is kept.
+fn going_back<'a>(views: impl Iterator<Item = &'a ViewData>, kept: LogIndex) -> Option<Warning> {
+    let ahead: Vec<_> = views.filter(|view| view.place.version.index > kept).collect();
+    let applied = ahead.iter().map(|view| view.place.version.index).max()?;
+    Some(Warning::ViewsGoBack { views: nodes_of(ahead.into_iter()), applied, kept })
 }
 
-/// Sets the token, unless a node still has to carry out another plan.
-fn with_token(mut plan: Plan, cluster: &Name, candidates: &[Candidate<'_>]) -> Result<Plan, NoRecovery> {
-    let parts: Vec<_> = plan.orders.iter().map(|order| (&order.node, &order.part)).collect();
-    let token = hash(&(cluster, "plan", plan.epoch, &plan.founder, parts, facts(candidates)));
-    let pending = candidates.iter().find_map(|c| Some((c.node, c.reply.pending.filter(|other| *other != token)?)));
-    if let Some((node, token)) = pending {
-        return Err(NoRecovery::OtherPlanPending { node: node.clone(), token });
-    }
-    plan.token = token;
-    plan.orders.iter_mut().for_each(|order| order.token = token);
-    Ok(plan)
+fn nodes_of<'a>(views: impl Iterator<Item = &'a ViewData>) -> Vec<Name> {
+    views.map(|view| view.node.clone()).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// Whether the loss of one datacenter would leave the voters without a majority.
+fn depend_on_one_datacenter(members: &[Member]) -> bool {
+    let voters: Vec<_> = members.iter().filter(|member| member.voter).collect();
+    let left_without = |lost: &Name| voters.iter().filter(|voter| voter.datacenter != *lost).count();
+    voters.iter().any(|voter| 2 * left_without(&voter.datacenter) <= voters.len())
 }
 
 fn hash(facts: &impl Serialize) -> u64 {

@@ -2,14 +2,14 @@
 //!
 //! The order becomes durable, and the node restarts; the [start](super::startup) carries it out.
 
-use super::pending_order::{self, ArchiveLog, BeginEpoch, PendingOrder};
-use super::plan::LEADER_SILENT_MS;
+use super::logs::LEADER_SILENT_MS;
+use super::pending_order::{self, ArchiveLog, BeginEpoch, FoundLog, PendingOrder};
 use crate::log::contexts::Log;
 use crate::log::types::EntryContent;
 use beam_wire::error::{CallError, Code};
-use beam_wire::ids::{Epoch, Name};
+use beam_wire::ids::{Epoch, LogIndex, Name};
 use beam_wire::message::log::{
-    LogEnd, LogRecover, LogRecoverReply, LogStatus, RecoverOrder, RecoverPart, shared_up_to,
+    LogEnd, LogIdentity, LogProve, LogRecover, LogRecoverReply, LogStatus, RecoverOrder, RecoverPart, shared_up_to,
 };
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
@@ -106,7 +106,14 @@ async fn accept(log: &Log, order: &RecoverOrder) -> Result<(), CallError> {
         return Err(RecoverError::Changed { planned: order.seen.clone(), found }.into());
     }
     let pending = match &order.part {
-        RecoverPart::Refound { epoch } => begin_epoch(log, order, *epoch).await?,
+        RecoverPart::Refound { epoch } => continue_log(log, order, *epoch, LogIndex(0)).await?,
+        RecoverPart::Continue { epoch, committed } => continue_log(log, order, *epoch, *committed).await?,
+        RecoverPart::Found { base, epochs, log: identity } => {
+            check_newer(log, base.epoch)?;
+            let identity = identity.unwrap_or_else(|| LogIdentity(log.group.env.random_u64()));
+            let begin = begin(log, order, base.epoch);
+            PendingOrder::ReplaceLog(FoundLog { begin, log: identity, base: *base, epochs: epochs.clone() })
+        }
         RecoverPart::SetAside { epoch, founder } => archive_log(log, order, *epoch, founder).await?,
     };
     let disk = log.disk.clone();
@@ -124,7 +131,13 @@ async fn accept(log: &Log, order: &RecoverOrder) -> Result<(), CallError> {
     Ok(())
 }
 
-async fn begin_epoch(log: &Log, order: &RecoverOrder, epoch: Epoch) -> Result<PendingOrder, RecoverError> {
+/// `committed` is what other nodes know.
+async fn continue_log(
+    log: &Log,
+    order: &RecoverOrder,
+    epoch: Epoch,
+    committed: LogIndex,
+) -> Result<PendingOrder, RecoverError> {
     check_newer(log, epoch)?;
     if let Some(ms_ago) = majority_ms_ago(log).filter(|ms| *ms < LEADER_SILENT_MS) {
         return Err(RecoverError::HasMajority { ms_ago });
@@ -132,8 +145,12 @@ async fn begin_epoch(log: &Log, order: &RecoverOrder, epoch: Epoch) -> Result<Pe
     if !has_data(log).await? {
         return Err(RecoverError::NoData { this: log.group.options.node.clone() });
     }
-    let (token, seen) = (order.token, order.seen.clone());
-    Ok(PendingOrder::BeginEpoch(BeginEpoch { token, seen, epoch, raft_id: log.group.env.random_u64() }))
+    let committed = committed.max(LogIndex(log.commits.newest().unwrap_or(0)));
+    Ok(PendingOrder::ContinueLog(begin(log, order, epoch), committed.min(order.seen.last.unwrap_or_default())))
+}
+
+fn begin(log: &Log, order: &RecoverOrder, epoch: Epoch) -> BeginEpoch {
+    BeginEpoch { token: order.token, seen: order.seen.clone(), epoch, raft_id: log.group.env.random_u64() }
 }
 
 /// A log is archived only after another has superseded it: its node must confirm that.
@@ -147,12 +164,19 @@ async fn archive_log(
     let not_confirmed = |why: String| RecoverError::NotConfirmed { founder: founder.clone(), epoch, why };
     let asked = log.network.ask(founder, &LogStatus, FOUNDER_TIMEOUT).await;
     let status = asked.map_err(|e| not_confirmed(e.to_string()))?;
-    if status.info.epoch != Some(epoch) || shared_up_to(&status.epochs, own).is_none() {
+    let supersedes = shared_up_to(&status.epochs, own).is_some() || continues_views(log, founder, epoch).await;
+    if status.info.epoch != Some(epoch) || !supersedes {
         let found = status.info.epoch.map_or("no epoch".into(), |epoch| format!("epoch {epoch}"));
         let epochs: Vec<_> = status.epochs.iter().map(|start| start.epoch.to_string()).collect();
         return Err(not_confirmed(format!("it is in {found}, after the epochs [{}]", epochs.join(", "))));
     }
     Ok(PendingOrder::ArchiveLog(ArchiveLog { token: order.token, seen: order.seen.clone(), epoch }))
+}
+
+/// Whether an epoch has begun from a version of the views. It then supersedes every log, whatever its history.
+async fn continues_views(log: &Log, founder: &Name, epoch: Epoch) -> bool {
+    let asked = log.network.ask(founder, &LogProve { places: Vec::new() }, FOUNDER_TIMEOUT).await;
+    asked.ok().and_then(|reply| reply.lineage?.base).is_some_and(|base| base.epoch == epoch)
 }
 
 /// Returns this node's epoch.
@@ -181,7 +205,12 @@ async fn has_data(log: &Log) -> Result<bool, RecoverError> {
     let mut from = 0;
     while from <= last.index {
         let read = store.read(from, last.index, 64 << 10).await;
-        let entries = read.map_err(|e| RecoverError::Storage(e.to_string()))?;
+        let entries = match read {
+            Ok(entries) => entries,
+            // Truncated since the check.
+            Err(_) if store.state().purged.is_some() => return Ok(true),
+            Err(e) => return Err(RecoverError::Storage(e.to_string())),
+        };
         let Some((read_to, _)) = entries.last() else { break };
         from = read_to + 1;
         if entries.iter().any(|(_, content)| matches!(content, EntryContent::Data { .. })) {

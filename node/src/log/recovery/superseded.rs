@@ -48,8 +48,8 @@ impl Superseded {
                 Code::WrongEpoch,
                 format!(
                     "this log node is superseded: the log was recovered or restored, and {node} is in epoch {epoch}, \
-                     which kept the entries up to {kept}. Run `beam log recover` to archive this node's log; it then \
-                     rejoins"
+                     which kept the entries up to {kept}. Run `beam log recover` to archive this node's log and \
+                     make it a voter again"
                 ),
             )),
         }

@@ -1,43 +1,52 @@
 //! The texts of recovery plans, for operators.
 
-use super::plan::{LEADER_SILENT_MS, NoRecovery, Plan, Warning};
-use beam_wire::ids::Name;
-use beam_wire::message::log::RecoverPart;
+use super::logs::LEADER_SILENT_MS;
+use super::plan::{NoRecovery, Plan, Source, Warning};
+use beam_wire::ids::{Name, Version};
+use beam_wire::message::log::{RecoverOrder, RecoverPart};
 use std::fmt::{self, Display, Formatter};
+
+/// What is left to do when no version is whole.
+const LAST_RESORT: &str =
+    "Start every node whose disk is left, and run this again; otherwise restore a backup (beam restore)";
 
 /// A plan, and what applying it means.
 impl Display for Plan {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let Plan { token, epoch, founder, .. } = self;
-        match &self.chosen {
-            Some(chosen) => {
-                let committed = chosen.committed.map_or("none".into(), |c| format!("up to {c}"));
-                writeln!(
-                    f,
-                    "The log continues from {}, with its entries {} to {} (known to be committed: {committed}), in \
-                     epoch {epoch}.",
-                    chosen.node, chosen.first, chosen.kept
-                )?;
-            }
-            None => {
-                writeln!(f, "The log works in epoch {epoch}, at {founder}. Some nodes still have a superseded log.")?
+        match &self.source {
+            Source::Log { first, last, committed } => writeln!(
+                f,
+                "The log continues from {founder}, with its entries {first} to {last} (known to be committed: up to \
+                 {committed}), in epoch {epoch}."
+            )?,
+            Source::Views { version, views } => writeln!(
+                f,
+                "The database continues from version {version}, which the views of {} hold whole, in epoch {epoch}. No log node \
+                 that responds leads to that version.",
+                names(views)
+            )?,
+            Source::Begun => {
+                writeln!(f, "The log works in epoch {epoch}, at {founder}. Some log nodes do not vote yet.")?
             }
         }
-        for order in &self.orders {
-            match &order.part {
-                RecoverPart::Refound { .. } => {
-                    writeln!(f, "  {}: restarts as the only member, with all its entries", order.node)?;
+        let archived = format!("its files are renamed to aside-{token:016x}-*, none is deleted");
+        for RecoverOrder { node, seen, part, .. } in &self.orders {
+            match part {
+                RecoverPart::Refound { .. } | RecoverPart::Continue { .. } => {
+                    writeln!(f, "  {node}: restarts as the only member, with all its entries")?;
                 }
-                RecoverPart::SetAside { .. } => writeln!(
-                    f,
-                    "  {}: restarts empty, to be added again; its files are renamed to aside-{token:016x}-*, none is \
-                     deleted",
-                    order.node
-                )?,
+                RecoverPart::Found { .. } if seen.last.is_none() => {
+                    writeln!(f, "  {node}: restarts as the only member of a new log")?;
+                }
+                RecoverPart::Found { .. } => {
+                    writeln!(f, "  {node}: restarts as the only member of a new log; {archived}")?;
+                }
+                RecoverPart::SetAside { .. } => writeln!(f, "  {node}: restarts empty; {archived}")?,
             }
         }
-        for node in &self.empty {
-            writeln!(f, "  {node}: has no log; nothing changes")?;
+        for joining in &self.joining {
+            writeln!(f, "  {}: copies the log, and becomes a voter", joining.node)?;
         }
         for (node, why) in &self.unreachable {
             writeln!(f, "  {node}: does not respond ({why})")?;
@@ -55,9 +64,42 @@ impl Display for Plan {
 impl Display for Warning {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            Warning::EntriesLost { after } => {
-                write!(f, "Acknowledged entries after {after} are lost: only log nodes that do not respond have them.")
-            }
+            Warning::EntriesLost { after } => write!(
+                f,
+                "Entries after {after} are lost, if any were acknowledged: the nodes that respond hold no later version whole."
+            ),
+            Warning::ViewsGoBack { views, applied, kept } => write!(
+                f,
+                "The views of {} have applied acknowledged entries up to {applied}, which the views of other ranges lack. They go \
+                 back to {kept}, and their later entries are lost. To save those first, stop the views and copy their directories.",
+                names(views)
+            ),
+            Warning::ViewsApart { views } => write!(
+                f,
+                "The views of {} have data of another log or epoch. It is not used, and stays on their disks.",
+                names(views)
+            ),
+            Warning::ViewsSilent { views } => write!(
+                f,
+                "The views of {} do not respond, and may hold a newer version. If you can, start them and plan again: when they \
+                 return later, they give up what the plan has not kept.",
+                names(views)
+            ),
+            Warning::LogNotKept { node, last, is_apart: true } => write!(
+                f,
+                "The log of {node}, which ends at {last}, is not the one that these views have followed. What was written to it \
+                 since they parted is archived, and is not in the database."
+            ),
+            Warning::LogNotKept { node, last, is_apart: false } => write!(
+                f,
+                "The log of {node} ends at {last}, but its last entries cannot be applied to what the views hold. They are archived, \
+                 and are not in the database."
+            ),
+            Warning::NoEarlierEntries => write!(
+                f,
+                "The new log has no earlier entries. Change streams need a new snapshot, backups a new directory, and a write that \
+                 is retried with an earlier id is refused with an unknown outcome."
+            ),
             Warning::MaybeUncommitted { count: 1, last } => write!(
                 f,
                 "Entry {last} is kept, although it may not have been committed: its client may have got an error."
@@ -84,14 +126,50 @@ impl Display for Warning {
 impl Display for NoRecovery {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            NoRecovery::NoReply => {
-                write!(f, "no log node responds: there is nothing to recover from. Restore a backup (beam log restore)")
+            NoRecovery::NoReply { whole: Some(version) } => write!(
+                f,
+                "no log node responds, and the views hold version {version} whole. To continue from it, start a log node with an \
+                 empty data directory, and run this again"
+            ),
+            NoRecovery::NoReply { whole: None } => {
+                write!(f, "no log node responds, and the views that respond hold no version whole. {LAST_RESORT}")
             }
             NoRecovery::NoLog { nodes } => write!(
                 f,
-                "the log nodes that respond ({}) have no log: there is nothing to recover from. Restore a backup (beam \
-                 log restore)",
+                "the log nodes that respond ({}) have no log, and the views that respond hold no version whole. {LAST_RESORT}",
                 names(nodes)
+            ),
+            NoRecovery::NotWhole { node, first, whole } => {
+                write!(
+                    f,
+                    "the newest log, that of {node}, begins at entry {first}, and the views that respond cannot continue with it, \
+                     so a recovery would leave no complete database. {LAST_RESORT}"
+                )?;
+                let older = |version: Version| {
+                    write!(
+                        f,
+                        ". The views hold version {version} whole: to continue from that, and give up the log's later entries, stop \
+                         the log nodes, move their log directories away, start them, and run this again"
+                    )
+                };
+                whole.map_or(Ok(()), older)
+            }
+            NoRecovery::TwoLogs { a, log_a, b, log_b } => write!(
+                f,
+                "{a} has log {log_a}, and {b} has log {log_b}: one of them was started with the directory of another database. \
+                 Stop that node, move its log directory away, start it, and run this again"
+            ),
+            NoRecovery::TwoDatabases { following, version, apart } => write!(
+                f,
+                "there are two databases: the views of {} follow the log, and those of {} hold version {version} of another history. \
+                 Stop the views of the one that you give up, move their view directories away, and run this again",
+                names(following),
+                names(apart)
+            ),
+            NoRecovery::OlderRelease { version } => write!(
+                f,
+                "only views have version {version}, and nodes of an older release cannot continue from views. Upgrade the views and \
+                 a log node, and run this again"
             ),
             NoRecovery::HasMajority { responding, voters, leader } => {
                 write!(f, "the log has its majority: {responding} of {voters} voters respond")?;
@@ -116,7 +194,7 @@ impl Display for NoRecovery {
                 f,
                 "the log was recovered on two sides of a partition: {a} is in epoch {epoch_a}, {b} in epoch {epoch_b}, \
                  and neither follows from the other. Choose one side, stop the log nodes of the other, and move their \
-                 log directories away; they then rejoin"
+                 log directories away; start them, and run this again"
             ),
             NoRecovery::OtherPlanPending { node, token } => {
                 write!(f, "{node} has not carried out the plan {token:016x} yet: wait until it has restarted")
@@ -127,18 +205,12 @@ impl Display for NoRecovery {
 
 /// What is left to do after a plan was carried out.
 pub fn next_steps(plan: &Plan) -> String {
-    let archived = plan.orders.iter().filter(|order| matches!(order.part, RecoverPart::SetAside { .. }));
-    let empty: Vec<&Name> = archived.map(|order| &order.node).chain(&plan.empty).collect();
     let mut text = format!("done: the log is in epoch {}", plan.epoch);
-    if !empty.is_empty() {
-        text += "\nThese log nodes are empty. To make them voters:";
-        empty.iter().for_each(|node| text += &format!("\n  beam log add {node}"));
-        let all: Vec<&str> = empty.iter().map(|node| node.as_str()).collect();
-        text += &format!("\n  beam log promote {}", all.join(" "));
-    }
     if !plan.unreachable.is_empty() {
         let unreachable = names(plan.unreachable.iter().map(|(node, _)| node));
-        text += &format!("\nIf one of these returns, run `beam log recover` again to archive its log: {unreachable}");
+        text += &format!(
+            "\nWhen these run again, with their old disks or with empty ones, run `beam log recover` again to make them voters: {unreachable}"
+        );
     }
     text
 }

@@ -18,6 +18,7 @@ pub mod error;
 pub(in crate::log) mod files;
 pub(in crate::log) mod format;
 pub(in crate::log) mod free_space;
+pub(in crate::log) mod lineage_file;
 pub(in crate::log) mod machine_state;
 pub(in crate::log) mod marker_file;
 pub mod options;

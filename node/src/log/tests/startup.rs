@@ -2,10 +2,12 @@
 
 use super::*;
 use crate::disk::sim::{Loss, SimDisk, SimDiskOptions};
-use crate::log::recovery::pending_order::{self, ArchiveLog, BeginEpoch, PendingOrder};
+use crate::log::recovery::pending_order::{self, ArchiveLog, BeginEpoch, FoundLog, PendingOrder};
 use crate::log::recovery::startup::{Outcome, WhyIgnored, carry_out_pending};
-use beam_wire::ids::{Epoch, LogIndex};
-use beam_wire::message::log::LogEnd;
+use crate::log::storage::files::segment::is_segment_name;
+use crate::log::storage::lineage_file;
+use beam_wire::ids::{Epoch, LogIndex, Version};
+use beam_wire::message::log::{Base, Lineage, LogEnd, LogIdentity};
 use openraft::storage::RaftLogStorage;
 
 const NEW_ID: u64 = 77;
@@ -37,14 +39,14 @@ async fn check_new_epoch(disk: &SimDisk) {
     assert_eq!(indexes(&entries), (0..=11).collect::<Vec<_>>());
     assert_eq!(entries[1..10], (1..10).map(|i| data(3, i)).collect::<Vec<_>>(), "old entries are unchanged");
     let EntryPayload::Normal(LogCommand::Begin { epoch, kept, body, .. }) = &entries[10].payload else { panic!() };
-    assert_eq!((*epoch, *kept, &body[..]), (NEW_EPOCH, LogIndex(9), &b"begin 1234 9"[..]));
+    assert_eq!((*epoch, *kept, &body[..]), (NEW_EPOCH, LogIndex(4), &b"begin 1234 9"[..]));
     let EntryPayload::Membership(alone) = &entries[11].payload else { panic!() };
     assert_eq!(alone.voter_ids().collect::<Vec<_>>(), [NEW_ID]);
     assert_eq!((store.raft_id(), store.epoch()), (NEW_ID, Some(NEW_EPOCH)));
     assert_eq!(store.state().committed.map(|id| id.index), Some(11), "the new entries count as committed");
     assert!(store.vote().unwrap().leader_id.term > 3 && entries[11].log_id.leader_id.term > 3);
     let began = store.machine().course.epochs.last().map(|began| (began.epoch, began.kept));
-    assert_eq!(began, Some((NEW_EPOCH, LogIndex(9))));
+    assert_eq!(began, Some((NEW_EPOCH, LogIndex(4))), "the old epoch may have committed other entries after 4");
     store.close().await.unwrap();
 }
 
@@ -56,7 +58,7 @@ fn an_epoch_begins_although_power_fails_at_any_operation() {
             let disk = SimDisk::seeded(&Env::current(), n, SimDiskOptions::default());
             let seen = log(&disk).await;
             let order = BeginEpoch { token: 5, seen, epoch: NEW_EPOCH, raft_id: NEW_ID };
-            pending_order::write(&disk, &PendingOrder::BeginEpoch(order)).unwrap();
+            pending_order::write(&disk, &PendingOrder::ContinueLog(order, LogIndex(4))).unwrap();
             disk.crash_before(n);
             let first = start(&disk);
             let done = first.is_ok();
@@ -107,6 +109,40 @@ fn a_log_is_archived_although_power_fails_at_any_operation() {
         crashes = n;
     }
     assert!(crashes > 5, "{crashes}");
+}
+
+#[test]
+fn a_log_is_replaced_by_one_that_continues_the_views_although_power_fails_at_any_operation() {
+    let base = Base { version: Version { epoch: Epoch(1), index: LogIndex(50) }, epoch: NEW_EPOCH, format: 2 };
+    let mut crashes = 0;
+    for n in 1.. {
+        let done = run(async {
+            let disk = SimDisk::seeded(&Env::current(), n, SimDiskOptions::default());
+            let begin = BeginEpoch { token: 5, seen: log(&disk).await, epoch: NEW_EPOCH, raft_id: NEW_ID };
+            let segments: Vec<_> = disk.list().unwrap().into_iter().filter(|name| is_segment_name(name)).collect();
+            let sizes: Vec<_> = segments.iter().map(|name| disk.len(name).unwrap()).collect();
+            let order = FoundLog { begin, log: LogIdentity(3), base, epochs: Vec::new() };
+            pending_order::write(&disk, &PendingOrder::ReplaceLog(order)).unwrap();
+            disk.crash_before(n);
+            let done = start(&disk).is_ok();
+            disk.crash(Loss::Unsynced);
+            start(&disk).unwrap();
+            for (name, bytes) in segments.iter().zip(&sizes).take(segments.len() - 1) {
+                assert_eq!(disk.len(&format!("aside-0000000000000005-{name}")).unwrap(), *bytes, "crash {n}");
+            }
+            assert_eq!(lineage_file::read(&disk).unwrap(), Some(Lineage { log: LogIdentity(3), base: Some(base) }));
+            let store = open(&disk).await.unwrap();
+            assert_eq!((store.raft_id(), store.epoch(), store.state().first), (NEW_ID, Some(NEW_EPOCH), 52));
+            assert_eq!(indexes(&all(&store).await), [52], "crash {n}");
+            store.close().await.unwrap();
+            done
+        });
+        if done {
+            break;
+        }
+        crashes = n;
+    }
+    assert!(crashes > 20, "{crashes}");
 }
 
 #[test]

@@ -6,13 +6,14 @@
 //! A stream is dropped only when its replacement has delivered a frame. Over a bad link, a frame that has partly arrived took long, and
 //! would take as long again. A stream from another datacenter is replaced by one from the caller's own, once a log node there has kept up.
 
+use super::frames::Frames;
 use super::round::Tried;
+use super::trail::Trail;
 use super::{BETWEEN_ROUNDS, RemoteLog, no_log_node, not_responding};
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{Epoch, LogIndex};
-use beam_wire::message::log::{Entries, LogRead, LogTail};
+use beam_wire::message::log::{Entries, Followed, LogFollow, LogIdentity, LogRead, LogTail, Place};
 use beam_wire::quic::directory::NodeAddress;
-use beam_wire::quic::{CallOptions, Caller};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -36,6 +37,8 @@ pub struct Reader {
     epoch: Option<Epoch>,
     next: LogIndex,
     follow: bool,
+    /// Each new stream proves the place that the last one has reached.
+    trail: Trail,
     ended: bool,
     open: Option<Open>,
     /// A stream from the caller's datacenter, opened beside one from elsewhere: it takes over when it has kept up.
@@ -55,7 +58,7 @@ pub struct Reader {
 
 /// A stream from one log node.
 struct Open {
-    call: Caller<LogRead>,
+    call: Frames,
     node: NodeAddress,
     /// When to try a log node of the caller's datacenter again.
     try_home_at: Option<Instant>,
@@ -70,13 +73,14 @@ struct Silence {
 }
 
 impl Reader {
-    pub(super) fn new(log: RemoteLog, epoch: Option<Epoch>, next: LogIndex, follow: bool) -> Reader {
+    pub(super) fn new(log: RemoteLog, epoch: Option<Epoch>, next: LogIndex, follow: bool, trail: Trail) -> Reader {
         let (open, returning, ahead, silence, last_error) = (None, None, None, None, None);
         Reader {
             log,
             epoch,
             next,
             follow,
+            trail,
             ended: false,
             open,
             returning,
@@ -96,7 +100,9 @@ impl Reader {
     pub async fn next(&mut self) -> Result<Option<Entries>, CallError> {
         while !self.ended {
             match self.next_frame().await {
-                Ok(Some(entries)) => {
+                Ok(Some(frame)) => {
+                    self.trail.pass(&frame);
+                    let entries = frame.entries;
                     self.last_error = None;
                     self.epoch = Some(entries.epoch);
                     self.next = LogIndex(self.next.0 + entries.entries.len() as u64);
@@ -115,12 +121,27 @@ impl Reader {
         self.next
     }
 
+    /// The newest entry that it has read, or was resumed with.
+    pub fn place(&self) -> Option<Place> {
+        self.trail.place
+    }
+
+    /// The place of each entry of the frame that it has just returned.
+    pub fn places<'a>(&self, frame: &'a Entries) -> impl Iterator<Item = Place> + use<'a> {
+        self.trail.places(frame)
+    }
+
+    /// The log that it reads, once a log node has said so.
+    pub fn log(&self) -> Option<LogIdentity> {
+        self.trail.log
+    }
+
     /// Why no entries come: the last failure since some came.
     pub fn last_error(&self) -> Option<&CallError> {
         self.last_error.as_ref()
     }
 
-    async fn next_frame(&mut self) -> Result<Option<Entries>, CallError> {
+    async fn next_frame(&mut self) -> Result<Option<Followed>, CallError> {
         loop {
             if self.open.is_none() {
                 let nodes = self.log.healthy();
@@ -173,7 +194,7 @@ impl Reader {
                     }
                 },
                 next = open.call.next() => next?,
-                first = first_from_ahead, if request.follow => match first {
+                first = first_from_ahead, if request.read.follow => match first {
                     Ok(first) => {
                         tracing::info!("log node {} has stalled: reading the log from another one", open.node.node);
                         self.open = self.ahead.take();
@@ -188,9 +209,10 @@ impl Reader {
             };
             (self.ahead, self.silence) = (None, None);
             let node = &self.open.as_ref().expect("a frame came from it").node;
-            let Some(mut entries) = next else {
+            let Some(mut frame) = next else {
                 return if self.follow { Err(ended(node)) } else { Ok(None) };
             };
+            let entries = &mut frame.entries;
             if entries.first > self.next {
                 let message = format!("{} sent entries from {}, not from {}", node.node, entries.first, self.next);
                 return Err(CallError::elsewhere(Code::Internal, message));
@@ -199,12 +221,13 @@ impl Reader {
             let known = usize::try_from(self.next.0 - entries.first.0).unwrap_or(usize::MAX);
             entries.entries.drain(..known.min(entries.entries.len()));
             entries.first = self.next;
-            return Ok(Some(entries));
+            return Ok(Some(frame));
         }
     }
 
-    fn request(&self) -> LogRead {
-        LogRead { epoch: self.epoch, from: self.next, follow: self.follow }
+    fn request(&self) -> LogFollow {
+        let read = LogRead { epoch: self.epoch, from: self.next, follow: self.follow };
+        LogFollow { read, place: self.trail.place }
     }
 
     fn fail_over(&mut self, e: CallError) {
@@ -220,8 +243,8 @@ impl Reader {
 }
 
 impl RemoteLog {
-    async fn open(&self, node: NodeAddress, request: &LogRead) -> Result<Open, CallError> {
-        let call = self.peer(&node).await?.call(request, CallOptions::default()).await?;
+    async fn open(&self, node: NodeAddress, request: &LogFollow) -> Result<Open, CallError> {
+        let call = Frames::open(self.peer(&node).await?, request).await?;
         let away = node.datacenter != self.datacenter;
         let try_home_at = away.then(|| self.env.now() + TRY_HOME_AFTER);
         Ok(Open { call, node, try_home_at, reported: None })
@@ -230,10 +253,10 @@ impl RemoteLog {
     /// The first frame of a stream from the caller's datacenter that has kept up. Safe to cancel: `opened` is kept.
     async fn first_from_home(
         &self,
-        request: &LogRead,
+        request: &LogFollow,
         rank: usize,
         opened: &mut Option<Open>,
-    ) -> Result<Entries, CallError> {
+    ) -> Result<Followed, CallError> {
         if opened.is_none() {
             let mut home = self.nodes();
             home.retain(|node| node.datacenter == self.datacenter);
@@ -251,9 +274,9 @@ impl RemoteLog {
                 },
             };
             let frame = frame.ok_or_else(|| ended(node))?;
-            let (first, _) = *reported.get_or_insert((frame.committed, self.env.now()));
+            let (first, _) = *reported.get_or_insert((frame.entries.committed, self.env.now()));
             // Until then, its frames repeat what the other stream has delivered.
-            if has_kept_up(first, frame.committed, request.from) {
+            if has_kept_up(first, frame.entries.committed, request.read.from) {
                 return Ok(frame);
             }
         }
@@ -263,11 +286,11 @@ impl RemoteLog {
     async fn first_from_ahead(
         &self,
         silence: &mut Silence,
-        request: &LogRead,
+        request: &LogFollow,
         from: &NodeAddress,
         rank: usize,
         opened: &mut Option<Open>,
-    ) -> Result<Entries, CallError> {
+    ) -> Result<Followed, CallError> {
         if opened.is_none() {
             // Set first: a caller that cancels this must not ask again each time.
             silence.ask_at = self.silence().ask_at;
@@ -276,9 +299,9 @@ impl RemoteLog {
             let node = others.get(rank % others.len().max(1)).cloned().ok_or_else(no_log_node)?;
             let other = self.newest_of(&node).await?;
             // An idle log does not need this second question.
-            let own = if other >= request.from { self.newest_of(from).await.ok() } else { None };
+            let own = if other >= request.read.from { self.newest_of(from).await.ok() } else { None };
             let silent_for = self.env.now() - silence.since;
-            if !has_stalled(own, other, request.from, silent_for) {
+            if !has_stalled(own, other, request.read.from, silent_for) {
                 return Err(has_no_more(&node));
             }
             *opened = Some(self.open(node, request).await?);
@@ -286,7 +309,7 @@ impl RemoteLog {
         let Open { call, node, .. } = opened.as_mut().expect("opened above");
         loop {
             let frame = call.next().await?.ok_or_else(|| ended(node))?;
-            if !frame.entries.is_empty() {
+            if !frame.entries.entries.is_empty() {
                 return Ok(frame);
             }
         }

@@ -88,6 +88,8 @@ async fn listen_to<C: Call>(
         // That call came in the same release as pieces that name their query.
         let names_queries = knows(&peer, NodeRequest { trace: 0 }, deadline);
         let (runs_queries, names_queries) = try_join(runs_queries, names_queries).await?;
+        // The node may have restarted with other data.
+        record.set_log(None);
         record.set_runs_queries(runs_queries);
         record.set_names_queries(names_queries);
     }

@@ -5,9 +5,11 @@
 
 mod call;
 mod follow;
+mod places;
 mod record;
 mod table;
 
+pub use places::places;
 pub use record::{Asking, Record, Waiting};
 pub use table::RemoteViews;
 

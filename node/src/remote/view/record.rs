@@ -2,6 +2,7 @@
 
 use super::View;
 use beam_wire::env::Env;
+use beam_wire::message::log::LogIdentity;
 use beam_wire::resilience::{HedgePolicy, Latency, LatencyOptions};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -42,6 +43,7 @@ fn latency(assumed: Duration) -> Latency {
 pub struct Record {
     runs_queries: AtomicBool,
     names_queries: AtomicBool,
+    log: Mutex<Option<LogIdentity>>,
     in_flight: AtomicU32,
     latencies: Mutex<[Latency; ASKINGS]>,
 }
@@ -53,6 +55,7 @@ impl Record {
         Record {
             runs_queries: AtomicBool::new(true),
             names_queries: AtomicBool::new(false),
+            log: Mutex::default(),
             in_flight: AtomicU32::new(0),
             latencies: Mutex::new(std::array::from_fn(|_| latency(assumed))),
         }
@@ -74,6 +77,16 @@ impl Record {
 
     pub(super) fn set_names_queries(&self, names: bool) {
         self.names_queries.store(names, Ordering::Relaxed);
+    }
+
+    /// The log that its views follow, if that was asked since the node started.
+    pub fn log(&self) -> Option<LogIdentity> {
+        *self.log.lock().expect("no holder panics")
+    }
+
+    /// See [`Record::log`].
+    pub fn set_log(&self, log: Option<LogIdentity>) {
+        *self.log.lock().expect("no holder panics") = log;
     }
 
     /// Requests that it has not answered yet.

@@ -82,7 +82,7 @@ pub enum ApplyError {
     /// The view has applied entries that are not in the log any more.
     #[error(
         "this view has applied entries up to {applied} of epoch {ours}, but epoch {found} began after entry {kept}: \
-         the cluster was recovered or restored without the later entries. Empty the view's directory: it is then rebuilt"
+         the cluster was recovered or restored without the later entries"
     )]
     LeftBehind {
         /// The view's epoch.

@@ -8,6 +8,8 @@
 //! can resume. It writes to a [`target`]: a view's store, or a backup. Once the view serves, the copied data is
 //! compared with the replicas ([`compare`]).
 //!
+//! After a recovery, a view may also copy an earlier version from its own old files ([`rollback`]).
+//!
 //! The sending side reads its data in slices ([`slice`]), in one scan for all views that copy from it
 //! ([`shared_scan`]).
 
@@ -20,6 +22,7 @@ pub mod intervals;
 pub mod progress;
 mod received;
 pub mod replicas;
+pub mod rollback;
 pub mod shared_scan;
 pub mod slice;
 pub mod target;

@@ -9,6 +9,7 @@
 //! Meanwhile it answers from the last batch that was committed, and reports a [`ViewProblem`]. The applier is never used after a failure,
 //! because its state in memory is ahead of the disk. A new one continues from the verdict checkpoint, as after a restart.
 
+use super::log_entries::Follower;
 use super::run::{Data, Lifecycle};
 use crate::view::apply::{ApplyError, Pace};
 use crate::view::disk_space::{Reserve, free_bytes};
@@ -19,7 +20,7 @@ use crate::view::verdicts::JudgeError;
 use beam_wire::env::Task;
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::{ViewProblem, ViewState};
-use beam_wire::{CallError, Code, Epoch, LogIndex, Name};
+use beam_wire::{CallError, Code, LogIndex, Name};
 use futures::Stream;
 use std::time::Duration;
 
@@ -35,7 +36,7 @@ impl Lifecycle {
     pub(super) async fn run_contained<S>(
         self,
         mut opened: Result<Data, ViewError>,
-        mut log: impl FnMut(Option<Epoch>, LogIndex, Option<Name>) -> S,
+        mut log: impl FnMut(Follower, LogIndex, Option<Name>) -> S,
     ) -> Result<(), ViewError>
     where
         S: Stream<Item = Result<Entries, CallError>> + Send + Unpin,

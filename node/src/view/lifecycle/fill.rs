@@ -2,6 +2,7 @@
 
 use super::options::ClusterContext;
 use super::retained::RetainedLog;
+use super::rollback::Refill;
 use super::run::{Lifecycle, checkpoint_of};
 use crate::remote::log::RemoteLog;
 use crate::remote::view::{RemoteViews, View, Views};
@@ -56,11 +57,18 @@ impl fmt::Display for Start {
 
 impl Lifecycle {
     /// Copies from replicas, unless reading the log is as fast. Returns the store, ready to follow the log from.
-    pub(super) async fn fill(&self, mut store: Store, must_copy: bool) -> Result<Store, ViewError> {
+    pub(super) async fn fill(&self, mut store: Store, mut must_copy: bool) -> Result<Store, ViewError> {
         let Some(cluster) = &self.cluster else { return Ok(store) };
         if store.has_unfinished_image()? {
             drop(store);
             store = self.discard_data().await?;
+        }
+        if !store.has_unfinished_copy()? {
+            match self.refill(cluster, &store).await? {
+                Refill::Done => return Ok(store),
+                Refill::Replicas => must_copy = true,
+                Refill::Elsewhere => {}
+            }
         }
         let log = &cluster.log;
         let start = match (must_copy, store.has_unfinished_copy()?) {
@@ -118,6 +126,14 @@ impl Lifecycle {
                         tracing::info!("no replica has what this view copies: it reads the log from its beginning");
                         drop(store);
                         return self.without_copy(self.discard_data().await?).await;
+                    }
+                    // Or the view's old files are all that is left.
+                    if Store::aside_of(&self.options.directory).is_some() {
+                        drop(store);
+                        store = self.discard_data().await?;
+                        if self.refill(cluster, &store).await? == Refill::Done {
+                            return Ok(store);
+                        }
                     }
                 }
                 Err(error @ BootstrapError::TooOld { .. }) => {

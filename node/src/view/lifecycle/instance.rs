@@ -1,6 +1,6 @@
 //! One view of a node: starts its tasks, and stops them.
 
-use super::log_entries::log_entries;
+use super::log_entries::{Follower, log_entries};
 use super::options::{ClusterContext, ViewOptions};
 use super::run::Lifecycle;
 use crate::view::apply::Applied;
@@ -14,7 +14,7 @@ use crate::view::storage::{OpenError, StorageError};
 use beam_wire::env::{Env, Task};
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::{ViewState, ViewStatusReply};
-use beam_wire::{CallError, Epoch, LogIndex, Name};
+use beam_wire::{CallError, LogIndex, Name};
 use futures::Stream;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -38,17 +38,17 @@ impl Instance {
     /// entries that the log no longer has, it copies from replicas first.
     pub async fn start(env: &Env, options: ViewOptions, cluster: ClusterContext) -> Result<Arc<Instance>, ViewError> {
         let (log_env, log) = (env.clone(), cluster.log.clone());
-        let entries = move |epoch, from, node| log_entries(log_env.clone(), log.clone(), epoch, from, node);
+        let entries = move |view, from, node| log_entries(log_env.clone(), log.clone(), view, from, node);
         Instance::start_with(env, options, Some(cluster), entries).await
     }
 
-    /// As [`Instance::start`], with another source of entries. `log` is called with an epoch, the index to begin at,
+    /// As [`Instance::start`], with another source of entries. `log` is called with the view, the index to begin at,
     /// and the log node to read from first, if only that one has the entries.
     pub async fn start_with<S>(
         env: &Env,
         mut options: ViewOptions,
         cluster: Option<ClusterContext>,
-        log: impl FnMut(Option<Epoch>, LogIndex, Option<Name>) -> S + Send + 'static,
+        log: impl FnMut(Follower, LogIndex, Option<Name>) -> S + Send + 'static,
     ) -> Result<Arc<Instance>, ViewError>
     where
         S: Stream<Item = Result<Entries, CallError>> + Send + Unpin + 'static,

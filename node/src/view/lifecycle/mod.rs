@@ -3,17 +3,21 @@
 //! [`role`] holds the views of the node, and [`holdings`] keeps their list on disk. Each view is an [`instance`], whose
 //! life cycle is in [`run`]: it gets data if it has none ([`fill`]), then [`follow`]s the log. When its data is
 //! damaged, or the log was truncated beyond what it needs ([`retained`]), [`rebuild`] finds a source to rebuild it
-//! from. No failure of a view ends its process ([`contain`]), and uncommitted transactions do not fill its disk ([`parts`]).
+//! from. When the log does not have its last entry ([`standing`]), it must [`realign`], if need be by a [`rollback`].
+//! No failure of a view ends its process ([`contain`]), and uncommitted transactions do not fill its disk ([`parts`]).
 
 mod contain;
 mod fill;
 pub mod follow;
 mod holdings;
 pub(super) mod instance;
-mod log_entries;
+pub(super) mod log_entries;
 pub mod options;
 mod parts;
+mod realign;
 mod rebuild;
 mod retained;
 pub(super) mod role;
+mod rollback;
 mod run;
+mod standing;

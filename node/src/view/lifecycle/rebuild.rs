@@ -95,7 +95,7 @@ pub async fn wait_for_source(
 
 /// Whether the view of these ranges on this node may discard its data: others serve all of it, and the log continues
 /// from their position.
-fn can_replicas_replace(table: &[View], node: &Name, serves: &[Served], log: &RetainedLog) -> bool {
+pub(super) fn can_replicas_replace(table: &[View], node: &Name, serves: &[Served], log: &RetainedLog) -> bool {
     let Some(first) = log.first else { return false };
     // A draining view is about to go, perhaps with its disk.
     let stays = |view: &&View| view.status.state == ViewState::Serving && view.status.epoch == log.epoch;

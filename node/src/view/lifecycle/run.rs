@@ -9,6 +9,7 @@
 //! ```
 
 use super::follow::follow;
+use super::log_entries::Follower;
 use super::options::{ClusterContext, ViewOptions};
 use super::rebuild::{RebuildCause, RebuildSource, wait_for_source};
 use crate::view::apply::{Applied, Applier, ApplyOptions};
@@ -22,14 +23,15 @@ use crate::view::storage::{HeldRanges, OpenError, StorageError, Store};
 use crate::view::verdicts::checkpoint;
 use beam_wire::env::{Env, Task};
 use beam_wire::message::log::Entries;
-use beam_wire::{CallError, Code, Epoch, LogIndex, Name};
+use beam_wire::{CallError, Code, LogIndex, Name};
 use futures::Stream;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// How long to wait for a directory that a stopped view of this process is still closing: it ends a compaction first.
-const CLOSING_MAX: Duration = Duration::from_secs(60);
-const CLOSING_PAUSE: Duration = Duration::from_millis(50);
+pub(super) const CLOSING_MAX: Duration = Duration::from_secs(60);
+pub(super) const CLOSING_PAUSE: Duration = Duration::from_millis(50);
 
 /// The life cycle of a view.
 pub struct Lifecycle {
@@ -57,7 +59,7 @@ impl Lifecycle {
     /// Opens the view's directory.
     pub async fn open(&self) -> Result<Data, ViewError> {
         let opened = async {
-            let store = open(&self.env, &self.options).await?;
+            let store = self.open_store(self.options.directory.clone()).await?;
             if self.is_missing(&store)? {
                 return Ok(Data::Missing(store));
             }
@@ -85,7 +87,7 @@ impl Lifecycle {
     pub async fn run<S>(
         &self,
         mut data: Data,
-        mut log: impl FnMut(Option<Epoch>, LogIndex, Option<Name>) -> S,
+        mut log: impl FnMut(Follower, LogIndex, Option<Name>) -> S,
     ) -> Result<(), ViewError>
     where
         S: Stream<Item = Result<Entries, CallError>> + Send + Unpin,
@@ -114,16 +116,27 @@ impl Lifecycle {
                     continue;
                 }
             };
-            let comparing = self.compare_copy(&check);
-            let entries = log(self.status.epoch(), applier.next(), log_node.take());
+            let place = match store.place() {
+                Ok(place) => place,
+                Err(error) => {
+                    data = self.or_damaged(Err(error.into()))?;
+                    continue;
+                }
+            };
+            let beside = (self.compare_copy(&check), self.remove_old_files());
+            let entries = log(Follower { store: store.clone(), place }, applier.next(), log_node.take());
             let ended = follow(self.env.clone(), *applier, store.clone(), entries, self.status.clone()).await;
-            drop(comparing);
+            drop(beside);
             match ended {
                 Err(ViewError::Log { from, why }) if why.code == Code::Discarded && self.cluster.is_some() => {
                     tracing::warn!("this view needs entry {from}, but {why}");
-                    let found = self.after_truncation(store, &mut log_node).await;
+                    let found = self.after_truncation(store, ViewError::Log { from, why }, &mut log_node).await;
                     data = self.or_damaged(found)?;
                     must_copy = matches!(data, Data::Missing(_));
+                }
+                Err(error) if error.is_out_of_line() && self.cluster.is_some() => {
+                    data = self.or_damaged(self.realign(store, error).await)?;
+                    must_copy = false;
                 }
                 Err(error) if error.is_damage() && self.cluster.is_some() => data = Data::Damaged(Arc::new(error)),
                 ended => return ended,
@@ -134,20 +147,28 @@ impl Lifecycle {
     /// The log was truncated beyond an entry that the view needs. The view answers from the data it has until a log
     /// node turns out to have the entry, or it can be rebuilt from replicas. In the first case, `log_node` is set to
     /// that node, because others may have truncated more.
-    async fn after_truncation(&self, store: Store, log_node: &mut Option<Name>) -> Result<Data, ViewError> {
+    async fn after_truncation(
+        &self,
+        store: Store,
+        why: ViewError,
+        log_node: &mut Option<Name>,
+    ) -> Result<Data, ViewError> {
         let cluster = self.cluster.as_ref().expect("checked by the caller");
         // The view restarts from its checkpoint, which may be older than what it has applied.
         let from = checkpoint_of(&store)?.next();
         let found = tokio::select! {
+            biased;
             why = self.status.failed() => return Err(ViewError::Reported(why)),
-            found = wait_for_source(&self.env, cluster, &self.status, from, RebuildCause::LogTruncated) => found,
+            recovered = self.until_recovered(&store) => recovered.map(|()| None)?,
+            found = wait_for_source(&self.env, cluster, &self.status, from, RebuildCause::LogTruncated) => Some(found),
         };
         match found {
-            RebuildSource::Log(node) => {
+            None => self.realign(store, why).await,
+            Some(RebuildSource::Log(node)) => {
                 *log_node = Some(node);
                 Ok(self.serve_from(store).await?)
             }
-            RebuildSource::Replicas => {
+            Some(RebuildSource::Replicas) => {
                 tracing::warn!("this view is being rebuilt from its replicas");
                 drop(store);
                 Ok(Data::Missing(self.discard_data().await?))
@@ -224,26 +245,27 @@ impl Lifecycle {
         self.status.reset();
         let directory = self.options.directory.clone();
         self.env.blocking(move || Store::discard(&directory)).await?;
-        let store = open(&self.env, &self.options).await?;
+        let store = self.open_store(self.options.directory.clone()).await?;
         // Calls that still read the old data may have reported damage since the first reset.
         self.status.reset();
         Ok(store)
+    }
+
+    /// Opens the view's directory, or that of its old files.
+    pub(super) async fn open_store(&self, directory: PathBuf) -> Result<Store, OpenError> {
+        let give_up = self.env.now() + CLOSING_MAX;
+        loop {
+            let ViewOptions { cluster, serves, store, .. } = self.options.clone();
+            let directory = directory.clone();
+            match self.env.blocking(move || Store::open(&directory, &cluster, &serves, &store)).await {
+                Err(OpenError::InUse { .. }) if self.env.now() < give_up => self.env.sleep(CLOSING_PAUSE).await,
+                opened => return opened,
+            }
+        }
     }
 }
 
 /// The version of the store's verdict checkpoint; zero if it has none.
 pub fn checkpoint_of(store: &Store) -> Result<LogIndex, StorageError> {
     Ok(checkpoint::version(&store.snapshot())?.map_or(LogIndex(0), |at| at.index))
-}
-
-/// Opens a view's directory.
-async fn open(env: &Env, options: &ViewOptions) -> Result<Store, OpenError> {
-    let give_up = env.now() + CLOSING_MAX;
-    loop {
-        let ViewOptions { cluster, serves, directory, store, .. } = options.clone();
-        match env.blocking(move || Store::open(&directory, &cluster, &serves, &store)).await {
-            Err(OpenError::InUse { .. }) if env.now() < give_up => env.sleep(CLOSING_PAUSE).await,
-            opened => return opened,
-        }
-    }
 }

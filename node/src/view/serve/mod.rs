@@ -23,8 +23,8 @@ use beam_wire::message::Kind;
 use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
 use beam_wire::message::view::{
-    Served, ViewBlock, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewRules, ViewState,
-    ViewStatus, ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
+    Served, ViewBlock, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewPlace, ViewPlaces,
+    ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, LogIndex, Range, Space, Version};
@@ -51,6 +51,7 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             let rules = instances.iter().map(|instance| instance.shared_status().rules()).max_by_key(|rules| rules.at);
             call.reply(&rules.ok_or(Refusal::NoData)?).await
         }
+        Kind::ViewPlaces => Box::pin(report_places(instances, call.open()?)).await,
         Kind::ViewCopy => {
             let call: Handle<ViewCopy> = call.open()?;
             let ViewCopy { at, space, range, .. } = call.request;
@@ -210,6 +211,22 @@ fn sum(a: ViewLoadReply, b: ViewLoadReply) -> ViewLoadReply {
         cancelled: a.cancelled + b.cancelled,
         refused: a.refused + b.refused,
     }
+}
+
+async fn report_places(instances: Vec<Arc<Instance>>, mut call: Handle<ViewPlaces>) -> Result<(), CallError> {
+    for instance in instances {
+        let shared = instance.shared_status();
+        let place = match instance.service() {
+            Some(service) => {
+                let store = service.store.clone();
+                service.read(move || store.place()).await.map_err(|e| service.refuse(e.into()))?
+            }
+            None => shared.resting_place(),
+        };
+        let (status, format, rollback) = (shared.reply(), shared.rules().format, shared.rollback());
+        call.reply(&ViewPlace { status, place, format, rollback }).await?;
+    }
+    Ok(())
 }
 
 async fn report_status(env: Env, status: Arc<SharedStatus>, mut call: Handle<ViewStatus>) -> Result<(), CallError> {

@@ -87,9 +87,10 @@ impl Batch<'_> {
         self.inner.insert(&self.store.counts, count_key(predicate, named), count.to_le_bytes());
     }
 
-    /// Sets how far the log is applied with this batch.
+    /// Sets how far the log is applied with this batch, and which entry that is.
     pub fn put_progress(&mut self, progress: &Progress) {
         self.inner.insert(&self.store.meta, META_PROGRESS, write_progress(progress));
+        self.store.put_place(&mut self.inner, progress.applied);
     }
 
     /// Sets the checksum of a range, as a row of its own. It hides the one of [`Batch::put_checksums`].

@@ -44,6 +44,7 @@
 //! ([`integrity::Scan`](crate::view::integrity::Scan)). A verdict checkpoint contains its own hash, which scans and
 //! restarts verify. Data copied from other views is compared with all replicas by checksums as soon as the view serves.
 
+mod aside;
 mod batch;
 mod borrow;
 pub mod checksums;
@@ -63,6 +64,7 @@ mod layers;
 mod merge_policy;
 mod open;
 mod options;
+mod place;
 mod progress;
 mod prune;
 mod reclaim;

@@ -4,6 +4,7 @@
 //! view.txt   which view this is: cluster, spaces, ranges
 //! facts/     the engine's files
 //! segments/  segments, and the write history
+//! aside/     its old files, while it is rebuilt after a recovery
 //! ```
 //!
 //! `view.txt` is written last and removed first: without it, the engine's files are incomplete or discarded.
@@ -49,6 +50,7 @@ impl Store {
     ) -> Result<Store, OpenError> {
         let io = |why| OpenError::Io { directory: directory.into(), why };
         std::fs::create_dir_all(directory).map_err(io)?;
+        super::aside::finish_moving(directory, &*options.disks).map_err(io)?;
         let wanted = identity(LAYOUT, cluster, serves);
         let found = match std::fs::read_to_string(directory.join(IDENTITY)) {
             Ok(found) => Some(found),
@@ -91,6 +93,7 @@ impl Store {
         let io = |why| OpenError::Io { directory: directory.into(), why };
         Store::discard(directory)?;
         remove_engine(directory)?;
+        Store::remove_aside(directory)?;
         let rest = if whole { directory.to_owned() } else { directory.join(SEGMENTS) };
         if rest.exists() { std::fs::remove_dir_all(rest).map_err(io) } else { Ok(()) }
     }
@@ -116,10 +119,16 @@ fn remove_engine(directory: &Path) -> Result<(), OpenError> {
     if !engine.exists() {
         return Ok(());
     }
-    if let Err(StorageError::Engine(fjall::Error::Locked)) = guarded(|| open_engine(&engine, 1 << 20, Arc::default())) {
-        return Err(OpenError::InUse { directory: directory.into() });
-    }
+    check_closed(directory)?;
     std::fs::remove_dir_all(&engine).map_err(|why| OpenError::Io { directory: directory.into(), why })
+}
+
+/// Fails while the engine of a directory is open.
+pub(super) fn check_closed(directory: &Path) -> Result<(), OpenError> {
+    match guarded(|| open_engine(&directory.join(ENGINE), 1 << 20, Arc::default())) {
+        Err(StorageError::Engine(fjall::Error::Locked)) => Err(OpenError::InUse { directory: directory.into() }),
+        _ => Ok(()),
+    }
 }
 
 /// The engine panics on some journals with flipped bits. This is treated as damage, like the errors that it returns.
@@ -163,6 +172,7 @@ fn open_store(directory: &Path, serves: &[Served], options: &StoreOptions) -> Re
         committed: Mutex::new(Committed::read(&db, &meta, layers)?),
         writer: Mutex::default(),
         merging: Mutex::default(),
+        received: Mutex::default(),
         written_rows: AtomicU64::new(0),
         #[cfg(test)]
         synced_bytes: Mutex::default(),

@@ -77,6 +77,11 @@ impl StoreOptions {
 pub trait Disks: Debug + Send + Sync {
     /// Creates the directory if it is missing.
     fn open(&self, directory: &Path) -> io::Result<Arc<dyn Disk>>;
+
+    /// Renames a file or a directory, with all segments below it. Does nothing if it does not exist.
+    fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+        if from.exists() { std::fs::rename(from, to) } else { Ok(()) }
+    }
 }
 
 #[derive(Debug)]

@@ -7,6 +7,7 @@ use super::files::Files;
 use super::hot;
 use super::keys::{self, Order};
 use super::options::StoreOptions;
+use super::place::StoredPlace;
 use super::progress::{Progress, count_key, read_count};
 use super::snapshot::{Committed, Snapshot};
 use super::writer::WriterState;
@@ -16,7 +17,7 @@ use beam_segments::{Memory, Segment};
 use beam_wire::message::view::Served;
 use beam_wire::{Fact, LogIndex, TermId, codec};
 use fjall::{AbstractTree, Keyspace, PersistMode, Slice};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -38,6 +39,8 @@ pub struct OpenStore {
     pub(super) merging: Mutex<Vec<Arc<Segment>>>,
     /// Rows of facts and terms since it was opened.
     pub(super) written_rows: AtomicU64,
+    /// The entries that were received from the log, from the last applied one on.
+    pub(super) received: Mutex<VecDeque<StoredPlace>>,
     pub(super) files: Files,
     pub(super) memory: Memory,
     pub(super) meta: Keyspace,

@@ -1,6 +1,7 @@
 //! A running view that reads its log from memory.
 
 use super::*;
+use crate::view::lifecycle::log_entries::Follower;
 use crate::view::refusal::Refusal;
 use crate::view::storage::Progress;
 use crate::view::{Instance, ViewError, ViewOptions};
@@ -50,8 +51,8 @@ async fn a_view_bootstraps_serves_drains_and_continues_after_a_restart() {
     let (env, directory, model) = (env(), tempfile::tempdir().unwrap(), Model::random(7, 100));
     let (send, frames) = log();
     let mut frames = Some(frames);
-    let view = Instance::start_with(&env, options(directory.path()), None, move |epoch, from, _| {
-        assert_eq!((epoch, from), (None, LogIndex(1)));
+    let view = Instance::start_with(&env, options(directory.path()), None, move |view: Follower, from, _| {
+        assert_eq!((view.place.map(|place| place.version.epoch), from), (None, LogIndex(1)));
         frames.take().unwrap()
     });
     let view = view.await.unwrap();
@@ -74,8 +75,12 @@ async fn a_view_bootstraps_serves_drains_and_continues_after_a_restart() {
 
     let (_send, frames) = log();
     let mut frames = Some(frames);
-    let view = Instance::start_with(&env, options(directory.path()), None, move |epoch, from, _| {
-        assert_eq!((epoch, from), (Some(Epoch(1)), LogIndex(1)), "there is no checkpoint yet");
+    let view = Instance::start_with(&env, options(directory.path()), None, move |view: Follower, from, _| {
+        assert_eq!(
+            (view.place.map(|place| place.version.epoch), from),
+            (Some(Epoch(1)), LogIndex(1)),
+            "there is no checkpoint yet"
+        );
         frames.take().unwrap()
     });
     assert_eq!(view.await.unwrap().status().applied, LogIndex(100));

@@ -22,7 +22,7 @@
 //! write no hash: the one on disk is then of another index, and is ignored.
 
 use super::judge::{VerdictState, hash_id};
-use super::outcomes::Outcomes;
+use super::outcomes::{Outcome, Outcomes};
 use super::parts::{StagedPart, StagedParts, StoredParts};
 use super::write_history::{WriteHistory, hash_chunk, hash_clear};
 use crate::view::storage::{Batch, Rules, SLOTS, Snapshot, StorageError, Store, slots_key};
@@ -106,6 +106,37 @@ pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outc
     let head = Head { judged, rules: verdicts.rules().cloned() };
     batch.put_checkpoint_piece(HEAD, &codec::encode(&head));
     batch.put_checkpoint_piece(HASH, &codec::encode(&(judged, verdicts.hash())));
+}
+
+/// Replaces the checkpoint by one at `judged` that knows nothing of earlier entries. Everything counts as written by the entry
+/// before, so whatever was read earlier conflicts. Outcomes begin at `judged`, which makes earlier ids expire.
+pub fn write_blank(batch: &mut Batch<'_>, old: &Snapshot, judged: LogIndex, rules: Rules) -> Result<(), StorageError> {
+    let cleared = LogIndex(judged.0 - 1);
+    let history = WriteHistory::new(1 << rules.slots_log2);
+    let mut outcomes = Outcomes::default();
+    outcomes.push(judged, Outcome::Skip, None);
+    let piece = Piece { first: judged, codes: Vec::from_iter(outcomes.code(judged)), committed: Vec::new() };
+    let pieces = [
+        (HEAD.to_vec(), codec::encode(&Head { judged, rules: Some(rules) })),
+        (CLEARED.to_vec(), codec::encode(&cleared)),
+        (log_key(judged.0 / PIECE_INDEXES), codec::encode(&piece)),
+        (HASH.to_vec(), codec::encode(&(judged, hash_clear(cleared)))),
+    ];
+    for piece in old.checkpoint_pieces()? {
+        let (key, _) = piece?;
+        // A batch has each key once.
+        if !key.starts_with(SLOTS) && pieces.iter().all(|(new, _)| new[..] != key[..]) {
+            batch.remove_checkpoint_piece(&key);
+        }
+    }
+    pieces.iter().for_each(|(key, value)| batch.put_checkpoint_piece(key, value));
+    batch.put_history((0..history.chunks()).map(move |chunk| history.indexes(chunk)));
+    Ok(())
+}
+
+/// Whether a piece is the body of an entry after an index.
+pub fn is_part_after(key: &[u8], index: LogIndex) -> bool {
+    key.starts_with(PART) && key > &part_key(index)[..]
 }
 
 /// Stores the body of a part, or its stub.
@@ -280,7 +311,9 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
     if outcomes.code(head.judged).is_none() || outcomes.code(head.judged.next()).is_some() {
         return Err(damaged("the last outcome"));
     }
-    Ok((VerdictState::restore(head.judged, head.rules, history, committed, staged, hash), outcomes))
+    let mut verdicts = VerdictState::restore(head.judged, head.rules, history, committed, staged, hash);
+    verdicts.set_known_from(outcomes.first());
+    Ok((verdicts, outcomes))
 }
 
 pub(super) fn part_key(index: LogIndex) -> Vec<u8> {

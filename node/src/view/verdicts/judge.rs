@@ -5,7 +5,8 @@
 //! W, including those without data.
 //!
 //! A new epoch changes nothing but the epoch. The entries up to there are still in the log, so their writes and ids
-//! keep counting, and a transaction of the new epoch may have read, or got its id, before the epoch began.
+//! keep counting, and a transaction of the new epoch may have read, or got its id, before the epoch began. Only a recovery
+//! from views begins with a [blank state](super::checkpoint::write_blank).
 
 use super::parts::{Completeness, StagedPart, StagedParts, StoredParts};
 use super::write_history::{SLOTS_PER_CHUNK, WriteHistory, hash_clear, hash_slot};
@@ -35,6 +36,8 @@ pub struct VerdictState {
     ids: HashMap<TransactionId, LogIndex>,
     /// The same by index, oldest first.
     committed: VecDeque<(LogIndex, TransactionId)>,
+    /// Ids that were committed before this index are not known, however recent they are.
+    known_from: LogIndex,
     /// The parts of large transactions that are not committed yet.
     staged: StagedParts,
     /// The hash of history, ids and staged parts.
@@ -153,6 +156,7 @@ impl VerdictState {
             newest_format: FORMAT,
             ids: HashMap::new(),
             committed: VecDeque::new(),
+            known_from: LogIndex(0),
             staged: StagedParts::default(),
             hash: SetHash::default(),
         }
@@ -170,7 +174,12 @@ impl VerdictState {
         let committed: VecDeque<_> = committed.into_iter().collect();
         let ids = committed.iter().map(|(index, id)| (*id, *index)).collect();
         let dirty = vec![false; history.chunks()];
-        VerdictState { judged, rules, history, dirty, newest_format: FORMAT, ids, committed, staged, hash }
+        VerdictState { judged, rules, history, dirty, ids, committed, staged, hash, ..VerdictState::new() }
+    }
+
+    /// Notes that nothing is known of the entries before an index. That is within the window only after a recovery from views.
+    pub fn set_known_from(&mut self, index: LogIndex) {
+        self.known_from = index;
     }
 
     /// Limits the newest format that is read, to stop at the same entry as an older program.
@@ -365,7 +374,7 @@ impl VerdictState {
         if id.born >= index {
             return Some(Verdict::Rejected(Rejection::BornAhead));
         }
-        if index.0 - id.born.0 > rules.window {
+        if index.0 - id.born.0 > rules.window || id.born.next() < self.known_from {
             return Some(Verdict::Expired);
         }
         self.ids.get(id).map(|of| Verdict::Duplicate { of: *of })

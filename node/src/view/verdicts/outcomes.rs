@@ -47,6 +47,11 @@ impl Outcomes {
         true
     }
 
+    /// The lowest index whose outcome is known.
+    pub fn first(&self) -> LogIndex {
+        LogIndex(self.first)
+    }
+
     /// The outcome of an entry; none if it is outside the window or not judged yet.
     pub fn get(&self, index: LogIndex) -> Option<Outcome> {
         self.code(index).and_then(Outcome::from_code)

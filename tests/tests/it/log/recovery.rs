@@ -3,13 +3,13 @@
 use super::cluster::{Cluster, name};
 use super::{disk, ms, wan};
 use beam_node::disk::sim::Loss;
-use beam_node::log::recovery::plan::{NoRecovery, Plan, plan};
-use beam_node::recovery::{carry_out, survey};
+use beam_node::log::recovery::plan::{NoRecovery, Plan, Source, plan};
+use beam_node::recovery::{add_voters, carry_out, survey};
 use beam_node::remote::log::RemoteLog;
 use beam_tests::seeds;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::error::Retry;
-use beam_wire::message::log::{Apply, Change, RecoverPart};
+use beam_wire::message::log::RecoverPart;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name};
 use std::sync::{Arc, Mutex};
 
@@ -53,21 +53,6 @@ impl Cluster {
         }
     }
 
-    /// Changes the members, with retries.
-    async fn change(&self, admin: &RemoteLog, change: Change) {
-        let deadline = self.deadline_in(120);
-        loop {
-            let seen = admin.change(&change, None, deadline).await.unwrap().plan.at;
-            match admin.change(&change, Some(Apply { seen, force: true }), deadline).await {
-                Ok(reply) if reply.done.is_some() => return,
-                Ok(_) => {}
-                Err(e) => assert!(e.is_retryable() || e.code == Code::Conflict, "{e}"),
-            }
-            assert!(self.env.now() < deadline, "{change:?} is not complete");
-            self.env.sleep(ms(200)).await;
-        }
-    }
-
     async fn append(&self, client: &RemoteLog, body: &str) -> LogIndex {
         client.append(vec![body.to_owned().into()], self.deadline_in(30)).await.unwrap()[0].index
     }
@@ -79,6 +64,12 @@ impl Cluster {
         }
         self.env.sleep(ms(15_000)).await;
     }
+}
+
+/// The last entry of the log that a plan continues.
+fn last_kept(plan: &Plan) -> LogIndex {
+    let Source::Log { last, .. } = plan.source else { panic!("{plan}") };
+    last
 }
 
 #[test]
@@ -104,19 +95,19 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
         let refused = clients[0].append(vec!["lost".into()], cluster.deadline_in(10)).await.unwrap_err();
         assert!([Code::NoQuorum, Code::Unavailable].contains(&refused.code), "{refused:?}");
         let plan = cluster.plan(&admin).await.unwrap();
-        let chosen = plan.chosen.clone().unwrap();
-        assert_eq!((chosen.node.as_str(), plan.unreachable.len(), plan.orders.len()), ("log-va", 2, 1));
+        let kept = last_kept(&plan);
+        assert_eq!((plan.founder.as_str(), plan.unreachable.len(), plan.orders.len()), ("log-va", 2, 1));
         assert_eq!(plan.token, cluster.plan(&admin).await.unwrap().token, "the same survivors make the same plan");
         cluster.carry_out(&admin, &plan).await.unwrap();
         // Appends continue at the following indexes.
         let after = clients[0].append(vec!["after".into()], cluster.deadline_in(30)).await.unwrap()[0];
         assert_eq!(after.epoch, plan.epoch);
-        assert!(after.index > chosen.kept && plan.epoch > Epoch(1));
+        assert!(after.index > kept && plan.epoch > Epoch(1));
         let all = cluster.read_all(&clients[0], after.index.next()).await;
         for (n, index) in before.iter().enumerate() {
             assert_eq!(all[index], format!("before {n}"), "an acknowledged entry is missing");
         }
-        assert_eq!(all[&chosen.kept.next()], format!("begin {} {}", plan.epoch, chosen.kept));
+        assert_eq!(all[&kept.next()], format!("begin {} {}", plan.epoch, kept));
         // A single member needs no answers from others, and never steps down.
         for _ in 0..40 {
             cluster.env.sleep(ms(250)).await;
@@ -136,7 +127,7 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
         assert_eq!(cluster.info("log-or").unwrap().epoch, Some(Epoch(1)));
         // The same command detects that, and archives their logs.
         let rest = cluster.plan(&admin).await.unwrap();
-        assert_eq!((&rest.chosen, rest.epoch), (&None, plan.epoch));
+        assert_eq!((&rest.source, rest.epoch), (&Source::Begun, plan.epoch));
         let parts: Vec<_> = rest.orders.iter().map(|order| (order.node.as_str(), order.part.clone())).collect();
         let archived = RecoverPart::SetAside { epoch: plan.epoch, founder: name("log-va") };
         assert_eq!(parts, [("log-ie", archived.clone()), ("log-or", archived)]);
@@ -147,15 +138,11 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
             let names = beam_node::disk::Disk::list(&kept).unwrap();
             assert!(names.iter().any(|file| file.ends_with("-meta") && file.starts_with("aside-")), "{names:?}");
         }
-        assert!(matches!(
-            cluster.plan(&admin).await,
-            Err(NoRecovery::HasLeader { .. } | NoRecovery::HasMajority { .. })
-        ));
-        // They join again, after which any one node may be lost.
-        for (host, dc) in &THREE[1..] {
-            cluster.change(&admin, Change::Add { node: name(host), datacenter: name(dc) }).await;
-        }
-        cluster.change(&admin, Change::Promote { nodes: vec![name("log-or"), name("log-ie")] }).await;
+        // If the command is interrupted here, the next plan makes them voters. Then any one node may be lost.
+        let rest = cluster.plan(&admin).await.unwrap();
+        assert_eq!((rest.orders.len(), rest.joining.len()), (0, 2));
+        add_voters(&cluster.env, &admin, &rest, ms(60_000), drop).await.unwrap();
+        assert!(matches!(cluster.plan(&admin).await, Err(NoRecovery::HasLeader { .. })));
         cluster.kill("log-va", Loss::Unsynced);
         let last = clients[1].append(vec!["last".into()], cluster.deadline_in(60)).await.unwrap()[0];
         assert_eq!(last.epoch, plan.epoch);
@@ -164,7 +151,7 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
             assert_eq!(all[index], format!("before {n}"), "a retained entry is missing");
         }
         // A reader that has seen retained entries only can continue from the old epoch, on new members too.
-        let entries = clients[1].read(Some(Epoch(1)), chosen.kept.next(), true).next().await.unwrap().unwrap();
+        let entries = clients[1].read(Some(Epoch(1)), kept.next(), true).next().await.unwrap().unwrap();
         assert_eq!(entries.epoch, plan.epoch);
     });
 }
@@ -190,8 +177,8 @@ fn recovery_keeps_the_newest_log_and_refuses_a_stale_plan() {
             cluster.env.sleep(ms(15_000)).await;
             let plan = cluster.plan(&admin).await.unwrap();
             // The lagging one may have caught up meanwhile.
-            let chosen = plan.chosen.clone().unwrap();
-            assert!(chosen.kept >= last, "seed {seed}: {chosen:?}");
+            let kept = last_kept(&plan);
+            assert!(kept >= last, "seed {seed}: {plan}");
             assert_eq!(plan.orders.len(), 2);
             // The node itself refuses a plan for another state.
             let mut stale = plan.clone();
@@ -215,7 +202,7 @@ fn recovery_keeps_the_newest_log_and_refuses_a_stale_plan() {
             let after = cluster.append(&client, "third").await;
             let all = cluster.read_all(&client, after.next()).await;
             assert_eq!((&all[&last][..], &all[&after][..]), (&b"second"[..], &b"third"[..]));
-            let archived = [lagging, other].into_iter().find(|host| *host != chosen.node.as_str()).unwrap();
+            let archived = [lagging, other].into_iter().find(|host| *host != plan.founder.as_str()).unwrap();
             assert_eq!(cluster.info(archived).unwrap().last, None);
         });
     }
@@ -236,7 +223,7 @@ fn only_readers_of_lost_entries_get_an_error() {
         cluster.lose(&["log-or", "log-ie"]).await;
         cluster.world.net().heal();
         let plan = cluster.plan(&admin).await.unwrap();
-        let kept = plan.chosen.clone().unwrap().kept;
+        let kept = last_kept(&plan);
         assert!(kept >= common && kept < lost, "{kept}");
         cluster.carry_out(&admin, &plan).await.unwrap();
         let after = cluster.append(&near, "after").await;

@@ -1,6 +1,6 @@
 //! Recovery from a lost quorum. It needs no leader.
 
-use super::LogStatusReply;
+use super::{Base, EpochStart, LogIdentity, LogStatusReply};
 use crate::ids::{Epoch, LogIndex, Name};
 use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,8 @@ pub struct RecoverOrder {
 /// What a log node does in a recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecoverPart {
-    /// Start a new epoch with all entries that it has, as the only member.
+    /// Start a new epoch with all entries that it has, as the only member. Readers of the old epoch continue without a proof up to
+    /// the entry that the node knows to be committed.
     Refound {
         /// The new epoch.
         epoch: Epoch,
@@ -40,6 +41,22 @@ pub enum RecoverPart {
         epoch: Epoch,
         /// A log node of the new epoch.
         founder: Name,
+    },
+    /// As [`RecoverPart::Refound`], where other nodes know more entries to be committed.
+    Continue {
+        /// The new epoch.
+        epoch: Epoch,
+        /// The last entry that is known to be committed.
+        committed: LogIndex,
+    },
+    /// Archive its log, if it has one, and start one that continues a version which only views have.
+    Found {
+        /// That version, and the new epoch.
+        base: Base,
+        /// The start of each epoch but the first, up to that of the version.
+        epochs: Vec<EpochStart>,
+        /// The log that the views have followed, if they know it.
+        log: Option<LogIdentity>,
     },
 }
 

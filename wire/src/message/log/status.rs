@@ -63,7 +63,7 @@ pub struct LogStatus;
 pub struct LogStatusReply {
     /// The state of the log.
     pub info: LogInfoReply,
-    /// The Raft term of its last entry. Of two logs, the one with the higher term is newer; with equal terms, the longer one.
+    /// The Raft term of its last entry.
     pub last_term: Option<u64>,
     /// The start of each epoch but the first, in order.
     pub epochs: Vec<EpochStart>,
@@ -88,7 +88,8 @@ pub struct LogStatusReply {
 pub struct EpochStart {
     /// The epoch.
     pub epoch: Epoch,
-    /// The newest entry of the previous epoch that is still in the log. Up to this index, both epochs have the same entries.
+    /// Up to this index, both epochs have the same entries. A recovery also keeps the entries of its log node that follow, but the
+    /// previous epoch may have committed others in their place.
     pub kept: LogIndex,
 }
 

@@ -1,8 +1,14 @@
-//! Stories of log nodes that respond, and the plans that follow. `UPDATE_GOLDENFILES=1` writes the current output.
+//! Stories of log nodes and views that respond, and the plans that follow. `UPDATE_GOLDENFILES=1` writes the current output.
 
-use super::{EPOCHS_DRAWN, LEADER_SILENT_MS, Plan, Replies, plan};
-use beam_wire::ids::{Epoch, LogIndex, Name};
-use beam_wire::message::log::{EpochStart, LogInfoReply, LogRecoverReply, LogStatusReply};
+use super::{EPOCHS_DRAWN, Plan, Source, plan};
+use crate::log::recovery::logs::LEADER_SILENT_MS;
+use crate::log::recovery::survey::{self, LogNodeState, ViewData};
+use beam_wire::ids::{Epoch, LogIndex, Name, Version};
+use beam_wire::message::log::{
+    EpochStart, LeaderId, LogInfoReply, LogProveReply, LogRecoverReply, LogStatusReply, Place,
+};
+use beam_wire::message::view::Served;
+use beam_wire::{Range, Space};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::Path;
@@ -43,6 +49,29 @@ enum Command {
         /// The token of a plan that it has not carried out yet.
         #[arg(key)]
         pending: Option<String>,
+        /// The leader that appended its last entry.
+        #[arg(key)]
+        by: Option<String>,
+    },
+    /// A view responds that holds one of two partitions.
+    View {
+        node: String,
+        #[arg(key)]
+        half: u32,
+        #[arg(key)]
+        applied: u64,
+        #[arg(key)]
+        checkpoint: u64,
+        #[arg(key)]
+        epoch: Option<u64>,
+        #[arg(key)]
+        oldest: Option<u64>,
+        /// The leader of term 4 that appended its last entry.
+        #[arg(key)]
+        by: Option<String>,
+        /// It is of an older release.
+        #[arg(key)]
+        old: Option<bool>,
     },
     /// A node responds that has no log.
     Empty(String),
@@ -55,6 +84,10 @@ enum Command {
 #[derive(Default)]
 struct Survey {
     replies: BTreeMap<Name, LogRecoverReply>,
+    /// The Raft id of the leader of each node's last entry.
+    leaders: BTreeMap<Name, u64>,
+    views: BTreeMap<Name, ViewData>,
+    silent_views: Vec<Name>,
     /// The tokens of the plans so far.
     tokens: Vec<u64>,
 }
@@ -68,12 +101,37 @@ impl Survey {
         }
         let number = self.tokens.iter().position(|token| *token == plan.token).map_or(0, |at| at + 1);
         let text = plan.to_string().replace(&format!("{:016x}", plan.token), &format!("TOKEN-{number}"));
-        if plan.chosen.is_none() {
+        if plan.source == Source::Begun {
             return text;
         }
-        let newest = self.replies.values().filter_map(|reply| reply.status.info.epoch).max().map_or(0, |epoch| epoch.0);
+        let of_views = self.views.values().map(|view| view.place.version.epoch);
+        let newest = self
+            .replies
+            .values()
+            .filter_map(|reply| reply.status.info.epoch)
+            .chain(of_views)
+            .max()
+            .map_or(0, |epoch| epoch.0);
         assert!((newest + 1..=newest + EPOCHS_DRAWN).contains(&plan.epoch.0));
         text.replace(&format!("in epoch {}.", plan.epoch), "in a new epoch.")
+    }
+
+    /// The standings of views follow from their indexes.
+    fn state(&self, node: &Name) -> Result<LogNodeState, String> {
+        let reply = self.replies.get(node).cloned().ok_or("timeout")?;
+        let LogStatusReply { info, last_term, epochs, .. } = reply.status.clone();
+        let raft_id = self.leaders.get(node).copied().unwrap_or_default();
+        let proof = LogProveReply {
+            raft_id: info.raft_id,
+            epoch: info.epoch,
+            epochs,
+            first: info.first,
+            lineage: None,
+            last_leader: last_term.map(|term| LeaderId { term, raft_id }),
+            members_at: None,
+            standings: Vec::new(),
+        };
+        Ok(LogNodeState { datacenter: node.clone(), reply, proof: Some(proof) })
     }
 }
 
@@ -96,6 +154,7 @@ impl goldenscript::Runner for Survey {
                 voters,
                 raft_id,
                 pending,
+                by,
             } => {
                 let node: Name = node.parse()?;
                 let mut reply = reply(&node);
@@ -113,20 +172,41 @@ impl goldenscript::Runner for Survey {
                     reply.voters = voters.split('/').map(|set| set.split(',').map(raft_id_of).collect()).collect();
                 }
                 reply.pending = pending.as_ref().map(|token| u64::from_str_radix(token, 16)).transpose()?;
+                self.leaders.insert(node.clone(), by.as_deref().map_or(0, raft_id_of));
                 self.replies.insert(node, reply);
+            }
+            Command::View { node, half, applied, checkpoint, epoch, oldest, by, old } => {
+                let version = Version { epoch: Epoch(epoch.unwrap_or(1)), index: LogIndex(*applied) };
+                let leader = by.as_deref().map(|by| LeaderId { term: 4, raft_id: raft_id_of(by) });
+                let view = ViewData {
+                    node: node.parse()?,
+                    serves: Space::ALL.map(|space| Served { space, range: Range::partition(half - 1, 2) }).into(),
+                    place: Place { leader, ..Place::of(version) },
+                    oldest: LogIndex(oldest.unwrap_or(0)),
+                    checkpoint: LogIndex(*checkpoint),
+                    format: (*old != Some(true)).then_some(2),
+                };
+                self.silent_views.retain(|silent| *silent != view.node);
+                self.views.insert(view.node.clone(), view);
             }
             Command::Empty(node) => {
                 let node: Name = node.parse()?;
                 self.replies.insert(node.clone(), reply(&node));
             }
             Command::Down(node) => {
-                self.replies.remove(&node.parse::<Name>()?);
+                let node: Name = node.parse()?;
+                self.replies.remove(&node);
+                self.silent_views.extend(self.views.remove(&node).map(|view| view.node));
             }
             Command::Plan => {
-                let reply = |node: &Name| self.replies.get(node).cloned().ok_or("timeout".to_owned());
                 let nodes = VOTERS.map(|node| node.parse::<Name>().expect("this is a name"));
-                let replies: Replies = nodes.iter().map(|node| (node.clone(), reply(node))).collect();
-                return Ok(match plan(&"beam".parse()?, &replies) {
+                let survey = survey::Survey {
+                    nodes: nodes.iter().map(|node| (node.clone(), self.state(node))).collect(),
+                    has_views: !self.views.is_empty() || !self.silent_views.is_empty(),
+                    views: self.views.values().cloned().collect(),
+                    silent_views: self.silent_views.clone(),
+                };
+                return Ok(match plan(&"beam".parse()?, &survey) {
                     Ok(plan) => self.text(&plan),
                     Err(e) => format!("no plan: {e}"),
                 });

@@ -1,0 +1,38 @@
+//! The log whose versions this node answers with. Sessions and watchers compare it with the one that they have read before.
+
+use crate::api::ApiRole;
+use crate::remote::view::{Asking, View, Views};
+use beam_wire::message::log::LogIdentity;
+use beam_wire::message::view::ViewPlaces;
+use futures::StreamExt;
+use std::time::Duration;
+
+/// How long a view may take to name its log.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+
+impl ApiRole {
+    /// The log that the serving views follow; none if no view serves, or knows it. A view is asked once for each connection, since
+    /// it changes to another log only when it is started with an empty directory.
+    pub(in crate::api) async fn identity(&self) -> Option<LogIdentity> {
+        let table = self.views.table();
+        let serving = || table.iter().filter(|view| view.status.state.answers());
+        if let Some(known) = serving().find_map(|view| view.record.log()) {
+            return Some(known);
+        }
+        let view = serving().max_by_key(|view| view.home)?;
+        let log = self.env.timeout(ANSWER_WITHIN, self.log_of(view)).await.ok()??;
+        view.record.set_log(Some(log));
+        Some(log)
+    }
+
+    /// None also if the call fails, as it does with a view of an older release.
+    async fn log_of(&self, view: &View) -> Option<LogIdentity> {
+        let mut places = self.views.call(view, Asking::Behind, ViewPlaces, self.env.now() + ANSWER_WITHIN);
+        loop {
+            let view = places.next().await?.ok()?;
+            if let Some(log) = view.place.and_then(|place| place.log).filter(|_| view.status.state.answers()) {
+                return Some(log);
+            }
+        }
+    }
+}

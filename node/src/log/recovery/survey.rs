@@ -1,0 +1,49 @@
+//! What the log nodes and the views have reported: all that a [plan](super::plan) is made from.
+
+use beam_wire::ids::{LogIndex, Name};
+use beam_wire::message::log::{LogProveReply, LogRecoverReply, Place};
+use beam_wire::message::view::Served;
+
+/// Every copy of the database.
+#[derive(Clone, Debug, Default)]
+pub struct Survey {
+    /// The reply of each log node, or why there is none.
+    pub nodes: Vec<(Name, Result<LogNodeState, String>)>,
+    /// Whether the cluster has view nodes.
+    pub has_views: bool,
+    /// The views that have intact data. They were asked before the log nodes, so a working log has all their entries.
+    pub views: Vec<ViewData>,
+    /// The view nodes that do not respond.
+    pub silent_views: Vec<Name>,
+}
+
+/// A log node that responds.
+#[derive(Clone, Debug)]
+pub struct LogNodeState {
+    pub datacenter: Name,
+    pub reply: LogRecoverReply,
+    /// With a standing for each of [`Survey::views`]. None from a node of an older release.
+    pub proof: Option<LogProveReply>,
+}
+
+/// What a view holds.
+#[derive(Clone, Debug)]
+pub struct ViewData {
+    pub node: Name,
+    pub serves: Vec<Served>,
+    /// The last entry that it has applied.
+    pub place: Place,
+    /// The oldest index that it can read.
+    pub oldest: LogIndex,
+    /// The index of its verdict checkpoint.
+    pub checkpoint: LogIndex,
+    /// The command format in force. None from a node of an older release, which cannot go back or continue without its log.
+    pub format: Option<u16>,
+}
+
+impl ViewData {
+    /// Whether it can read the version of an index.
+    pub fn has(&self, index: LogIndex) -> bool {
+        (self.oldest..=self.place.version.index).contains(&index)
+    }
+}

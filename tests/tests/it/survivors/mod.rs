@@ -1,0 +1,186 @@
+//! What is left after a disaster: recovery continues from the newest whole copy, and no reader takes another log for its own.
+
+mod other_logs;
+mod recoveries;
+
+use anyhow::{Context, Result, ensure};
+use beam_client::{Client, Position, Version};
+use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_node::log::recovery::plan::{NoRecovery, Plan};
+use beam_node::remote::log::RemoteLog;
+use beam_node::remote::view::RemoteViews;
+use beam_node::verify::verify;
+use beam_tests::recover::{apply_plan, plan_recovery};
+use beam_tests::{SimCluster, with_large_stack};
+use beam_wire::env::Env;
+use beam_wire::env::sim::SimWorld;
+use beam_wire::message::view::ViewState;
+use beam_wire::topology::Topology;
+use beam_wire::{ClientRole, Name};
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Small, so that a short log has a checkpoint.
+const CHECKPOINT: u64 = 10;
+
+const LOGS: [&str; 3] = ["log-va", "log-or", "log-ie"];
+const VIEWS: [&str; 5] = ["view-va-1a", "view-va-1b", "view-va-2a", "view-or-1a", "view-or-2a"];
+
+/// A cluster with two partitions, views in two datacenters, and one writer.
+struct Story {
+    cluster: SimCluster,
+    env: Env,
+    client: Client,
+    log: RemoteLog,
+    views: RemoteViews,
+    /// The version of each write.
+    written: Vec<Version>,
+}
+
+fn name(text: &str) -> Name {
+    text.parse().expect("a name")
+}
+
+fn seconds(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+fn story(seed: u64, test: impl AsyncFnOnce(&mut Story) -> Result<()> + Send + 'static) {
+    let small = |topology: &mut Topology| {
+        topology.verdicts.slots_log2 = 12;
+        topology.view.checkpoint = Some(CHECKPOINT);
+        let kept = [&LOGS[..], &VIEWS, &["api-va", "api-or"]].concat();
+        topology.nodes.retain(|node| kept.contains(&node.name.as_str()));
+    };
+    with_large_stack(move || {
+        SimWorld::run(seed, |world| async move {
+            let mut cluster = SimCluster::start(world, 0.0, small).await?;
+            let (env, home) = (cluster.env(), name("va"));
+            let client = cluster.client_within(&home, &[home.clone()], ClientRole::Writer, seconds(15)).await?;
+            let (peers, directory, log) = cluster.nodes(&home)?;
+            let views = RemoteViews::start(&env, peers, directory, home);
+            let mut story = Story { cluster, env, client, log, views, written: Vec::new() };
+            story.until_state(&VIEWS, ViewState::Serving).await?;
+            test(&mut story).await
+        })
+    });
+}
+
+/// Sets a counter, and adds a fact whose text is in the dictionary.
+fn update(number: usize) -> String {
+    format!(
+        "DELETE {{ <urn:counter> <urn:is> ?n }} INSERT {{ <urn:counter> <urn:is> {number} . <urn:thing:{number}> <urn:says> \
+         \"a text that is too long to lie in an id, number {number}\" }} WHERE {{ OPTIONAL {{ <urn:counter> <urn:is> ?n }} }}"
+    )
+}
+
+impl Story {
+    async fn write(&mut self, count: usize) -> Result<Version> {
+        let client = self.client.clone();
+        self.write_with(&client, count).await
+    }
+
+    async fn write_with(&mut self, client: &Client, count: usize) -> Result<Version> {
+        for _ in 0..count {
+            let number = self.written.len();
+            self.written.push(client.update(&update(number)).await.with_context(|| format!("write {number}"))?.version);
+        }
+        self.written.last().copied().context("nothing was written")
+    }
+
+    /// Writes, and truncates the log, as in any cluster that has run for a while.
+    async fn write_and_truncate(&mut self) -> Result<()> {
+        self.write(24).await?;
+        self.cluster.truncate_log(&self.client, CHECKPOINT, PATIENCE).await?;
+        self.env.sleep(seconds(2)).await;
+        Ok(())
+    }
+
+    /// Checks that the database is as after this many writes.
+    async fn has(&self, count: usize, position: Position) -> Result<()> {
+        let counter = self.client.query_all("SELECT ?n { <urn:counter> <urn:is> ?n }", position).await?.rows;
+        let counter = format!("{counter:?}");
+        ensure!(counter.matches("integer").count() == 1, "{counter}");
+        ensure!(counter.contains(&format!("\"{}\"", count - 1)), "the counter is {counter} after {count} writes");
+        let texts = self.client.query_all("SELECT ?text { ?thing <urn:says> ?text }", position).await?.rows;
+        ensure!(texts.len() == count, "{} texts after {count} writes", texts.len());
+        Ok(())
+    }
+
+    /// Checks that these views serve, that writes go on, that all writes are there, and that the replicas agree.
+    async fn works(&mut self, views: &[&str]) -> Result<()> {
+        self.until_state(views, ViewState::Serving).await?;
+        self.has(self.written.len(), Position::Latest).await?;
+        self.write(2).await?;
+        self.has(self.written.len(), Position::Latest).await?;
+        self.env.sleep(seconds(3)).await;
+        let report = verify(&self.env, &self.views, true, self.env.now() + PATIENCE).await;
+        ensure!(report.findings.is_empty() && report.compared.len() == views.len(), "{report:?}");
+        for view in views {
+            ensure!(!self.cluster.view_directory(&name(view)).join("aside").exists(), "{view} still has its old files");
+        }
+        // Fails if a node has ended.
+        self.cluster.restart_requested().await
+    }
+
+    /// Waits until views are in a state, and those that serve in the epoch of the log.
+    async fn until_state(&self, views: &[&str], state: ViewState) -> Result<()> {
+        let deadline = self.env.now() + 2 * PATIENCE;
+        loop {
+            let epoch = self.log.tail(false, self.env.now() + seconds(1)).await.ok().map(|tail| tail.epoch);
+            let all = self.views.all();
+            let is_so = |view: &&str| {
+                let status =
+                    all.iter().find(|(node, _)| node.node == name(view)).and_then(|(_, status)| status.as_ref().ok());
+                status.is_some_and(|status| {
+                    status.state == state && (state != ViewState::Serving || status.epoch == epoch)
+                })
+            };
+            if views.iter().all(is_so) {
+                return Ok(());
+            }
+            ensure!(self.env.now() < deadline, "not all of {views:?} are {state:?} in epoch {epoch:?}: {all:#?}");
+            self.env.sleep(Duration::from_millis(200)).await;
+        }
+    }
+
+    async fn kill(&mut self, nodes: &[&str]) {
+        for node in nodes {
+            self.cluster.kill_node(&name(node), Loss::Unsynced).await;
+        }
+    }
+
+    async fn start(&mut self, nodes: &[&str]) -> Result<()> {
+        for node in nodes {
+            self.cluster.start_node(&name(node)).await?;
+        }
+        Ok(())
+    }
+
+    fn wipe_logs(&mut self) {
+        for node in LOGS {
+            self.cluster.set_disk(&name(node), SimDisk::new(&self.env, SimDiskOptions::default()));
+        }
+    }
+
+    /// Loses datacenters `or` and `ie`, and waits until no survivor has heard of a leader recently.
+    async fn lose_majority(&mut self) {
+        for datacenter in ["or", "ie"] {
+            self.cluster.lose_datacenter(&name(datacenter), Loss::Unsynced).await;
+        }
+        self.env.sleep(seconds(12)).await;
+    }
+
+    async fn plan(&mut self) -> Result<Result<Plan, NoRecovery>> {
+        plan_recovery(&mut self.cluster, &name("va")).await
+    }
+
+    async fn apply(&mut self, plan: &Plan) -> Result<()> {
+        apply_plan(&mut self.cluster, &name("va"), plan, PATIENCE).await
+    }
+
+    async fn voters(&self) -> Result<usize> {
+        let info = self.log.info(&name("log-va"), self.env.now() + PATIENCE).await?;
+        Ok(info.members.iter().filter(|member| member.voter).count())
+    }
+}

@@ -1,0 +1,155 @@
+//! The log nodes start with empty disks, or with earlier copies of theirs.
+
+use super::{LOGS, PATIENCE, Story, VIEWS, name, seconds, story, update};
+use anyhow::{Context, Result, ensure};
+use beam_client::{Builder, ClientError, Position};
+use beam_node::backup::write::{BackupError, back_up};
+use beam_node::disk::sim::SimDisk;
+use beam_node::log::recovery::plan::{NoRecovery, Source, Warning};
+use beam_wire::command::Command;
+use beam_wire::message::view::ViewState;
+use beam_wire::{Epoch, LogIndex, Term, TransactionId};
+
+impl Story {
+    async fn refuses_writes(&self) -> Result<()> {
+        ensure!(self.client.update(&update(999)).await.is_err(), "an update was acknowledged");
+        let mut facts = Builder::new();
+        facts.insert(["urn:a", "urn:b", "urn:c"].map(|iri| Term::Iri(iri.into())), None)?;
+        ensure!(self.client.write(facts).await.is_err(), "a blind write was acknowledged");
+        Ok(())
+    }
+
+    /// Makes the log longer than the last write, without the views.
+    async fn outgrow(&self) -> Result<()> {
+        let count = self.written.last().context("nothing was written")?.index.0;
+        let empty = |number: u64| {
+            let id = TransactionId::new(LogIndex(1), number.into());
+            Command::Transact(Builder::new().build(Epoch(1), id, LogIndex(1), vec![])).encode()
+        };
+        self.log.append((0..count).map(empty).collect(), self.env.now() + PATIENCE).await?;
+        Ok(())
+    }
+
+    /// Continues from the views, with all three log nodes as voters.
+    async fn recover_from_views(&mut self) -> Result<Vec<Warning>> {
+        let (plan, last) = (self.plan().await??, self.written.last().copied());
+        ensure!(matches!(plan.source, Source::Views { version, .. } if Some(version) == last), "{plan}");
+        self.apply(&plan).await?;
+        ensure!(self.voters().await? == 3);
+        self.works(&VIEWS).await?;
+        Ok(plan.warnings)
+    }
+}
+
+#[test]
+fn no_new_log_begins_while_views_have_data() {
+    story(11, async |story| {
+        story.write(5).await?;
+        story.env.sleep(seconds(3)).await;
+        story.kill(&[&LOGS[..], &VIEWS].concat()).await;
+        story.start(&VIEWS).await?;
+        let refused = story.plan().await?;
+        ensure!(refused == Err(NoRecovery::NoReply { whole: story.written.last().copied() }), "{refused:?}");
+        story.wipe_logs();
+        story.start(&LOGS).await?;
+        story.refuses_writes().await?;
+        for node in LOGS {
+            let status = story.log.status(&name(node), story.env.now() + PATIENCE).await?;
+            ensure!(status.info.epoch.is_none(), "{status:?}");
+            let says = |text: &str| status.warnings.iter().any(|warning| warning.contains(text));
+            ensure!(says("view-or-2a") && says("beam log recover"), "{:?}", status.warnings);
+        }
+        story.recover_from_views().await.map(drop)
+    });
+}
+
+#[test]
+fn views_that_return_to_a_new_log_refuse_it_and_keep_their_data() {
+    for log_is_longer in [false, true] {
+        story(12, async move |story| {
+            story.write(5).await?;
+            story.env.sleep(seconds(3)).await;
+            story.kill(&[&LOGS[..], &VIEWS].concat()).await;
+            story.wipe_logs();
+            story.start(&LOGS).await?;
+            story.env.sleep(seconds(10)).await;
+            if log_is_longer {
+                story.outgrow().await?;
+            }
+            story.start(&VIEWS).await?;
+            story.until_state(&VIEWS, ViewState::Damaged).await?;
+            story.refuses_writes().await?;
+            let warnings = story.recover_from_views().await?;
+            ensure!(warnings.iter().any(|warning| matches!(warning, Warning::LogNotKept { is_apart: true, .. })));
+            Ok(())
+        });
+    }
+}
+
+/// The restarted log may well elect the same leader in the same term as it did the first time.
+#[test]
+fn a_log_whose_disks_were_all_put_back_is_refused() {
+    for log_is_longer in [false, true] {
+        story(13, async move |story| {
+            story.write(2).await?;
+            story.kill(&LOGS).await;
+            let copy = |node| story.cluster.disk(&name(node)).map(|disk| disk.boot().copy());
+            let copies: Vec<SimDisk> = LOGS.into_iter().filter_map(copy).collect();
+            story.start(&LOGS).await?;
+            story.env.sleep(seconds(10)).await;
+            story.write(8).await?;
+            story.env.sleep(seconds(3)).await;
+            story.kill(&LOGS).await;
+            if log_is_longer {
+                story.kill(&VIEWS).await;
+            }
+            LOGS.into_iter().zip(copies).for_each(|(node, copy)| story.cluster.set_disk(&name(node), copy));
+            story.start(&LOGS).await?;
+            story.env.sleep(seconds(10)).await;
+            if log_is_longer {
+                story.outgrow().await?;
+                story.start(&VIEWS).await?;
+            }
+            story.until_state(&VIEWS, ViewState::Damaged).await?;
+            story.recover_from_views().await.map(drop)
+        });
+    }
+}
+
+#[test]
+fn sessions_watchers_and_backups_do_not_continue_in_a_new_database() {
+    story(14, async |story| {
+        let first = story.write(1).await?;
+        let (session, mut watch) = (story.client.session(), story.client.watch(first));
+        story.write(1).await?;
+        watch.next().await?;
+        session.query_all("ASK {}").await?;
+        let (backup, cluster) = (tempfile::tempdir()?, story.cluster.topology.cluster.clone());
+        let (env, log) = (story.env.clone(), story.log.clone());
+        let extend = async || back_up(&env, &log, &cluster, backup.path(), None, PATIENCE, |_| {}).await;
+        extend().await?;
+
+        let all = [&LOGS[..], &VIEWS].concat();
+        story.kill(&all).await;
+        story.wipe_logs();
+        VIEWS.iter().try_for_each(|view| story.cluster.wipe_view(&name(view)))?;
+        story.start(&all).await?;
+        story.written.clear();
+        story.env.sleep(seconds(10)).await;
+        story.write(10).await?;
+        story.has(10, Position::Latest).await?;
+
+        let read = session.query_all("ASK {}").await;
+        ensure!(matches!(read, Err(ClientError::EpochChanged { .. })), "{read:?}");
+        ensure!(matches!(session.update(&update(0)).await, Err(ClientError::EpochChanged { .. })));
+        session.forget();
+        session.query_all("ASK {}").await?;
+        let changed = watch.next().await;
+        ensure!(matches!(changed, Err(ClientError::EpochChanged { .. })), "{changed:?}");
+        ensure!(matches!(extend().await, Err(BackupError::OtherLog(_))));
+        // As a backup of an older release, which has nothing but its entries.
+        std::fs::remove_file(backup.path().join("place.json"))?;
+        ensure!(matches!(extend().await, Err(BackupError::OtherLog(_))));
+        Ok(())
+    });
+}

@@ -1,0 +1,174 @@
+//! How a reader proves its place in the log.
+//!
+//! An index alone does not name an entry: a new log, a recovered one, and one whose disks were put back all have an entry 52. So a
+//! reader that continues gives the id of its last entry, and the log checks it, as Raft does for followers.
+
+use super::{Entries, Entry, EpochStart, LogRead};
+use crate::ids::{Epoch, LogIndex, Version};
+use crate::message::{Call, Kind};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// Distinguishes a log from all others. It stays the same through recoveries and restores.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct LogIdentity(pub u64);
+
+impl fmt::Display for LogIdentity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// The leader that appended an entry. One term can have several leaders, which are ordered by their Raft ids.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct LeaderId {
+    /// Its term.
+    pub term: u64,
+    /// Its Raft id.
+    pub raft_id: u64,
+}
+
+/// An entry with data, by the numbers of its [`Origin`](crate::ids::Origin). They survive a restore, and differ between two
+/// leaderships with the same [`LeaderId`], which only disks that were put back can cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Proposed {
+    /// Its index.
+    pub index: LogIndex,
+    /// As in its origin.
+    pub boot: u64,
+    /// As in its origin.
+    pub sequence: u64,
+}
+
+impl Proposed {
+    /// None for an entry without data.
+    pub fn of(index: LogIndex, entry: &Entry) -> Option<Proposed> {
+        match entry {
+            Entry::Skip => None,
+            Entry::Data { origin, .. } => Some(Proposed { index, boot: origin.boot, sequence: origin.sequence }),
+        }
+    }
+}
+
+/// The last entry that a reader has. The log checks every part that the reader knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Place {
+    /// The log that the entry came from.
+    pub log: Option<LogIdentity>,
+    /// Its epoch and index.
+    pub version: Version,
+    /// The leader that appended it.
+    pub leader: Option<LeaderId>,
+    /// The last entry with data, up to this one.
+    pub proposed: Option<Proposed>,
+}
+
+impl Place {
+    /// The place of a reader that knows nothing but a version.
+    pub fn of(version: Version) -> Place {
+        Place { log: None, version, leader: None, proposed: None }
+    }
+}
+
+/// As [`LogRead`], for a reader that proves its place. No entry after the place is sent before the proof is complete.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogFollow {
+    /// What to read. With a place, its epoch is ignored.
+    pub read: LogRead,
+    /// The last entry that the reader has. A reader that reads entries again begins before it.
+    pub place: Option<Place>,
+}
+
+/// Consecutive entries of one leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Followed {
+    /// The entries.
+    pub entries: Entries,
+    /// None until the log node knows it. A frame follows when it does.
+    pub log: Option<LogIdentity>,
+    /// None without entries.
+    pub leader: Option<LeaderId>,
+}
+
+impl Call for LogFollow {
+    const KIND: Kind = Kind::LogFollow;
+    type Item = ();
+    type Reply = Followed;
+}
+
+/// The maximum number of places in one [`LogProve`].
+pub const PLACES_MAX: usize = 4096;
+
+/// Returns where a log comes from, and whether a node has the entries of some readers. It needs no leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogProve {
+    /// At most [`PLACES_MAX`].
+    pub places: Vec<Place>,
+}
+
+/// Where the log of a node comes from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogProveReply {
+    /// The node's Raft id.
+    pub raft_id: u64,
+    /// None until the cluster is initialized.
+    pub epoch: Option<Epoch>,
+    /// The start of each epoch but the first, in order.
+    pub epochs: Vec<EpochStart>,
+    /// The lowest index that can be read.
+    pub first: LogIndex,
+    /// None until the node knows it.
+    pub lineage: Option<Lineage>,
+    /// The leader of its last entry. Logs are ranked by this, then by their length.
+    pub last_leader: Option<LeaderId>,
+    /// The entry that made the members what they are.
+    pub members_at: Option<(LeaderId, LogIndex)>,
+    /// One for each place. Empty if the node has no log, is superseded, or does not know yet where its epoch began.
+    pub standings: Vec<Standing>,
+}
+
+impl Call for LogProve {
+    const KIND: Kind = Kind::LogProve;
+    type Item = ();
+    type Reply = LogProveReply;
+}
+
+/// Where a log comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Lineage {
+    /// Its identity.
+    pub log: LogIdentity,
+    /// The newest recovery that continued from views.
+    pub base: Option<Base>,
+}
+
+/// A recovery that continued from views, because no log node had their entries.
+///
+/// The entry after `version` exists in no log. It stands for the recovery itself: it changes no facts, begins `epoch`, and makes all
+/// views forget what verdicts depended on, since not all of them could know that as of this version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Base {
+    /// The version that the views held whole.
+    pub version: Version,
+    /// The epoch that continues it.
+    pub epoch: Epoch,
+    /// The command format that was in force at that version.
+    pub format: u16,
+}
+
+/// What a log node says of a place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Standing {
+    /// The log has this very entry.
+    Holds,
+    /// The node has not received the entry, or does not know yet whether the one that it has is committed.
+    NotYet,
+    /// The log was truncated beyond the entry, and nothing suggests that it had another one.
+    Truncated,
+    /// A recovery or a restore has not kept the entry.
+    Lost,
+    /// The entry is of a newer epoch than the node's.
+    Newer,
+    /// The entry is of another log, or the log has committed another one at its index.
+    Foreign,
+}
