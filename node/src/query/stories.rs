@@ -157,17 +157,17 @@ fn a_look_up_beyond_its_limit_is_refused() {
     assert!(within("SELECT * { ?s ?p 1 }").is_ok());
 }
 
-/// The rows of a query with so much memory, and perhaps a disk.
+/// The rows of a query with so much memory, and perhaps a disk with so much room.
 fn streamed(
     source: &Memory,
     query: &str,
     memory_bytes_max: usize,
-    spills: bool,
+    room: Option<fn(&std::path::Path) -> u64>,
 ) -> Result<Vec<Vec<Option<Term>>>, QueryError> {
     let (query, limits) =
         (parse_query(&format!("{PREFIX}{query}"), None)?, Limits { memory_bytes_max, ..Limits::default() });
     let data = Remote { source, facts_max: limits.facts_max };
-    let spill = spills.then(|| (std::env::temp_dir(), crate::disk::budget::Budget::new(|_| u64::MAX)));
+    let spill = room.map(|room| (std::env::temp_dir(), crate::disk::budget::Budget::new(room)));
     let options = Options { spill, ..Options::new(&env(), limits) };
     let mut all = Vec::new();
     for event in run(execute(&query, &data, options).try_collect::<Vec<_>>())? {
@@ -187,9 +187,11 @@ fn what_does_not_fit_into_memory_is_spilled_or_refused() {
         "SELECT DISTINCT ?x ?y { ?a :p ?x . ?b :p ?y ; :q ?z }",
         "SELECT ?x ?y (SUM(?z) AS ?n) { ?a :p ?x . ?b :p ?y ; :q ?z } GROUP BY ?x ?y",
     ] {
-        let refused = streamed(&source, query, 100_000, false);
+        let refused = streamed(&source, query, 100_000, None);
         assert!(matches!(refused, Err(QueryError::TooLarge { .. })), "{query}");
-        let mut both = [100_000, 1 << 30].map(|memory| streamed(&source, query, memory, true).unwrap());
+        let refused = beam_wire::CallError::from(streamed(&source, query, 100_000, Some(|_| 1000)).unwrap_err());
+        assert!(refused.message.contains("disk space") && !refused.is_retryable(), "{query}: {refused}");
+        let mut both = [100_000, 1 << 30].map(|memory| streamed(&source, query, memory, Some(|_| u64::MAX)).unwrap());
         both.iter_mut().filter(|_| !query.contains("ORDER")).for_each(|rows| rows.sort());
         assert!(both[0] == both[1] && both[0].len() == 8100, "{query}");
     }
@@ -351,7 +353,7 @@ fn a_result_may_be_larger_than_the_memory() {
     let source =
         memory(&(0..3_000).map(|i| format!(":s{i} :p 'a text that is too long {i}' ; :q {i} .")).collect::<String>());
     let query = "SELECT * { ?s :p ?o ; :q ?n BIND(UCASE(?o) AS ?u) }";
-    let [small, large] = [50_000, 1 << 30].map(|memory| streamed(&source, query, memory, false).unwrap());
+    let [small, large] = [50_000, 1 << 30].map(|memory| streamed(&source, query, memory, None).unwrap());
     assert!(small.len() == 3_000 && BTreeSet::from_iter(small) == BTreeSet::from_iter(large));
 }
 

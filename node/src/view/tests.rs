@@ -21,6 +21,7 @@ use std::path::Path;
 mod bulk;
 mod contain;
 mod crash;
+mod evict;
 mod faults;
 mod instance;
 pub(super) mod model;

@@ -7,12 +7,15 @@ use beam_node::backup::fill::fill;
 use beam_node::backup::restore::{Target, restore};
 use beam_node::demo::checks;
 use beam_node::disk::sim::Loss;
+use beam_node::export::stopped::{StoppedError, StoppedViews};
 use beam_node::log::types::LogNode;
 use beam_node::node::{begin_body, log_options};
+use beam_node::rdf::quads::{QuadFormat, Quads};
 use beam_node::remote::view::RemoteViews;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::command::{Builder, Bulk, Command, JOINED_BYTES_MAX, PIECES_MAX, Piece, Rejection, Verdict};
 use beam_wire::env::sim::SimWorld;
+use beam_wire::fact::GraphPattern;
 use beam_wire::message::Call;
 use beam_wire::message::api::ApiTransact;
 use beam_wire::message::view::{ViewProblem, ViewProblems, ViewSave, ViewStatus, ViewVerdict};
@@ -297,5 +300,46 @@ fn a_backup_without_a_quorum_has_the_newest_version_that_survives() {
             SimWorld::run(7, |world| restores_whole(world, directory, None, facts)).context(name)?;
         }
         Ok(())
+    });
+}
+
+#[test]
+fn stopped_views_are_exported_at_the_newest_version_that_all_partitions_hold() {
+    with_large_stack(|| {
+        SimWorld::run(8, |world| async move {
+            // Views keep their segments in real files if the directory exists.
+            let real_files = |cluster: &mut SimCluster| {
+                for view in cluster.topology.nodes_with(Role::View) {
+                    std::fs::create_dir_all(cluster.view_directory(&view.name).join("segments")).expect("a directory");
+                }
+            };
+            let mut story = Story::start(world, real_files).await?;
+            let views = ["view-va-1a", "view-va-2a"].map(name);
+            let directories = views.each_ref().map(|view| story.cluster.view_directory(view));
+            let before = story.write(0..20).await?;
+            let newest = story.client.update("DELETE WHERE { <urn:thing:7> ?p ?o }").await?.version;
+            story.sleep(5).await;
+            ensure!(matches!(StoppedViews::open(&directories), Err(StoppedError::Running(_))));
+
+            // One partition is ahead.
+            story.cluster.kill_node(&views[0], Loss::Nothing).await;
+            story.append_oversized(newest).await?;
+            story.sleep(2).await;
+            story.cluster.kill_node(&views[1], Loss::Nothing).await;
+            let half = StoppedViews::open(&directories[..1]).err().context("one partition is not enough")?.to_string();
+            ensure!(half.contains("lack subject 2/2") && half.contains("term 2/2"), "{half}");
+
+            let stopped = StoppedViews::open(&directories)?;
+            ensure!(stopped.version(None)? == newest && stopped.version(Some((None, before.index)))? == before);
+            ensure!(stopped.version(Some((None, newest.index.next()))).is_err());
+            for (at, facts) in [(newest, 19), (before, 20)] {
+                let mut output = Quads::new(QuadFormat::NQuads, false, Vec::new());
+                ensure!(stopped.export(at, GraphPattern::Any, &mut output, |_| true)? == facts);
+                let text = String::from_utf8(output.finish()?)?;
+                let has_deleted = text.contains("<urn:thing:7> <urn:says> \"a text too long for an id: 7\" .");
+                ensure!(text.lines().count() as u64 == facts && has_deleted == (at == before), "{text}");
+            }
+            Ok(())
+        })
     });
 }

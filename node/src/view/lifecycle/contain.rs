@@ -62,15 +62,26 @@ impl Lifecycle {
     async fn continue_after(&self, error: ViewError) -> Result<Data, ViewError> {
         match error {
             ViewError::Entries(failed) => self.after_failed_entries(*failed).await,
-            ViewError::PartsFillDisk => self.evict_stored_parts().await,
+            ViewError::PartsFillDisk => {
+                self.evict_stored_parts().await?;
+                let next = self.status.reply().applied.next();
+                self.resume(Pace::Singly(next..=next)).await
+            }
             error => {
                 let problem = self.problem_of(&error);
                 if self.status.problem().as_ref() != Some(&problem) {
                     tracing::error!("this view applies no entries, and will try again by itself: {error}");
                 }
                 self.report(problem);
-                self.wait_before_retry().await?;
-                self.reopen().await
+                let was_freed = self.wait_before_retry().await?;
+                if !was_freed && self.status.problem() == Some(ViewProblem::DiskFull) {
+                    self.evict_stored_parts().await?;
+                }
+                // Files that are open stay so while the disk is full: it may not be possible to open them again.
+                match Reserve::Applying.is_left_at(&self.options.directory) {
+                    true => self.reopen().await,
+                    false => self.resume(Pace::Runs).await,
+                }
             }
         }
     }
@@ -167,8 +178,8 @@ impl Lifecycle {
         self.status.set_state(if is_in_log && has_data { ViewState::Serving } else { ViewState::Booting });
     }
 
-    /// Waits until another attempt may succeed. Fails if a call finds damage meanwhile.
-    async fn wait_before_retry(&self) -> Result<(), ViewError> {
+    /// Waits until another attempt may succeed, and returns whether space was freed. Fails if a call finds damage meanwhile.
+    async fn wait_before_retry(&self) -> Result<bool, ViewError> {
         let directory = &self.options.directory;
         let is_full = self.status.problem() == Some(ViewProblem::DiskFull);
         let enough = free_bytes(directory).filter(|_| is_full).map(|free| free + FREED_BYTES_MIN);
@@ -179,10 +190,10 @@ impl Lifecycle {
                 return Err(ViewError::Reported(damage));
             }
             let was_freed = enough.is_some_and(|enough| free_bytes(directory) >= Some(enough));
-            // Files that are open stay so while the disk is full: it may not be possible to open them again.
-            let may_close = Reserve::Applying.is_left_at(directory) || self.service.get().is_none();
-            if may_close && (was_freed || self.env.now() >= retry_at) {
-                return Ok(());
+            let only_answers = self.service.get().is_some() && self.usable_store().is_none();
+            let must_stay_open = only_answers && !Reserve::Applying.is_left_at(directory);
+            if !must_stay_open && (was_freed || self.env.now() >= retry_at) {
+                return Ok(was_freed);
             }
         }
     }

@@ -13,20 +13,23 @@ use beam_wire::{Code, LogIndex};
 use std::collections::BTreeSet;
 
 impl Lifecycle {
-    /// Evicts all stored parts that the log still has.
-    pub(super) async fn evict_stored_parts(&self) -> Result<Data, ViewError> {
-        if let (Some(cluster), Some(store)) = (&self.cluster, self.usable_store())
-            && let Some(first) = RetainedLog::ask(&self.env, &cluster.log, self.status.epoch()).await.first
-        {
-            let bytes = self.env.blocking(move || evict_parts(&store, first)).await?;
+    /// Evicts all stored parts that the log still has, and frees their space. The view must get a new applier afterwards.
+    pub(super) async fn evict_stored_parts(&self) -> Result<(), ViewError> {
+        // The parts of a transaction that is being applied would be fetched again at once.
+        let store = self.usable_store().filter(|store| store.progress().unsettled.applying.is_none());
+        let (Some(cluster), Some(store)) = (&self.cluster, store) else { return Ok(()) };
+        let log = RetainedLog::ask(&self.env, &cluster.log, self.status.epoch()).await;
+        let Some(first) = log.first else { return Ok(()) };
+        let evicting = store.clone();
+        let bytes = self.env.blocking(move || evict_parts(&evicting, first)).await?;
+        if bytes > 0 {
             tracing::warn!(
                 "the disk is full: {} MiB of uncommitted transactions are removed from it, and are read from the log again if \
                  they are committed",
                 bytes >> 20
             );
         }
-        let next = self.status.reply().applied.next();
-        self.resume(Pace::Singly(next..=next)).await
+        Ok(self.env.blocking(move || store.reclaim_space()).await?)
     }
 
     /// Reads evicted parts from the log and stores them, for the entry that commits them.
