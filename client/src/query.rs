@@ -8,6 +8,7 @@ use crate::reach::Changes;
 use crate::statement::Statement;
 use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, ApiStatusReply};
 use beam_wire::message::contain::{ApiQuarantine, Suspect};
+use beam_wire::message::health::{ApiHealth, ApiHealthReply};
 use beam_wire::message::metrics::{ApiMetrics, ApiMetricsReply};
 use beam_wire::message::query::{ApiExplain, QueryPlan};
 use beam_wire::message::scope::ApiQueryScoped;
@@ -152,6 +153,17 @@ impl Client {
     pub async fn status(&self) -> Result<ApiStatusReply, ClientError> {
         self.anywhere(Kind::ApiStatus, Changes::Nothing, |peer, deadline| {
             Box::pin(async move { peer.ask(&ApiStatus, deadline).await })
+        })
+        .await
+    }
+
+    /// Which nodes do not follow the log, and what nodes report to be wrong with them. It takes up to four seconds if some do not.
+    ///
+    /// # Errors
+    /// As [`Client::api_load`].
+    pub async fn health(&self) -> Result<ApiHealthReply, ClientError> {
+        self.anywhere(Kind::ApiHealth, Changes::Nothing, |peer, deadline| {
+            Box::pin(async move { peer.ask(&ApiHealth, deadline).await })
         })
         .await
     }

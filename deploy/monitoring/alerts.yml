@@ -28,7 +28,31 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: A datacenter cannot serve some data, or writes fail. Run `beam status`.
+          summary: Writes or queries fail. Run `beam status`.
+
+      - alert: BeamDatacenterDown
+        # A gateway that is cut off reports the other datacenters as down, and they report its own. Their majority counts.
+        expr: avg by (cluster, datacenter) (beam_cluster_datacenter_down) > 0.5
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Datacenter {{ $labels.datacenter }} is down. Run `beam status` to see what still works.
+
+      - alert: BeamPartitionMissing
+        expr: |
+          max by (cluster, datacenter) (beam_cluster_replicas) == 0
+          unless avg by (cluster, datacenter) (beam_cluster_datacenter_down) > 0.5
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Datacenter {{ $labels.datacenter }} has no replica of some partition. Run `beam status`.
+
+      - alert: BeamViewsStopped
+        expr: max by (cluster) (beam_cluster_stopped_views) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: Views have stopped applying the log. Run `beam status` to see why.
 
       - alert: BeamCallsFail
         # The other outcomes are caused by the client.
@@ -43,6 +67,16 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of {{ $labels.call }} calls fail. See their outcomes on the dashboard."
 
+      - alert: BeamCannotLoseDatacenter
+        expr: |
+          (max by (cluster, datacenter) (beam_cluster_datacenter_may_be_lost) == 0)
+          and on (cluster) count by (cluster) (group by (cluster, datacenter) (beam_cluster_datacenter_may_be_lost)) >= 3
+          unless on (cluster) avg by (cluster, datacenter) (beam_cluster_datacenter_down) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The loss of datacenter {{ $labels.datacenter }} would stop writes or queries. Run `beam status`.
+
       - alert: BeamDegraded
         expr: min by (cluster) (beam_cluster_findings{severity="degraded"}) > 0
         for: 15m
@@ -51,7 +85,9 @@ groups:
           summary: The next failure may cause an outage, or requests are slower. Run `beam status`.
 
       - alert: BeamNodeDown
-        expr: max by (cluster, datacenter, node) (beam_node_up) == 0
+        expr: |
+          max by (cluster, datacenter, node) (beam_node_up) == 0
+          unless on (cluster, datacenter) avg by (cluster, datacenter) (beam_cluster_datacenter_down) > 0.5
         for: 2m
         labels: { severity: warning }
         annotations:

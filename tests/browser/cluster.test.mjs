@@ -27,7 +27,7 @@ suite("the cluster page", () => {
       await tab.sees("#traffic:checked");
       await tab.sees(`.datacenter[data-leads]:not(${card})`);
       await tab.sees("#health", /Degraded/);
-      await tab.sees(".finding", /log node .* does not respond.*beam node --name/s);
+      await tab.sees(".finding", /datacenter .* is down: reads and writes go on.*Bring back/s);
       await tab.sees("#curves .outage");
       for (const kind of ["reads", "writes"]) {
         await tab.sees(`.${kind} .legend`, /^all [\d.]*[1-9].*failed 0\/s$/);

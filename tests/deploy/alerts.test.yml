@@ -96,7 +96,7 @@ tests:
         eval_time: 21m
         exp_alerts:
           - exp_labels: { severity: critical, cluster: c }
-            exp_annotations: { summary: "A datacenter cannot serve some data, or writes fail. Run `beam status`." }
+            exp_annotations: { summary: "Writes or queries fail. Run `beam status`." }
       - alertname: BeamNodeDown
         eval_time: 22m
         exp_alerts:
@@ -107,6 +107,56 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, cluster: c }
             exp_annotations: { summary: "The next failure may cause an outage, or requests are slower. Run `beam status`." }
+
+  - name: a datacenter that is cut off is one alert, although its own gateway reports the others as down
+    interval: 1m
+    input_series:
+      - { series: 'beam_cluster_datacenter_down{cluster="c",instance="g-va",datacenter="va"}', values: 0x10 }
+      - { series: 'beam_cluster_datacenter_down{cluster="c",instance="g-va",datacenter="ie"}', values: 1x10 }
+      - { series: 'beam_cluster_datacenter_down{cluster="c",instance="g-or",datacenter="va"}', values: 0x10 }
+      - { series: 'beam_cluster_datacenter_down{cluster="c",instance="g-or",datacenter="ie"}', values: 1x10 }
+      - { series: 'beam_cluster_datacenter_down{cluster="c",instance="g-ie",datacenter="va"}', values: 1x10 }
+      - { series: 'beam_cluster_datacenter_down{cluster="c",instance="g-ie",datacenter="ie"}', values: 0x10 }
+      - { series: 'beam_cluster_datacenter_may_be_lost{cluster="c",instance="g-va",datacenter="va"}', values: 0x10 }
+      - { series: 'beam_cluster_datacenter_may_be_lost{cluster="c",instance="g-va",datacenter="or"}', values: 0x10 }
+      - { series: 'beam_cluster_datacenter_may_be_lost{cluster="c",instance="g-va",datacenter="ie"}', values: 1x10 }
+      - { series: 'beam_cluster_replicas{cluster="c",instance="g-va",datacenter="ie"}', values: 0x10 }
+      - { series: 'beam_node_up{cluster="c",instance="g-va",datacenter="ie",node="a"}', values: 0x10 }
+    alert_rule_test:
+      - { alertname: BeamNodeDown, eval_time: 9m, exp_alerts: [] }
+      - { alertname: BeamPartitionMissing, eval_time: 9m, exp_alerts: [] }
+      - { alertname: BeamCannotLoseDatacenter, eval_time: 9m, exp_alerts: [] }
+      - alertname: BeamDatacenterDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c, datacenter: ie }
+            exp_annotations: { summary: "Datacenter ie is down. Run `beam status` to see what still works." }
+
+  - name: one voter is left and views have stopped, while another cluster has one datacenter by design
+    interval: 1m
+    input_series:
+      - { series: 'beam_cluster_datacenter_may_be_lost{cluster="c",instance="g1",datacenter="va"}', values: 0x10 }
+      - { series: 'beam_cluster_datacenter_may_be_lost{cluster="c",instance="g1",datacenter="or"}', values: 1x10 }
+      - { series: 'beam_cluster_datacenter_may_be_lost{cluster="c",instance="g1",datacenter="ie"}', values: 1x10 }
+      - { series: 'beam_cluster_datacenter_may_be_lost{cluster="small",instance="g2",datacenter="va"}', values: 0x10 }
+      - { series: 'beam_cluster_replicas{cluster="c",instance="g1",datacenter="ie"}', values: 0x10 }
+      - { series: 'beam_cluster_stopped_views{cluster="c",instance="g1"}', values: 2x10 }
+    alert_rule_test:
+      - alertname: BeamCannotLoseDatacenter
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c, datacenter: va }
+            exp_annotations: { summary: "The loss of datacenter va would stop writes or queries. Run `beam status`." }
+      - alertname: BeamPartitionMissing
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c, datacenter: ie }
+            exp_annotations: { summary: "Datacenter ie has no replica of some partition. Run `beam status`." }
+      - alertname: BeamViewsStopped
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c }
+            exp_annotations: { summary: "Views have stopped applying the log. Run `beam status` to see why." }
 
   - name: failed calls count once; mistakes of clients and hedged requests do not
     interval: 1m

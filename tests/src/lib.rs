@@ -139,7 +139,8 @@ impl SimCluster {
         }
     }
 
-    fn publish_dns(&self) {
+    /// Makes DNS name the nodes of the topology.
+    pub fn publish_dns(&self) {
         let mut answers: BTreeMap<String, Vec<SrvTarget>> = BTreeMap::new();
         for record in self.topology.srv_records() {
             let node = self.topology.nodes.iter().find(|n| record.target.starts_with(&format!("{}.", n.name)));
@@ -252,6 +253,9 @@ impl SimCluster {
         let mut topology = Topology::clone(&self.topology);
         self.joined += 1;
         let address = address(self.place(&node.datacenter), 2, self.joined);
+        if node.has_role(Role::Log) {
+            self.set_disk(&name, SimDisk::new(&self.world.env(&format!("disk-{name}")), SimDiskOptions::default()));
+        }
         topology.nodes.push(topology::Node { address, bind: None, ..node });
         self.topology = Arc::new(topology);
         self.set_links(loss);

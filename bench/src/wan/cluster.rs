@@ -156,6 +156,7 @@ impl Cluster {
         let reports = Reports {
             status: &status,
             load: Some((&node, &load)),
+            checks: None,
             log: &[],
             expiring: &[],
             quarantined: &[],

@@ -27,6 +27,7 @@ pub mod lookup;
 mod bulk;
 mod committed;
 mod graph;
+mod health;
 mod metrics;
 mod query;
 mod serve;

@@ -11,6 +11,7 @@ use beam_wire::message::api::{
     ApiUpdateCounted, CountedOutcome,
 };
 use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
+use beam_wire::message::health::ApiHealth;
 use beam_wire::message::metrics::ApiMetrics;
 use beam_wire::message::scope::{ApiQueryScoped, ApiUpdateScoped};
 use beam_wire::quic::Incoming;
@@ -124,6 +125,11 @@ impl ApiRole {
                     let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiStatus>()?;
                     call.reply(&Box::pin(api.status()).await).await
+                }
+                Kind::ApiHealth => {
+                    let _admitted = api.status_calls.enter()?;
+                    let mut call = call.open::<ApiHealth>()?;
+                    call.reply(&Box::pin(api.health()).await).await
                 }
                 Kind::ApiMetrics => {
                     let _admitted = api.status_calls.enter()?;

@@ -90,7 +90,7 @@ impl ApiRole {
         views
     }
 
-    async fn within<T>(
+    pub(super) async fn within<T>(
         &self,
         deadline: Instant,
         asked: impl Future<Output = Result<T, CallError>>,

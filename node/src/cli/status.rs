@@ -4,12 +4,13 @@ use super::connect::Connection;
 use super::plural::count;
 use super::{Exit, Output, UNHEALTHY, runtime};
 use crate::coverage::Newest;
+use crate::coverage::text::datacenters;
 use crate::expiry::{Expiring, survey};
-use crate::health::{Cause, Health, Reports, Severity, diagnose, document};
+use crate::health::{Cause, Finding, Health, Reports, Severity, Standing, diagnose, document, standing};
 use crate::partitions::describe;
 use anyhow::Result;
-use beam_client::{Client, ClientError, Suspect};
-use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
+use beam_client::{ApiHealthReply, Client, ClientError, Suspect};
+use beam_wire::message::api::ApiLoadReply;
 use beam_wire::message::log::{LogInfoReply, LogStatusReply};
 use beam_wire::message::view::{ViewState, ViewStatusReply};
 use beam_wire::{CallError, Code, LogIndex, Name};
@@ -21,7 +22,9 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(clap::Args)]
 #[command(
-    after_help = "Exit code 3: something is UNAVAILABLE now. DEGRADED: the next failure may cost more, or requests are slower."
+    after_help = "HEALTHY: any one datacenter may be lost now. DEGRADED: writes and queries work, but the next failure may stop \
+                  them, or they are slower. UNAVAILABLE: writes or queries fail.\n\n\
+                  Exit code 3: the cluster is unavailable, or a datacenter is down or serves only a part of the data."
 )]
 pub struct Args {
     #[command(flatten)]
@@ -38,30 +41,47 @@ pub fn run(args: Args) -> Result<()> {
     if args.queries {
         return super::queries::list(&args.connection, args.output);
     }
-    let (status, load, quarantined, topology, (log, expiring)) = runtime()?.block_on(async {
+    let (status, load, checks, quarantined, topology, (log, expiring)) = runtime()?.block_on(async {
         let (client, topology) = args.connection.open().await?;
-        let (status, load, quarantined) = tokio::join!(client.status(), load(&client), quarantined(&client));
-        anyhow::Ok((status?, load?, quarantined?, topology, node_reports(&args.connection).await?))
+        let (status, load, checks, quarantined) =
+            tokio::join!(client.status(), load(&client), checks(&client), quarantined(&client));
+        let (status, checks) = (status?, checks?);
+        let node_reports = node_reports(&args.connection, checks.is_none()).await?;
+        anyhow::Ok((status, load?, checks, quarantined?, topology, node_reports))
     })?;
     let reported_load = load.as_ref().map(|(node, load)| (node, load));
-    let health = diagnose(&Reports {
+    let reports = Reports {
         status: &status,
         load: reported_load,
+        checks: checks.as_ref(),
         log: &log,
         expiring: &expiring,
         quarantined: &quarantined,
         topology: &topology,
-    });
+    };
+    let health = diagnose(&reports);
     match args.output {
         Output::Json => {
             println!("{}", serde_json::to_string_pretty(&document(&status, reported_load, &health))?);
         }
-        Output::Table => print(&status, reported_load, &health),
+        Output::Table => print(&reports, &health),
     }
-    if health.severity() == Some(Severity::Unavailable) {
-        return Err(Exit { code: UNHEALTHY, why: "the cluster is unhealthy: see the findings above".into() }.into());
+    if health.findings.iter().any(Finding::is_outage) {
+        let why = match health.severity() {
+            Some(Severity::Unavailable) => "the cluster is unhealthy: see the findings above",
+            _ => "the cluster is degraded, while reads and writes go on: see the findings above",
+        };
+        return Err(Exit { code: UNHEALTHY, why: why.into() }.into());
     }
     Ok(())
+}
+
+/// Which nodes do not follow the log; none if all api nodes are too old to check that.
+async fn checks(client: &Client) -> Result<Option<ApiHealthReply>> {
+    match client.health().await {
+        Err(ClientError::NodeTooOld { .. }) => Ok(None),
+        found => Ok(Some(found?)),
+    }
 }
 
 /// An api node and its load; none if all api nodes are too old to report it.
@@ -84,14 +104,14 @@ async fn quarantined(client: &Client) -> Result<Vec<Suspect>> {
     }
 }
 
-/// What log nodes report to administrators, with another certificate nothing; and which nodes have certificates that expire.
-async fn node_reports(connection: &Connection) -> Result<(Vec<LogStatusReply>, Vec<Expiring>)> {
+/// What log nodes report, if they are to be asked, and which nodes have certificates that expire. Only administrators learn either.
+async fn node_reports(connection: &Connection, asks_log: bool) -> Result<(Vec<LogStatusReply>, Vec<Expiring>)> {
     let (peers, directory, log, env) = match connection.open_nodes().await {
         Err(error) if is_denied(&error) => return Ok((Vec::new(), Vec::new())),
         opened => opened?,
     };
     let deadline = env.now() + LOG_TIMEOUT;
-    let nodes = log.nodes();
+    let nodes = if asks_log { log.nodes() } else { Vec::new() };
     let asked = nodes.iter().map(|node| async { (&node.node, log.status(&node.node, deadline).await) });
     let mut reported = Vec::new();
     let (answers, expiring) = tokio::join!(futures::future::join_all(asked), survey(&env, &peers, &directory));
@@ -109,13 +129,14 @@ fn is_denied(error: &anyhow::Error) -> bool {
     error.downcast_ref::<CallError>().is_some_and(|error| error.code == Code::Denied)
 }
 
-fn print(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, health: &Health) {
+fn print(reports: &Reports<'_>, health: &Health) {
+    let Reports { status, load, .. } = *reports;
     let mut log = Table::new();
     log.load_style(presets::NOTHING).set_header(["LOG", "DATACENTER", "ROLE", "FIRST", "LAST", "COMMITTED", "SIZE"]);
     for node in &status.log {
         let mut row = vec![node.node.to_string(), node.datacenter.to_string()];
         match &node.status {
-            Ok(info) => row.extend(log_row(info)),
+            Ok(info) => row.extend(log_row(info, standing(reports, &node.node))),
             Err(_) => row.push("not responding".into()),
         }
         log.add_row(row);
@@ -152,11 +173,29 @@ fn print(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, health: 
     for finding in &health.findings {
         println!("{finding}");
     }
-    match (health.severity(), health.is_fully_replicated) {
-        (None, true) => println!("HEALTHY      every range has 2 replicas in each datacenter"),
-        (None, false) => println!("HEALTHY"),
-        (Some(_), true) => println!("\nevery range has 2 replicas in each datacenter"),
-        (Some(_), false) => {}
+    if let Some(summary) = summary(health) {
+        println!("{summary}");
+    }
+}
+
+/// What may be lost now, unless a finding says that.
+fn summary(health: &Health) -> Option<String> {
+    let any = "any one datacenter may be lost now";
+    let needed: Vec<Name> = health.losses.iter().map(|loss| loss.datacenter.clone()).collect();
+    let is_said = health
+        .findings
+        .iter()
+        .any(|finding| matches!(finding.cause, Cause::DatacenterDown { .. } | Cause::SinglePointOfFailure { .. }));
+    match health.severity() {
+        None if health.is_fully_replicated => {
+            Some(format!("HEALTHY      {any}; every range has 2 replicas in each datacenter"))
+        }
+        None => Some(format!("HEALTHY      {any}")),
+        Some(Severity::Degraded) if !is_said && needed.is_empty() => Some(format!("\n{any}")),
+        Some(Severity::Degraded) if !is_said => {
+            Some(format!("\nreads and writes now depend on {}", datacenters(&needed)))
+        }
+        Some(_) => None,
     }
 }
 
@@ -170,12 +209,15 @@ fn load_text(node: &Name, load: &ApiLoadReply) -> String {
     )
 }
 
-fn log_row(info: &LogInfoReply) -> Vec<String> {
-    let role = match (&info.leader, info.members.iter().find(|m| m.node == info.node)) {
-        (Some(leader), _) if *leader == info.node => "leader",
-        (_, Some(member)) if member.voter => "voter",
-        (_, Some(_)) => "learner",
-        (_, None) => "not a member",
+fn log_row(info: &LogInfoReply, standing: Standing) -> Vec<String> {
+    let role = match standing {
+        Standing::Voter if info.leader.as_ref() == Some(&info.node) => "leader",
+        Standing::Voter => "voter",
+        Standing::Learner => "learner",
+        Standing::Outsider => "not a member",
+        Standing::LostDisk => "lost its log",
+        Standing::Superseded => "superseded",
+        Standing::Silent => "not responding",
     };
     let index = |i: Option<LogIndex>| i.map_or("-".to_owned(), |i| i.to_string());
     let size = indicatif::HumanBytes(info.bytes).to_string();

@@ -1,8 +1,9 @@
 //! Ranges that fewer than two views of a datacenter serve.
 
-use super::remedy::{Remedy, has_source, is_truncated, remedy, serve_all};
+use super::remedy::{Remedy, has_source, is_truncated, remedy, repartitioned, serve_all};
 use super::replicas::{PlannedView, RangeReplicas, ViewReport, datacenters, replicas};
 use beam_wire::message::view::ViewState;
+use beam_wire::space::overlay;
 use beam_wire::{LogIndex, Name, Range, Space};
 
 /// A range with fewer than two replicas in a datacenter.
@@ -44,7 +45,9 @@ pub fn gaps(planned: &[PlannedView], reports: &[ViewReport<'_>], log_first: Opti
         datacenters(planned, reports).into_iter().map(|datacenter| (datacenter, replicas(&able, datacenter))).collect();
     let mut gaps: Vec<Gap> = Vec::new();
     for (datacenter, ranges) in &everywhere {
-        for range in ranges.iter().filter(|range| range.serving.len() < 2) {
+        let short = ranges.iter().filter(|range| range.serving.len() < 2);
+        for range in short.flat_map(|range| as_planned(range, datacenter, planned, reports)) {
+            let range = &range;
             let others = everywhere.iter().filter(|(other, _)| other != datacenter);
             let serves_all = |ranges: &[RangeReplicas]| overlapping(ranges, range).all(|r| !r.serving.is_empty());
             let elsewhere = others.filter(|(_, ranges)| serves_all(ranges)).map(|(name, _)| (*name).clone()).collect();
@@ -66,6 +69,26 @@ pub fn gaps(planned: &[PlannedView], reports: &[ViewReport<'_>], log_first: Opti
         }
     }
     gaps
+}
+
+/// Splits a range as the views that should hold it and do not respond are partitioned. The views that respond cannot show that: with
+/// none of them left, everything would be one range.
+fn as_planned(
+    range: &RangeReplicas,
+    datacenter: &Name,
+    planned: &[PlannedView],
+    reports: &[ViewReport<'_>],
+) -> Vec<RangeReplicas> {
+    if repartitioned(planned, reports, datacenter).is_some() {
+        return vec![range.clone()];
+    }
+    let is_silent = |view: &&PlannedView| reports.iter().all(|report| *report.node != view.node);
+    let silent = planned.iter().filter(|view| view.datacenter == *datacenter).filter(is_silent);
+    let served = silent.flat_map(|view| &view.serves).filter(|served| served.space == range.space);
+    // Each range is its own holder, so that adjacent ones stay apart.
+    let held: Vec<(Range, Range)> = served.map(|served| (served.range, served.range)).collect();
+    let parts = overlay(&held).into_iter().filter_map(|(part, _)| part.intersect(&range.range));
+    parts.map(|part| RangeReplicas { range: part, ..range.clone() }).collect()
 }
 
 /// Whether a view is empty or damaged, and can be rebuilt neither from the log, which was truncated, nor from views that

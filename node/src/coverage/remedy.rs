@@ -93,7 +93,7 @@ fn new_view(
 
 /// The number of partitions after a repartitioning that the topology does not show yet: that of most views that differ from the topology.
 /// None if no view differs.
-fn repartitioned(planned: &[PlannedView], reports: &[ViewReport<'_>], datacenter: &Name) -> Option<u32> {
+pub(super) fn repartitioned(planned: &[PlannedView], reports: &[ViewReport<'_>], datacenter: &Name) -> Option<u32> {
     let differs = |view: &&ViewReport<'_>| {
         let in_topology = planned.iter().find(|planned| planned.node == *view.node);
         in_topology.is_some_and(|planned| differ(&view.status.serves, &planned.serves))

@@ -14,6 +14,12 @@ pub fn list<T: fmt::Display>(items: &[T], conjunction: &str) -> String {
     }
 }
 
+/// Datacenters, quoted so that none is read as a word: ``datacenters `ie` and `or` ``.
+pub fn datacenters(names: &[Name]) -> String {
+    let quoted: Vec<String> = names.iter().map(|name| format!("`{name}`")).collect();
+    format!("{} {}", if names.len() == 1 { "datacenter" } else { "datacenters" }, list(&quoted, "and"))
+}
+
 /// A range of some spaces: `partition 1/2` if it is all of them, else `subject and term 1/2`.
 pub fn range_of(spaces: &[Space], range: &Range) -> String {
     let range = range_name(range);
@@ -29,13 +35,15 @@ impl fmt::Display for Gap {
         let Gap { datacenter, spaces, range, only, elsewhere, last_copy, .. } = self;
         let range = range_of(spaces, range);
         match only {
-            None => write!(f, "{datacenter} has no replica of {range}: ")?,
-            Some(only) => write!(f, "{datacenter} has 1 of 2 replicas of {range} ({only}): if it fails, ")?,
+            None => write!(f, "datacenter `{datacenter}` has no replica of {range}: ")?,
+            Some(only) => {
+                write!(f, "datacenter `{datacenter}` has 1 of 2 replicas of {range} ({only}): if it fails, ")?
+            }
         }
         match &elsewhere[..] {
             [] => write!(f, "queries that need it fail")?,
-            [one] => write!(f, "queries use {one}, the only other datacenter that has it")?,
-            many => write!(f, "queries use {}", list(many, "and"))?,
+            [one] => write!(f, "queries use `{one}`, the only other datacenter that has it")?,
+            many => write!(f, "queries use {}", datacenters(many))?,
         }
         match (last_copy, only) {
             (false, _) => Ok(()),
@@ -53,7 +61,7 @@ impl fmt::Display for Remedy {
                 let verb = if views.len() == 1 { "is" } else { "are" };
                 write!(f, "wait: {} {verb} catching up and will serve it", list(views, "and"))
             }
-            Remedy::Start(nodes) => write!(f, "start {}: {}", list(nodes, "or"), start_commands(nodes).join(", or ")),
+            Remedy::Start(nodes) => f.write_str(&start(nodes)),
             Remedy::Repartition(partitions) => write!(
                 f,
                 "assign it to the running nodes: beam views repartition {partitions} (topology.toml shows other partitions)"
@@ -69,6 +77,11 @@ impl fmt::Display for Remedy {
             ),
         }
     }
+}
+
+/// The advice to start all of these nodes.
+pub fn start(nodes: &[Name]) -> String {
+    format!("start {}: {}", list(nodes, "and"), start_commands(nodes).join("; "))
 }
 
 /// The command that starts each node.

@@ -1,6 +1,6 @@
 //! The state of a cluster as one JSON document. Its keys never change.
 
-use super::{Health, Severity};
+use super::Health;
 use crate::coverage::RangeReplicas;
 use crate::partitions::range_name;
 use beam_wire::Name;
@@ -32,16 +32,21 @@ pub fn document(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, h
     // `weaknesses`, `log_kept_for`, `left_out`, `behind` and `booting` are the names of the first release.
     let weaknesses = health.findings.iter().map(|finding| {
         json!({
-            "lost": finding.severity == Severity::Unavailable,
+            "lost": finding.is_outage(),
             "what": finding.cause.to_string(),
             "remedy": finding.remedy.as_ref().map(ToString::to_string),
         })
+    });
+    let datacenters = health.datacenters.iter().map(|name| {
+        json!({ "datacenter": name.as_str(), "down": health.is_down(name), "may_be_lost": health.survives_loss_of(name) })
     });
     let truncation = health.truncation.as_ref();
     json!({
         "version": 1,
         "health": health.severity().map_or("healthy".to_owned(), |severity| severity.to_string()),
         "findings": health.findings.iter().map(|finding| finding.document()).collect::<Vec<_>>(),
+        "datacenters": datacenters.collect::<Vec<_>>(),
+        "sound_voters": health.sound_voters,
         "answered_by": status.node.as_str(),
         "datacenter": status.datacenter.as_str(),
         "recent": status.recent.map(|v| json!({ "epoch": v.epoch.0, "index": v.index.0 })),

@@ -1,10 +1,11 @@
 //! Findings: how bad, why, and what helps.
 
+use super::survival::Loss;
 use crate::coverage::{self, Gap};
 use crate::truncation::{TruncateOptions, Truncation};
-use beam_wire::Name;
 use beam_wire::message::contain::Suspect;
-use beam_wire::message::view::Served;
+use beam_wire::message::view::{Served, ViewProblem};
+use beam_wire::{LogIndex, Name};
 
 /// Something that an operator should know.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,18 +18,53 @@ pub struct Finding {
     pub remedy: Option<Remedy>,
 }
 
+impl Finding {
+    pub(super) fn degraded(cause: Cause, remedy: Option<Remedy>) -> Finding {
+        Finding { severity: Severity::Degraded, cause, remedy }
+    }
+
+    /// Whether some datacenter cannot do its work, even if others do it instead. `beam status` then exits with 3.
+    pub fn is_outage(&self) -> bool {
+        match &self.cause {
+            Cause::DatacenterDown { .. } => true,
+            Cause::MissingReplica(gap) => gap.is_unavailable(),
+            _ => self.severity == Severity::Unavailable,
+        }
+    }
+}
+
 /// How bad a finding is. The highest comes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// Everything works, but one failure away from that, or slower than it should.
+    /// Writes and queries work, but the next failure may change that, or they are slower than they should be.
     Degraded,
-    /// Something does not work now.
+    /// Writes or queries fail, wherever they are sent.
     Unavailable,
 }
 
 /// What is wrong.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Cause {
+    /// No node of a datacenter responds.
+    DatacenterDown {
+        /// The datacenter.
+        datacenter: Name,
+        /// Its nodes.
+        nodes: Vec<Name>,
+        /// Whether the other datacenters accept writes.
+        writes_work: bool,
+        /// Whether they serve all ranges.
+        queries_work: bool,
+        /// The other datacenters that the cluster cannot lose now.
+        needed: Vec<Name>,
+    },
+    /// The voters, views or api nodes are not spread enough to survive the loss of any one datacenter.
+    SinglePointOfFailure {
+        /// The datacenters that cannot be lost.
+        losses: Vec<Loss>,
+        /// The voters.
+        voters: Vec<Name>,
+    },
     /// No leader is confirmed by a majority: writes fail, and so do reads of the latest version.
     NoLeader {
         /// The voters, if any log node responds.
@@ -46,6 +82,59 @@ pub enum Cause {
         error: String,
         /// The voters, if this node is one.
         quorum: Option<Quorum>,
+    },
+    /// A log node has the log of an epoch that a recovery has ended.
+    LogNodeSuperseded {
+        /// The node.
+        node: Name,
+    },
+    /// A voter has lost its log, or a part of it, and does not vote until it is replaced.
+    VoterLostDisk {
+        /// The node.
+        node: Name,
+        /// Its disk is an older copy. Otherwise it has another Raft id than the voter of its name.
+        has_older_disk: bool,
+    },
+    /// A voter responds, and does not keep up with the leader.
+    VoterLagging {
+        /// The node.
+        node: Name,
+        /// The entries that it lacks. With 0, the leader has no connection to it.
+        entries: u64,
+        /// Whether it receives entries at all.
+        is_advancing: bool,
+    },
+    /// An api node does not respond.
+    ApiNodeUnreachable {
+        /// The node.
+        node: Name,
+        /// Its datacenter.
+        datacenter: Name,
+        /// Why its state is unknown.
+        error: String,
+    },
+    /// The topology has nodes of which the running nodes have no address.
+    NodesUndiscovered {
+        /// The nodes.
+        nodes: Vec<Name>,
+        /// The api node that does not know them.
+        by: Name,
+    },
+    /// Views apply no entries, for a reason that they know.
+    ViewsStopped {
+        /// Their nodes.
+        nodes: Vec<Name>,
+        /// The reason.
+        problem: ViewProblem,
+    },
+    /// A view serves, lacks entries, and has applied none while it was watched.
+    ViewStalled {
+        /// The node.
+        node: Name,
+        /// Its datacenter.
+        datacenter: Name,
+        /// Entries that it has yet to apply.
+        entries: u64,
     },
     /// A view does not respond.
     ViewUnreachable {
@@ -145,18 +234,52 @@ impl Quorum {
 pub enum Remedy {
     /// Restore a replica.
     Replicas(coverage::Remedy),
-    /// Start these log nodes; if their disks are lost, recover the log (`beam log recover`) or replace the node (`beam log replace`).
+    /// Start these log nodes; if their disks are lost, start them empty, and without a quorum recover the log.
     StartLogNodes {
         /// The nodes.
         nodes: Vec<Name>,
         /// Whether a majority of the voters responds without them.
         has_quorum: bool,
     },
+    /// Start these nodes.
+    StartNodes(Vec<Name>),
+    /// Start the nodes of a datacenter, or repair its network.
+    StartDatacenter(Vec<Name>),
+    /// Add these nodes to DNS, or restart the others with a topology that has them.
+    PublishNodes(Vec<Name>),
+    /// Add nodes in further datacenters.
+    SpreadNodes,
+    /// Make log nodes members.
+    AddMembers {
+        /// Those that become learners.
+        add: Vec<Name>,
+        /// Those that become voters then, all at once.
+        promote: Vec<Name>,
+    },
+    /// Wait until a voter has replaced its former Raft id, or run `beam log replace`.
+    ReplaceVoter(Name),
+    /// Wait until a voter has archived its outdated log, or run `beam log rebuild`.
+    RebuildLog(Name),
+    /// Check why a voter receives no entries from the leader, then restart it.
+    CheckVoter(Name),
+    /// Repair or replace the disk of a log node, then restart it.
+    RepairLogDisk(Name),
+    /// Run `beam log recover`.
+    RecoverLog,
+    /// Free space on the disks of these views, or repair them.
+    RepairDisks(Vec<Name>),
+    /// Get the views past an entry that they cannot apply.
+    PassEntry {
+        /// Their nodes.
+        nodes: Vec<Name>,
+        /// The entry.
+        index: LogIndex,
+    },
     /// Wait for an election: a majority of the voters responds.
     AwaitElection,
-    /// Wait while a view applies what it lacks; if the lag grows, its disk or processor is too slow.
-    AwaitView(Name),
-    /// Check why a view receives no entries from the log nodes, then restart it.
+    /// Wait while a node catches up; if the lag grows, its disk or processor is too slow.
+    AwaitNode(Name),
+    /// Check why a view applies no entries of the log, then restart it.
     CheckLogConnection(Name),
     /// Check what keeps a view busy. Api nodes probe it and return to it on their own.
     CheckLoad(Name),

@@ -1,10 +1,12 @@
 //! Findings as JSON documents. `kind` names the variant, the other keys are its fields.
 
 use super::finding::{Cause, Finding, Quorum, Remedy};
+use super::survival::Loss;
 use crate::coverage::{self, Gap};
 use crate::partitions::{describe, range_name};
 use beam_wire::Name;
 use beam_wire::message::contain::{Incident, Suspect};
+use beam_wire::message::view::ViewProblem;
 use serde_json::{Value, json};
 
 impl Finding {
@@ -18,6 +20,7 @@ impl Finding {
         });
         json!({
             "severity": self.severity.to_string(),
+            "outage": self.is_outage(),
             "message": self.cause.to_string(),
             "cause": cause_fields(&self.cause),
             "remedy": remedy,
@@ -35,6 +38,35 @@ fn quorum_fields(quorum: &Option<Quorum>) -> Value {
 
 fn cause_fields(cause: &Cause) -> Value {
     match cause {
+        Cause::DatacenterDown { datacenter, nodes, writes_work, queries_work, needed } => json!({
+            "kind": "datacenter_down", "datacenter": datacenter.as_str(), "nodes": names(nodes), "writes_work": writes_work,
+            "queries_work": queries_work, "needed": names(needed),
+        }),
+        Cause::SinglePointOfFailure { losses, voters } => json!({
+            "kind": "single_point_of_failure", "datacenters": losses.iter().map(loss_fields).collect::<Vec<_>>(),
+            "voters": names(voters),
+        }),
+        Cause::LogNodeSuperseded { node } => json!({ "kind": "log_node_superseded", "node": node.as_str() }),
+        Cause::VoterLostDisk { node, has_older_disk } => {
+            json!({ "kind": "voter_lost_disk", "node": node.as_str(), "older_disk": has_older_disk })
+        }
+        Cause::VoterLagging { node, entries, is_advancing } => {
+            json!({ "kind": "voter_lagging", "node": node.as_str(), "entries": entries, "advancing": is_advancing })
+        }
+        Cause::ApiNodeUnreachable { node, datacenter, error } => json!({
+            "kind": "api_node_unreachable", "node": node.as_str(), "datacenter": datacenter.as_str(), "error": error,
+        }),
+        Cause::NodesUndiscovered { nodes, by } => {
+            json!({ "kind": "nodes_undiscovered", "nodes": names(nodes), "by": by.as_str() })
+        }
+        Cause::ViewsStopped { nodes, problem } => {
+            let mut document = problem_fields(problem);
+            document["nodes"] = json!(names(nodes));
+            document
+        }
+        Cause::ViewStalled { node, datacenter, entries } => json!({
+            "kind": "view_stalled", "node": node.as_str(), "datacenter": datacenter.as_str(), "entries": entries,
+        }),
         Cause::NoLeader { quorum, silent } => {
             json!({ "kind": "no_leader", "quorum": quorum_fields(quorum), "not_responding": names(silent) })
         }
@@ -83,6 +115,22 @@ fn cause_fields(cause: &Cause) -> Value {
     }
 }
 
+fn loss_fields(Loss { datacenter, has_no_quorum, has_no_views, has_no_api }: &Loss) -> Value {
+    json!({ "datacenter": datacenter.as_str(), "no_quorum": has_no_quorum, "no_views": has_no_views, "no_api": has_no_api })
+}
+
+fn problem_fields(problem: &ViewProblem) -> Value {
+    match problem {
+        ViewProblem::CannotApply { index, why } => {
+            json!({ "kind": "view_cannot_apply", "index": index.0, "error": why })
+        }
+        ViewProblem::DiskFull => json!({ "kind": "view_disk_full" }),
+        ViewProblem::DiskFailed { why } => json!({ "kind": "view_disk_failed", "error": why }),
+        ViewProblem::OtherLog { why } => json!({ "kind": "view_of_other_log", "error": why }),
+        ViewProblem::Diverged { why } => json!({ "kind": "view_diverged", "error": why }),
+    }
+}
+
 fn incident_fields(Incident { node, at, is_hang, .. }: &Incident) -> Value {
     json!({ "node": node.as_str(), "unix_time": at.as_secs(), "kind": if *is_hang { "hang" } else { "crash" } })
 }
@@ -90,9 +138,24 @@ fn incident_fields(Incident { node, at, is_hang, .. }: &Incident) -> Value {
 fn remedy_fields(remedy: &Remedy) -> Value {
     match remedy {
         Remedy::Replicas(coverage::Remedy::Wait(views)) => json!({ "kind": "wait", "nodes": names(views) }),
-        Remedy::Replicas(coverage::Remedy::Start(nodes)) | Remedy::StartLogNodes { nodes, .. } => {
+        Remedy::Replicas(coverage::Remedy::Start(nodes))
+        | Remedy::StartLogNodes { nodes, .. }
+        | Remedy::StartNodes(nodes)
+        | Remedy::StartDatacenter(nodes) => {
             json!({ "kind": "start_nodes", "nodes": names(nodes) })
         }
+        Remedy::PublishNodes(nodes) => json!({ "kind": "publish_nodes", "nodes": names(nodes) }),
+        Remedy::SpreadNodes => json!({ "kind": "spread_nodes" }),
+        Remedy::AddMembers { add, promote } => {
+            json!({ "kind": "add_members", "add": names(add), "promote": names(promote) })
+        }
+        Remedy::ReplaceVoter(node) => json!({ "kind": "replace_voter", "node": node.as_str() }),
+        Remedy::RebuildLog(node) => json!({ "kind": "rebuild_log", "node": node.as_str() }),
+        Remedy::CheckVoter(node) => json!({ "kind": "check_voter", "node": node.as_str() }),
+        Remedy::RecoverLog => json!({ "kind": "recover_log" }),
+        Remedy::RepairDisks(nodes) => json!({ "kind": "repair_disks", "nodes": names(nodes) }),
+        Remedy::RepairLogDisk(node) => json!({ "kind": "repair_log_disk", "node": node.as_str() }),
+        Remedy::PassEntry { nodes, index } => json!({ "kind": "pass_entry", "nodes": names(nodes), "index": index.0 }),
         Remedy::Replicas(coverage::Remedy::Repartition(partitions)) => {
             json!({ "kind": "repartition", "partitions": partitions })
         }
@@ -102,7 +165,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         }),
         Remedy::Replicas(coverage::Remedy::Restore) => json!({ "kind": "restore_backup" }),
         Remedy::AwaitElection => json!({ "kind": "wait_for_election" }),
-        Remedy::AwaitView(node) => json!({ "kind": "wait", "nodes": [node.as_str()] }),
+        Remedy::AwaitNode(node) => json!({ "kind": "wait", "nodes": [node.as_str()] }),
         Remedy::CheckLogConnection(node) => json!({ "kind": "check_log_connection", "node": node.as_str() }),
         Remedy::CheckLoad(node) => json!({ "kind": "check_load", "node": node.as_str() }),
         Remedy::UpdateTopology { node, lines } => {

@@ -1,22 +1,30 @@
 //! What is wrong with a cluster, what may fail next, and what to do about it, from what its nodes report.
 //!
 //! [`diagnose`] turns [`Reports`] into [`Health`]: findings, each with a [`Severity`], a [`Cause`] and a [`Remedy`]. All of it is data.
-//! `text` makes the sentences of `beam status`, `json` its documents. Nothing here talks to a node, or reads a clock.
+//! `log` and `views` judge the nodes, `survival` what the loss of each datacenter would stop, and `datacenters` makes one finding of a
+//! datacenter that is lost. `text` makes the sentences of `beam status`, `json` its documents. Nothing here talks to a node, or reads a
+//! clock.
 //!
-//! A cluster is *unavailable* if something fails now: writes, or queries in one of its datacenters. It is *degraded* if everything
-//! works, and the next failure would change that, or some requests are slower than they should be.
+//! A cluster is *healthy* if there is no finding, which implies that any one datacenter may be lost now. It is *unavailable* if writes
+//! or queries fail wherever they are sent, and otherwise *degraded*.
 
+mod datacenters;
 mod diagnose;
 mod document;
 mod excerpt;
 mod finding;
 mod json;
+mod log;
+mod survival;
 #[cfg(test)]
 mod tests;
 mod text;
+mod views;
 
 pub use diagnose::{Health, Reports, diagnose};
 pub use document::{document, load_document};
 pub use excerpt::{excerpt, one_line};
 pub use finding::{Cause, Finding, Quorum, Remedy, Severity};
+pub use log::{Standing, standing};
+pub use survival::Loss;
 pub use text::silent;

@@ -5,8 +5,9 @@ use crate::coverage::testing::{State, name, run_stories, serves, status};
 use crate::expiry::Expiring;
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, NodeStatus};
 use beam_wire::message::contain::{Incident, QueryText, Suspect};
+use beam_wire::message::health::{ApiHealthReply, Pace};
 use beam_wire::message::log::{LogInfoReply, LogStatusReply, Member};
-use beam_wire::message::view::ViewStatusReply;
+use beam_wire::message::view::{ViewProblem, ViewStatusReply};
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{Epoch, LogIndex, Name, Role};
 use std::error::Error;
@@ -47,6 +48,18 @@ enum Command {
         #[arg(key)]
         committed: Option<u64>,
     },
+    /// The leader lists these log nodes as learners.
+    Learners(Vec<String>),
+    /// The leader does not list these log nodes, which list themselves as voters of an earlier epoch.
+    Superseded(Vec<String>),
+    /// These log nodes respond under another Raft id than the leader lists.
+    Wiped(Vec<String>),
+    /// These voters and views lack one entry, and do not advance.
+    Stalled(Vec<String>),
+    /// These views are ahead of the log.
+    Ahead(Vec<String>),
+    /// These views cannot apply the newest entry.
+    CannotApply(Vec<String>),
     /// An api node ejects views.
     Eject(Vec<String>),
     /// The disk of a log node is full.
@@ -105,6 +118,16 @@ struct Cluster {
     expiring: Vec<Expiring>,
     quarantined: Vec<Suspect>,
     log_gib: u64,
+    learners: Vec<Name>,
+    superseded: Vec<Name>,
+    wiped: Vec<Name>,
+    stalled: Vec<Name>,
+    ahead: Vec<Name>,
+    cannot_apply: Vec<Name>,
+}
+
+fn names(nodes: &[String]) -> Vec<Name> {
+    nodes.iter().map(|node| name(node)).collect()
 }
 
 impl Cluster {
@@ -125,6 +148,12 @@ impl Cluster {
             expiring: vec![],
             quarantined: vec![],
             log_gib: 1,
+            learners: vec![],
+            superseded: vec![],
+            wiped: vec![],
+            stalled: vec![],
+            ahead: vec![],
+            cannot_apply: vec![],
         }
     }
 
@@ -134,20 +163,22 @@ impl Cluster {
             node: node.clone(),
             datacenter: datacenter.clone(),
             raft_id: i as u64,
-            voter: true,
+            voter: !self.learners.contains(node),
             matched: None,
         };
+        let is_superseded = self.superseded.contains(node);
+        let is_listed = |member: &Member| is_superseded || !self.superseded.contains(&member.node);
         LogInfoReply {
             node: node.clone(),
-            raft_id: i as u64,
-            epoch: Some(Epoch(1)),
+            raft_id: if self.wiped.contains(node) { 100 + i as u64 } else { i as u64 },
+            epoch: Some(Epoch(u64::from(!is_superseded))),
             first: LogIndex(1),
             last: Some(LogIndex(*committed)),
             committed: Some(LogIndex(*committed)),
             bytes: self.log_gib << 30,
             term: 1,
             leader: self.leader.clone(),
-            members: self.log.iter().enumerate().map(member).collect(),
+            members: self.log.iter().enumerate().map(member).filter(is_listed).collect(),
         }
     }
 
@@ -165,6 +196,30 @@ impl Cluster {
             round_trips: vec![],
             warnings: warnings.map(|(_, warning)| warning.clone()).collect(),
             info,
+        }
+    }
+
+    /// Each datacenter has an api node, which is down if all its other nodes are.
+    fn checks(&self, log: Vec<LogStatusReply>) -> ApiHealthReply {
+        let mut is_up = std::collections::BTreeMap::from([(name("va"), true)]);
+        let log_nodes = self.log.iter().map(|(_, datacenter, state, _)| (datacenter, *state == Reachable::Up));
+        for (datacenter, responds) in log_nodes.chain(self.views.iter().map(|(_, dc, view)| (dc, view.is_some()))) {
+            *is_up.entry(datacenter.clone()).or_default() |= responds;
+        }
+        let api = is_up.into_iter().map(|(datacenter, is_up)| NodeStatus {
+            node: name(&format!("api-{datacenter}-1")),
+            datacenter,
+            status: if is_up { Ok(()) } else { Err("it did not respond within 2 s".to_owned()) },
+        });
+        let stalled = self.stalled.iter().map(|node| (node.clone(), Pace::Stalled { entries: 1 }));
+        let ahead = self.ahead.iter().map(|node| (node.clone(), Pace::Ahead));
+        let problem = ViewProblem::CannotApply { index: LogIndex(END), why: "it panics".into() };
+        ApiHealthReply {
+            log,
+            api: api.collect(),
+            members: stalled.clone().collect(),
+            views: stalled.chain(ahead).collect(),
+            problems: self.cannot_apply.iter().map(|node| (node.clone(), problem.clone())).collect(),
         }
     }
 
@@ -201,11 +256,13 @@ impl Cluster {
         };
         let up = (0..self.log.len()).filter(|i| self.log[*i].2 == Reachable::Up);
         let log: Vec<LogStatusReply> = up.map(|i| self.log_status(i)).collect();
+        let checks = self.checks(log);
         let load = Some((&status.node, &load));
         let health = diagnose(&Reports {
             status: &status,
             load,
-            log: &log,
+            checks: Some(&checks),
+            log: &[],
             expiring: &self.expiring,
             quarantined: &self.quarantined,
             topology: &self.topology,
@@ -219,7 +276,10 @@ impl Cluster {
         }
         let severity = health.severity().map_or("healthy".to_owned(), |severity| severity.to_string());
         let replicated = if health.is_fully_replicated { "fully replicated" } else { "not fully replicated" };
-        writeln!(out, "{severity}, {replicated}")?;
+        let expendable =
+            health.datacenters.iter().filter(|name| health.survives_loss_of(name) && !health.is_down(name));
+        let expendable: Vec<&str> = expendable.map(Name::as_str).collect();
+        writeln!(out, "{severity}, {replicated}, may lose [{}]", expendable.join(" "))?;
         for finding in &health.findings {
             writeln!(out, "{finding}")?;
         }
@@ -260,7 +320,13 @@ impl goldenscript::Runner for Cluster {
                 self.views.push((node, datacenter, status));
                 self.views.sort_by(|a, b| a.0.cmp(&b.0));
             }
-            Command::Eject(views) => self.ejected = views.iter().map(|view| name(view)).collect(),
+            Command::Learners(nodes) => self.learners = names(nodes),
+            Command::Superseded(nodes) => self.superseded = names(nodes),
+            Command::Wiped(nodes) => self.wiped = names(nodes),
+            Command::Stalled(nodes) => self.stalled = names(nodes),
+            Command::Ahead(nodes) => self.ahead = names(nodes),
+            Command::CannotApply(nodes) => self.cannot_apply = names(nodes),
+            Command::Eject(views) => self.ejected = names(views),
             Command::Full(node) => self.full.push(name(node)),
             Command::Warn { node, warning } => self.warnings.push((name(node), warning.clone())),
             Command::Drain(datacenter) => self.drained.push(name(datacenter)),

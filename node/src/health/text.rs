@@ -1,11 +1,13 @@
 //! Findings as sentences for operators.
 
-use super::excerpt::excerpt;
+use super::excerpt::{excerpt, one_line};
 use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
-use crate::coverage::text::{list, start_commands};
+use super::survival::Loss;
+use crate::coverage::text::{datacenters, list, start, start_commands};
 use crate::partitions::describe;
 use crate::quarantine::suspects::nodes_of;
 use beam_wire::Name;
+use beam_wire::message::view::ViewProblem;
 use indicatif::HumanBytes;
 use std::fmt;
 
@@ -44,9 +46,57 @@ impl fmt::Display for Finding {
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Cause::DatacenterDown { datacenter, writes_work, queries_work, needed, .. } => {
+                write!(f, "datacenter `{datacenter}` is down: ")?;
+                match (writes_work, queries_work) {
+                    (true, _) if needed.is_empty() => write!(f, "reads and writes go on in the others"),
+                    (true, _) => write!(f, "reads and writes go on, but now depend on {}", datacenters(needed)),
+                    (false, true) => write!(f, "writes fail; queries still work with --at recent"),
+                    (false, false) => write!(f, "writes fail, and so do queries that need its data"),
+                }
+            }
+            Cause::SinglePointOfFailure { losses, voters } => single_points_of_failure(f, losses, voters),
+            Cause::LogNodeSuperseded { node } => write!(
+                f,
+                "log node {node} is superseded: the log was recovered or restored without it, so it does not vote"
+            ),
+            Cause::VoterLostDisk { node, has_older_disk: true } => {
+                write!(f, "the disk of voter {node} is an older copy: it does not vote until it is replaced")
+            }
+            Cause::VoterLostDisk { node, has_older_disk: false } => {
+                write!(f, "voter {node} has lost its log: it does not vote until it is replaced")
+            }
+            Cause::VoterLagging { node, entries, is_advancing } => {
+                match (*entries, is_advancing) {
+                    (0, _) => write!(f, "the leader has no connection to voter {node}")?,
+                    (_, true) => write!(f, "voter {node} lags {} behind the leader", entries_text(*entries))?,
+                    (_, false) => write!(f, "voter {node} lacks {} and does not advance", entries_text(*entries))?,
+                }
+                write!(f, ": writes cannot count on it")
+            }
+            Cause::ApiNodeUnreachable { node, error, .. } => {
+                write!(f, "api node {}; clients use other api nodes", silent(node, error))
+            }
+            Cause::NodesUndiscovered { nodes, by } => {
+                write!(f, "topology.toml has {}, of which api node {by} has no address", list(nodes, "and"))
+            }
+            Cause::ViewsStopped { nodes, problem } => stopped_views(f, nodes, problem),
+            Cause::ViewStalled { node, entries, .. } => write!(
+                f,
+                "view {node} lacks {} and does not advance: it cannot answer at the latest version",
+                entries_text(*entries)
+            ),
             Cause::NoLeader { quorum, silent } => {
                 let fail = "writes fail, and reads of the latest version";
                 match quorum {
+                    Some(quorum @ Quorum { voters, responding })
+                        if quorum.spare().is_none() && responding + silent.len() < *voters =>
+                    {
+                        write!(
+                            f,
+                            "the log has no quorum: {fail} ({responding} of {voters} voters respond with their logs)"
+                        )
+                    }
                     Some(quorum @ Quorum { voters, .. }) if quorum.spare().is_none() => {
                         let (count, verb) = (silent.len(), if silent.len() == 1 { "does" } else { "do" });
                         let silent = list(silent, "and");
@@ -99,7 +149,7 @@ impl fmt::Display for Cause {
             }
             Cause::LogNodeWarning { node, warning } => write!(f, "log node {node}: {warning}"),
             Cause::DatacenterDrained { datacenter } => {
-                write!(f, "{datacenter} is drained: the leader of the log stays out of it")
+                write!(f, "datacenter `{datacenter}` is drained: the leader of the log stays out of it")
             }
             Cause::CertificatesExpire { nodes, days } => match &nodes[..] {
                 [node] => {
@@ -125,6 +175,56 @@ impl fmt::Display for Cause {
     }
 }
 
+fn single_points_of_failure(f: &mut fmt::Formatter<'_>, losses: &[Loss], voters: &[Name]) -> fmt::Result {
+    let those = |lacks: fn(&Loss) -> bool| -> Vec<Name> {
+        losses.iter().filter(|loss| lacks(loss)).map(|loss| loss.datacenter.clone()).collect()
+    };
+    let no_quorum = match voters {
+        [one] => format!("the log has no quorum (its only voter is {one})"),
+        _ => format!("the log has no quorum (its voters are {})", list(voters, "and")),
+    };
+    let reasons = [
+        (those(|loss| loss.has_no_quorum), no_quorum.as_str()),
+        (those(|loss| loss.has_no_views), "some data has no view"),
+        (those(|loss| loss.has_no_api), "there is no api node"),
+    ];
+    let mut sentences: Vec<(Vec<Name>, Vec<&str>)> = Vec::new();
+    for (names, reason) in reasons.into_iter().filter(|(names, _)| !names.is_empty()) {
+        match sentences.last_mut() {
+            Some((same, reasons)) if *same == names => reasons.push(reason),
+            _ => sentences.push((names, vec![reason])),
+        }
+    }
+    let sentence = |(names, reasons): &(Vec<Name>, Vec<&str>)| {
+        let any = if names.len() > 1 { "any one of " } else { "" };
+        format!("without {any}{}, {}", datacenters(names), list(reasons, "and"))
+    };
+    let sentences: Vec<String> = sentences.iter().map(sentence).collect();
+    write!(f, "the cluster would not survive the loss of a datacenter: {}", sentences.join("; "))
+}
+
+fn stopped_views(f: &mut fmt::Formatter<'_>, nodes: &[Name], problem: &ViewProblem) -> fmt::Result {
+    match nodes {
+        [one] => write!(f, "view {one} has stopped applying the log: ")?,
+        _ => write!(f, "views {} have stopped applying the log: ", list(nodes, "and"))?,
+    }
+    match problem {
+        ViewProblem::CannotApply { index, why } => {
+            write!(f, "entry {index} cannot be applied ({}), so the version before it is served", one_line(why))
+        }
+        ViewProblem::DiskFull => write!(f, "the disk is full"),
+        ViewProblem::DiskFailed { why } => write!(f, "the disk has failed ({})", one_line(why)),
+        ViewProblem::OtherLog { why } => write!(f, "the data is of another log ({}), and is kept", one_line(why)),
+        ViewProblem::Diverged { why } => {
+            write!(f, "the data has entries that a recovery did not keep ({}), and is being rebuilt", one_line(why))
+        }
+    }
+}
+
+fn entries_text(entries: u64) -> String {
+    if entries == 1 { "1 entry".into() } else { format!("{entries} entries") }
+}
+
 fn in_days(days: u64) -> String {
     match days {
         0 => "within a day".into(),
@@ -139,21 +239,81 @@ impl fmt::Display for Remedy {
         match self {
             Remedy::Replicas(remedy) => write!(f, "{remedy}"),
             Remedy::StartLogNodes { nodes, has_quorum } => {
-                let commands = start_commands(nodes).join(", or ");
                 let if_lost = match has_quorum {
-                    true => format!("start it with an empty directory, then: beam log replace {}", list(nodes, "or")),
-                    false => "and the disks of a majority are, too: beam log recover".to_owned(),
+                    true => "if its disk is lost, start it with an empty directory: it is then replaced automatically",
+                    false => "if the disks of a majority are lost: beam log recover",
                 };
-                write!(f, "start {}: {commands}\nif its disk is lost, {if_lost}", list(nodes, "or"))
+                write!(f, "{}\n{if_lost}", start(nodes))
             }
-            Remedy::AwaitElection => write!(f, "wait some seconds for an election; if none succeeds: beam log members"),
-            Remedy::AwaitView(node) => {
+            Remedy::StartNodes(nodes) => f.write_str(&start(nodes)),
+            Remedy::StartDatacenter(nodes) => write!(
+                f,
+                "repair its network, or start {}: beam node --name NAME --data DIR\n\
+                 if it is lost for good, see \"Replace a datacenter\" in docs/log-members.md",
+                list(nodes, "and")
+            ),
+            Remedy::PublishNodes(nodes) => write!(
+                f,
+                "add {} to DNS; without DNS, restart the other nodes one at a time with the new topology.toml\n\
+                 remove a node that is gone for good from topology.toml, and a log node also with beam log remove",
+                list(nodes, "and")
+            ),
+            Remedy::SpreadNodes => write!(
+                f,
+                "to survive that, run log nodes in three datacenters, none with half of the voters, and views and api nodes \
+                 in two; see \"Add a datacenter\" in docs/log-members.md"
+            ),
+            Remedy::AddMembers { add, promote } => {
+                let (nodes, role) = if promote.is_empty() { (add, "learn") } else { (promote, "vote") };
+                write!(f, "let {} {role}: {}", list(nodes, "and"), self.commands().join("; "))
+            }
+            Remedy::ReplaceVoter(node) => {
+                write!(
+                    f,
+                    "wait while {node} is replaced automatically; if that does not begin: beam log replace {node}"
+                )
+            }
+            Remedy::RebuildLog(node) => write!(
+                f,
+                "wait while {node} archives its log and is replaced; if that does not begin, stop it, and before you start \
+                 it again: beam log rebuild --data DIR"
+            ),
+            Remedy::CheckVoter(node) => write!(
+                f,
+                "check the network between {node} and the leader, and the disk and log output of {node}; then restart it\n\
+                 if its directory was restored from a copy, stop it, run beam log rebuild --data DIR, and start it"
+            ),
+            Remedy::RecoverLog => {
+                write!(f, "read the plan of a recovery, which changes nothing, then apply it: beam log recover")
+            }
+            Remedy::RepairDisks(nodes) => {
+                write!(
+                    f,
+                    "free space on the disk of {}, or repair it; restart a node that does not continue within a minute",
+                    list(nodes, "and")
+                )
+            }
+            Remedy::RepairLogDisk(node) => write!(
+                f,
+                "repair the disk of {node}, and restart the node; with a new, empty disk it is replaced automatically"
+            ),
+            Remedy::PassEntry { nodes, index } => write!(
+                f,
+                "install a release that can apply entry {index} on {}; if there is none, restore the version before it\n\
+                 see \"An entry that views cannot apply\" in docs/containment.md",
+                list(nodes, "and")
+            ),
+            Remedy::AwaitElection => write!(
+                f,
+                "wait some seconds for an election; if none succeeds, check the network between the log nodes: beam log members"
+            ),
+            Remedy::AwaitNode(node) => {
                 write!(f, "wait while {node} catches up; if the lag grows, check its disk and processor")
             }
             Remedy::CheckLogConnection(node) => {
                 write!(
                     f,
-                    "check the network between {node} and the log nodes, and the log output of {node}; then restart it"
+                    "check the network between {node} and the log nodes, and the load and log output of {node}; then restart it"
                 )
             }
             Remedy::CheckLoad(node) => {
@@ -185,17 +345,25 @@ impl fmt::Display for Remedy {
 }
 
 impl Remedy {
-    /// The commands that help, ready to run but for `DIR` and `INDEX`. Of several, one may be enough.
+    /// The commands that help, in order, ready to run but for `DIR` and `INDEX`.
     pub fn commands(&self) -> Vec<String> {
         use crate::coverage::Remedy as Replicas;
-        let start = |nodes: &[Name]| start_commands(nodes);
         match self {
-            Remedy::Replicas(Replicas::Start(nodes)) | Remedy::StartLogNodes { nodes, has_quorum: true } => {
-                start(nodes)
-            }
+            Remedy::Replicas(Replicas::Start(nodes))
+            | Remedy::StartLogNodes { nodes, has_quorum: true }
+            | Remedy::StartNodes(nodes)
+            | Remedy::StartDatacenter(nodes) => start_commands(nodes),
             Remedy::StartLogNodes { nodes, has_quorum: false } => {
-                [start(nodes), vec!["beam log recover".to_owned()]].concat()
+                [start_commands(nodes), vec!["beam log recover".to_owned()]].concat()
             }
+            Remedy::AddMembers { add, promote } => {
+                let promoted: Vec<&str> = promote.iter().map(Name::as_str).collect();
+                let promotion = (!promote.is_empty()).then(|| format!("beam log promote {}", promoted.join(" ")));
+                add.iter().map(|node| format!("beam log add {node}")).chain(promotion).collect()
+            }
+            Remedy::ReplaceVoter(node) => vec![format!("beam log replace {node}")],
+            Remedy::RebuildLog(_) => vec!["beam log rebuild --data DIR".to_owned()],
+            Remedy::RecoverLog => vec!["beam log recover".to_owned()],
             Remedy::Replicas(Replicas::Repartition(partitions)) => vec![format!("beam views repartition {partitions}")],
             Remedy::ReturnDatacenter(datacenter) => vec![format!("beam log return {datacenter}")],
             Remedy::FreeDisk(_) => vec!["beam log truncate INDEX".to_owned()],
@@ -203,7 +371,13 @@ impl Remedy {
             Remedy::AllowQuery(id) => vec![format!("beam allow {id:016x}")],
             Remedy::RenewCertificates => vec!["beam cert renew".to_owned()],
             Remedy::Replicas(Replicas::Wait(_) | Replicas::Add(_) | Replicas::Restore)
-            | Remedy::AwaitView(_)
+            | Remedy::PublishNodes(_)
+            | Remedy::SpreadNodes
+            | Remedy::CheckVoter(_)
+            | Remedy::RepairDisks(_)
+            | Remedy::RepairLogDisk(_)
+            | Remedy::PassEntry { .. }
+            | Remedy::AwaitNode(_)
             | Remedy::CheckLogConnection(_)
             | Remedy::CheckLoad(_)
             | Remedy::UpdateTopology { .. } => Vec::new(),

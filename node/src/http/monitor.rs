@@ -9,7 +9,7 @@ use crate::expiry::Expiring;
 use crate::health::{Health, Reports, diagnose};
 use crate::telemetry::prometheus::{Exposition, MEDIA_TYPE};
 use crate::telemetry::{activity, metrics};
-use beam_client::{ApiLoadReply, ApiStatusReply, Client, ClientError, Suspect};
+use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, Client, ClientError, Suspect};
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::message::api::NodeStatus;
@@ -26,12 +26,15 @@ const TIMEOUT: Duration = Duration::from_secs(6);
 /// For how long a report is used again: the cluster is not asked more often for many pages than for one.
 const FRESH_FOR: Duration = Duration::from_millis(300);
 
+/// What api nodes report for the findings.
+type Status = (ApiStatusReply, (Name, ApiLoadReply), Option<ApiHealthReply>, Vec<Suspect>);
+
 /// See the top of this file.
 pub struct Monitor {
     client: Client,
     metrics_client: Client,
     pub topology: Topology,
-    status: Latest<(ApiStatusReply, (Name, ApiLoadReply), Vec<Suspect>)>,
+    status: Latest<Status>,
     /// With the Unix time at which they were read.
     metrics: Latest<(Duration, ApiMetricsReply)>,
     /// The gateway's own responses, by route and status.
@@ -112,9 +115,16 @@ impl Monitor {
                 found => found,
             }
         };
-        let asking = async { Ok(futures::try_join!(self.client.status(), self.client.api_load(), quarantined)?) };
+        let checks = async {
+            match self.client.health().await {
+                Err(ClientError::NodeTooOld { .. }) => Ok(None),
+                found => found.map(Some),
+            }
+        };
+        let asking =
+            async { Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined)?) };
         let (status, metrics) = futures::join!(self.status.get(self.client.env(), asking), self.metrics());
-        let (status, (node, load), quarantined) = &*status?;
+        let (status, (node, load), checks, quarantined) = &*status?;
         // Api nodes of earlier releases have no metrics. Findings about disks and certificates are missing then.
         let nodes = metrics.iter().flat_map(|metrics| &metrics.1.nodes);
         let nodes = nodes.filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
@@ -125,6 +135,7 @@ impl Monitor {
         let reports = Reports {
             status,
             load: Some((node, load)),
+            checks: checks.as_ref(),
             log: &log,
             expiring: &expiring,
             quarantined,

@@ -25,6 +25,7 @@ use crate::log::consensus::round_trips::TimerWarnings;
 use crate::log::consensus::succession::Succession;
 use crate::log::consensus::transfer::Transfers;
 use crate::log::membership::change::Changes;
+use crate::log::membership::rejoin::Rejoin;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -96,6 +97,17 @@ impl Log {
 
     pub fn changes(&self) -> Changes {
         Changes { forwarder: self.forwarder(), transfers: self.transfers.clone() }
+    }
+
+    pub fn rejoin(&self) -> Rejoin {
+        Rejoin {
+            group: self.group.clone(),
+            network: self.network.clone(),
+            store: self.readiness.store.clone(),
+            leadership: self.leadership.clone(),
+            disk: self.disk.clone(),
+            restart: self.restart.clone(),
+        }
     }
 
     pub fn receive(&self) -> Receive {

@@ -14,6 +14,7 @@
 //!   ([`envelope`](consensus::envelope));
 //! - a node that has lost its disk does not vote ([`bootstrap`](consensus::bootstrap));
 //! - a disk that fails, hangs or is damaged takes this role out of service, and not its process ([`outage`]);
+//! - a node whose disk has gone back in time stops voting as soon as another node shows that ([`witness`](membership::witness));
 //! - a full disk loses nothing: proposals are refused, replication waits ([`free_space`](storage::free_space),
 //!   [`full_disks`](consensus::full_disks)).
 //!
@@ -96,7 +97,7 @@ impl LogRole {
     /// Whether this role answers calls of a kind.
     pub fn answers(kind: Kind) -> bool {
         use Kind::*;
-        let raft = matches!(kind, RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat);
+        let raft = matches!(kind, LogWitness | RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat);
         let proves = matches!(kind, LogFollow | LogProve);
         raft || proves
             || matches!(kind, LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover)

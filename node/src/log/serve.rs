@@ -56,6 +56,11 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             let answer = change::change(&log.changes(), &call.request, call.deadline).await?;
             call.reply(&answer).await
         }
+        Kind::LogWitness => {
+            let mut call: Handle<message::LogWitness> = call.open()?;
+            let reply = log.network.witness().answer(&log.group, call.peer.identity.name(), &call.request);
+            call.reply(&reply).await
+        }
         Kind::RaftPipe => log.receive().replicate(call.open()?).await,
         Kind::RaftHeartbeat => log.receive().heartbeat(call.open()?).await,
         Kind::RaftVote => log.receive().vote(call.open()?).await,

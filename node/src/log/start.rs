@@ -19,7 +19,8 @@ use crate::log::consensus::succession::{self, Succession};
 use crate::log::consensus::transfer::Transfers;
 use crate::log::consensus::{connections, election, heartbeat, hung_disk, round_trips, step_down};
 use crate::log::membership::removed::{self, Removed};
-use crate::log::membership::{change, rejoin};
+use crate::log::membership::{change, witness};
+use crate::log::recovery::rebuild::rebuild;
 use crate::log::recovery::startup::{self, Outcome};
 use crate::log::recovery::superseded::{self, Superseded};
 use crate::log::storage::error::StoreError;
@@ -75,8 +76,7 @@ pub(super) async fn start(
     }
     let started = env.now();
     carry_out_pending(&env, &disk, &options).await?;
-    let files = disk.clone();
-    let rejoin_marker = env.blocking(move || rejoin_marker::read(&*files)).await?;
+    let rejoins = complete_rebuild(&env, &disk).await?;
     let store = LogStore::open(&env, disk.clone(), options.store.clone()).await?;
     let identity = Arc::new(Identity::open(&env, disk.clone(), &store).await?);
     let bootstrap = Arc::new(Bootstrap::new());
@@ -84,6 +84,7 @@ pub(super) async fn start(
     let truncated = machine.truncated();
     let network =
         Network::new(env.clone(), options.cluster.clone(), options.node.clone(), peers, directory, store.clone());
+    network.witness().load(disk.clone()).await;
     let round_trips = match options.timer_settings.is_complete() {
         true => BTreeMap::new(),
         false => round_trips::measure(&env, &network, &options.others()).await,
@@ -137,7 +138,7 @@ pub(super) async fn start(
         restart: watch::Sender::new(None),
         group,
     };
-    start_tasks(&log, first_entry, truncated, matches!(rejoin_marker, Some(RejoinMarker::Rejoin(_))));
+    start_tasks(&log, first_entry, truncated, rejoins);
     Ok(log)
 }
 
@@ -176,9 +177,22 @@ fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, r
     if log.group.options.read_lease {
         tasks.serve("log.lease", lease::run(log.lease.clone())).detach();
     }
-    if rejoins {
-        tasks.serve("log.rejoin", rejoin::run(group(), network(), disk.clone())).detach();
+    tasks.serve("log.rejoin", log.rejoin().run(rejoins)).detach();
+    tasks.serve("log.witness.report", witness::report(group(), network())).detach();
+    tasks.serve("log.witness.keep", witness::keep(group(), network(), disk.clone())).detach();
+}
+
+/// Archives the log if its rebuild has begun. Returns whether the node has to rejoin after a rebuild.
+async fn complete_rebuild(env: &Env, disk: &Arc<dyn Disk>) -> Result<bool, StoreError> {
+    let files = disk.clone();
+    let marker = env.blocking(move || rejoin_marker::read(&*files)).await?;
+    if let Some(RejoinMarker::RemovingOldLog(_)) = marker {
+        let files = disk.clone();
+        let archived = env.blocking(move || rebuild(&*files, false)).await?.archived;
+        disk.settled().await?;
+        tracing::warn!("the old log is archived, and this node rejoins with an empty one: {}", archived.join(", "));
     }
+    Ok(marker.is_some())
 }
 
 /// Carries out the order that a recovery has left for this start.

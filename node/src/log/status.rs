@@ -9,6 +9,7 @@ use crate::log::consensus::hung_disk;
 use crate::log::consensus::network::Network;
 use crate::log::consensus::round_trips::{self, TimerWarnings};
 use crate::log::consensus::timers::TimerWarning;
+use crate::log::membership::witness::Loss;
 use beam_wire::ids::Name;
 use beam_wire::message::log::LogStatusReply;
 use std::fmt;
@@ -29,6 +30,7 @@ pub(super) struct Status {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Warning {
     NotInitialized(Blocker),
+    OlderDisk(Loss),
     Removed { me: Name },
     Timer(TimerWarning),
     Disk(String),
@@ -38,6 +40,7 @@ impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotInitialized(blocker) => write!(f, "not initialized: {blocker}"),
+            Self::OlderDisk(loss) => loss.fmt(f),
             Self::Removed { me } => {
                 write!(f, "no longer a member: run beam log add {me}, or stop the node and remove it from DNS")
             }
@@ -71,9 +74,10 @@ impl Status {
 
     fn warnings(&self) -> Vec<Warning> {
         let blocker = self.readiness.bootstrap.blocker().map(Warning::NotInitialized);
+        let older_disk = self.network.witness().loss().map(Warning::OlderDisk);
         let removed = self.readiness.removed.is_so().then(|| Warning::Removed { me: self.group.options.node.clone() });
         let timers = self.timer_warnings.get().into_iter().map(Warning::Timer);
         let disk = self.outage.failure().or_else(|| hung_disk::warning(&self.readiness.store)).map(Warning::Disk);
-        disk.into_iter().chain(blocker).chain(removed).chain(timers).collect()
+        disk.into_iter().chain(blocker).chain(older_disk).chain(removed).chain(timers).collect()
     }
 }

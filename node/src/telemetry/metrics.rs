@@ -25,6 +25,20 @@ pub fn of_cluster(to: &mut Exposition, health: Option<&Health>) {
         &[],
         quarantined.count(),
     );
+    to.add("cluster_sound_voters", "Voters that are members and keep up with the log.", &[], health.sound_voters);
+    for datacenter in &health.datacenters {
+        let labels = [("datacenter", datacenter.as_str())];
+        let (is_down, may_be_lost) = (health.is_down(datacenter), health.survives_loss_of(datacenter));
+        to.add("cluster_datacenter_down", "Whether no node of the datacenter responds.", &labels, u8::from(is_down));
+        let help = "Whether writes and queries would go on without the datacenter.";
+        to.add("cluster_datacenter_may_be_lost", help, &labels, u8::from(may_be_lost));
+    }
+    let stopped = health.findings.iter().map(|finding| match &finding.cause {
+        Cause::ViewsStopped { nodes, .. } => nodes.len(),
+        _ => 0,
+    });
+    let help = "View nodes that apply no entries because of an entry, their disk, or data of another log.";
+    to.add("cluster_stopped_views", help, &[], stopped.sum::<usize>());
     for (datacenter, ranges) in &health.replicas {
         let fewest = ranges.iter().map(|range| range.serving.len()).min().unwrap_or(0);
         to.add(

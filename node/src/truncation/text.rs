@@ -2,7 +2,7 @@
 
 use super::{Retention, TruncateOptions, Truncation};
 use crate::coverage::text::{list, range_of};
-use beam_wire::LogIndex;
+use beam_wire::{LogIndex, Range};
 use indicatif::HumanBytes;
 use std::fmt;
 
@@ -42,6 +42,10 @@ impl Truncation {
 impl fmt::Display for Retention {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            // No view is left that would show how the datacenter is partitioned.
+            Retention::MissingReplica { datacenter, range, only: None, .. } if *range == Range::ALL => {
+                write!(f, "{datacenter} has 0 of 2 replicas of any partition")
+            }
             Retention::MissingReplica { datacenter, space, range, only } => {
                 let range = range_of(&[*space], range);
                 match only {

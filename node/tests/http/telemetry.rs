@@ -28,7 +28,18 @@ fn metrics_follow_the_loss_of_a_datacenter() {
     beam.update("INSERT DATA { <urn:a> <urn:p> 3 }").expect(204);
     assert_eq!(beam.query("SELECT ?o { ?s ?p ?o }").rows(), "0 1 2 3");
     eventually("its nodes are down", || beam.metric(&["beam_node_up"]) == 8.0);
-    assert!(beam.metric(&["beam_cluster_findings"]) > 0.0);
+    let is_one_finding = || {
+        let findings = |severity: &str| beam.metric(&["beam_cluster_findings", severity]);
+        (findings("degraded"), findings("unavailable")) == (1.0, 0.0)
+    };
+    eventually("the datacenter is one finding", is_one_finding);
+    assert_eq!(beam.metric(&["beam_cluster_datacenter_down", "\"va\""]), 1.0);
+    assert_eq!(beam.metric(&["beam_cluster_datacenter_may_be_lost", "\"or\""]), 0.0);
+    let status = home.command("status --output json").output().unwrap();
+    let document: serde_json::Value = serde_json::from_slice(&status.stdout).unwrap();
+    assert_eq!((status.status.code(), document["health"].as_str()), (Some(3), Some("degraded")), "{document}");
+    assert_eq!(document["findings"][0]["cause"]["kind"], "datacenter_down");
+    assert_eq!(document["weaknesses"][0]["lost"], true, "the key of the first release");
     for path in ["or/stop", "ie/stop"] {
         control(path).expect(204);
     }

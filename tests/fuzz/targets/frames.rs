@@ -80,6 +80,8 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ApiQueryScoped => call::<scope::ApiQueryScoped>,
         Kind::ApiUpdateScoped => call::<scope::ApiUpdateScoped>,
         Kind::ApiGraph => call::<api::ApiGraph>,
+        Kind::LogWitness => call::<log::LogWitness>,
+        Kind::ApiHealth => call::<beam_wire::message::health::ApiHealth>,
         Kind::ApiMetrics => call::<metrics::ApiMetrics>,
         Kind::ApiExplain => call::<query::ApiExplain>,
         Kind::ApiQueries => call::<query::ApiQueries>,

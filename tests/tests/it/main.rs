@@ -10,6 +10,7 @@ mod export;
 mod exposure;
 mod fallback;
 mod follow;
+mod health;
 mod history;
 mod log;
 mod log_outage;

@@ -16,6 +16,7 @@ async fn findings(cluster: &SimCluster, client: &Client) -> Result<Vec<Finding>>
     Ok(diagnose(&Reports {
         status: &status,
         load: None,
+        checks: None,
         log: &[],
         expiring: &[],
         quarantined: &[],

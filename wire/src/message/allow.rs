@@ -19,6 +19,9 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         LogChange => (&[Log], Some(ClientRole::Admin)),
         // Irreversible, so only for operators.
         LogRecover => (&[], Some(ClientRole::Admin)),
+        // A false report would make a voter abstain.
+        LogWitness => (&[Log], None),
+        ApiHealth => (&[], Some(ClientRole::Reader)),
         // Only log nodes vote and replicate, not even operators.
         RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat => (&[Log], None),
         // Views look for replicas to copy from.
@@ -83,6 +86,8 @@ mod tests {
         LogRecover     - - -  - - a
         LogFollow      - V A  - - a
         LogProve       L V A  - - a
+        LogWitness     L - -  - - -
+        ApiHealth      - - -  r w a
         RaftPipe       L - -  - - -
         RaftVote       L - -  - - -
         RaftSnapshot   L - -  - - -

@@ -8,11 +8,13 @@ mod change;
 mod place;
 mod recover;
 mod status;
+mod witness;
 
 pub use change::*;
 pub use place::*;
 pub use recover::*;
 pub use status::*;
+pub use witness::*;
 
 use super::{Call, Kind};
 use crate::ids::{Epoch, LogIndex, Origin, Version};

@@ -7,6 +7,7 @@
 pub mod allow;
 pub mod api;
 pub mod contain;
+pub mod health;
 pub mod hello;
 pub mod log;
 pub mod metrics;
@@ -34,6 +35,8 @@ pub enum Kind {
     LogRecover = 23,
     LogFollow = 24,
     LogProve = 25,
+    LogWitness = 28,
+    ApiHealth = 29,
     RaftPipe = 32,
     RaftVote = 33,
     RaftSnapshot = 34,
@@ -94,7 +97,7 @@ pub enum Kind {
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 67] = [
+    pub const ALL: [Kind; 69] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -106,6 +109,8 @@ impl Kind {
         Kind::LogRecover,
         Kind::LogFollow,
         Kind::LogProve,
+        Kind::LogWitness,
+        Kind::ApiHealth,
         Kind::RaftPipe,
         Kind::RaftVote,
         Kind::RaftSnapshot,

@@ -5,6 +5,7 @@ use super::{Samples, type_name};
 use beam_wire::command::Verdict;
 use beam_wire::message::api::*;
 use beam_wire::message::contain::*;
+use beam_wire::message::health::*;
 use beam_wire::message::hello::*;
 use beam_wire::message::log::*;
 use beam_wire::message::metrics::*;
@@ -65,6 +66,29 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", NodeMetrics);
             samples.add("one", reply);
             names::<NodeMetrics>(kind)
+        }
+        Kind::LogWitness => {
+            let promised = Promised { vote: Some((4, 300)), committed: Some(LogIndex(70_000)) };
+            samples.add("one", promised);
+            samples.add("one", LogWitness { raft_id: 300, promised });
+            samples.add("one", LogWitnessReply { promised, matched: Some(LogIndex(70_001)) });
+            samples.add("none", LogWitnessReply::default());
+            names::<LogWitness>(kind)
+        }
+        Kind::ApiHealth => {
+            let reply = ApiHealthReply {
+                log: vec![log_status()],
+                api: vec![NodeStatus { node: name("api-va"), datacenter: name("va"), status: Ok(()) }],
+                members: vec![(name("log-or"), Pace::Behind { entries: 300 })],
+                views: vec![(name("a"), Pace::Ahead)],
+                problems: vec![(name("b"), ViewProblem::DiskFull)],
+            };
+            samples.add("one", ApiHealth);
+            samples.add("one", reply);
+            samples.add("behind", Pace::Behind { entries: 300 });
+            samples.add("stalled", Pace::Stalled { entries: 1 });
+            samples.add("ahead", Pace::Ahead);
+            names::<ApiHealth>(kind)
         }
         Kind::ApiMetrics => {
             let node = NodeStatus { node: name("log-va"), datacenter: name("va"), status: Err("no answer".into()) };

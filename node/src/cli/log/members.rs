@@ -53,7 +53,7 @@ impl<'a> Report<'a> {
     fn of(answers: &'a [Answer]) -> Option<Self> {
         let knowing = answers.iter().filter_map(|(_, answer)| answer.as_ref().ok());
         let leads = |s: &LogStatusReply| s.info.leader.as_ref() == Some(&s.info.node);
-        let source = knowing.max_by_key(|s| (leads(s), s.info.term, s.info.committed))?;
+        let source = knowing.max_by_key(|s| (s.info.epoch, leads(s), s.info.term, s.info.committed))?;
         Some(Self { source })
     }
 
@@ -97,6 +97,11 @@ impl<'a> Report<'a> {
             let raft_ids: Vec<u64> = raft_ids.collect();
             match answer {
                 Err(error) => warnings.push(silent(node, &error.message)),
+                Ok(status) if status.info.epoch.is_some_and(|epoch| Some(epoch) < info.epoch) => {
+                    warnings.push(format!(
+                        "{node} is superseded, since the log was recovered without it: beam log recover"
+                    ));
+                }
                 // A node that waits to become a member reports that itself.
                 Ok(status) if !status.warnings.is_empty() => {
                     warnings.extend(status.warnings.iter().map(|warning| format!("{node}: {warning}")));

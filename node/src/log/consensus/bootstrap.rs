@@ -81,7 +81,8 @@ impl fmt::Display for Blocker {
             }
             Self::DiskLost { me, members } => write!(
                 f,
-                "the disk of {me} is empty, but {} have the log, with {me} under another Raft id: run beam log replace {me}",
+                "the disk of {me} is empty, but {} have the log, with {me} under another Raft id: it is replaced \
+                 automatically while they have a quorum, or by beam log replace {me}",
                 names(members)
             ),
             Self::NotAMember { me, members } => {

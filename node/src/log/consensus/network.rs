@@ -12,6 +12,7 @@ use super::envelope::{Misdirected, Receiver, check};
 use super::search::Search;
 use super::succession::Missed;
 use super::votes::Accepted;
+use crate::log::membership::witness::{self, Witness};
 use crate::log::storage::store::LogStore;
 use crate::log::types::{LogId, LogNode, LogTypes, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Vote};
 use beam_wire::codec;
@@ -102,6 +103,7 @@ struct Shared {
     peers: Peers,
     directory: Directory,
     store: LogStore,
+    witness: Witness,
     /// Why each sender was refused last.
     refused: Mutex<BTreeMap<Name, Misdirected>>,
     /// Whether this node stands for election as the successor of a silent leader, and not because that hands over.
@@ -118,8 +120,20 @@ impl Network {
     pub fn new(env: Env, cluster: Name, me: Name, peers: Peers, directory: Directory, store: LogStore) -> Self {
         let (refused, asked, voters, accepted) = Default::default();
         let succeeds = AtomicBool::new(false);
-        let shared = Shared { env, cluster, me, peers, directory, store, refused, succeeds, asked, voters, accepted };
+        let witness = Witness::new(env.clone(), store.clone());
+        let shared =
+            Shared { env, cluster, me, peers, directory, store, witness, refused, succeeds, asked, voters, accepted };
         Self { shared: Arc::new(shared) }
+    }
+
+    /// What decides whether this node may exchange Raft messages at all.
+    pub(in crate::log) fn witness(&self) -> &Witness {
+        &self.shared.witness
+    }
+
+    /// Whether DNS, or else the topology, names a node.
+    pub fn has_address(&self, node: &Name) -> bool {
+        self.shared.directory.find(node).is_some()
     }
 
     /// A connection to a log node by name.
@@ -327,6 +341,7 @@ impl Client {
     }
 
     async fn ask_vote(&self, body: VoteBody, within: Duration) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
+        witness::before_asking(&self.network, &self.node).await.map_err(unreachable)?;
         let body = RaftBytes(codec::encode(&body).into());
         self.ask(within, |envelope| RaftVote { envelope, body }).await.map_err(unreachable)
     }

@@ -9,6 +9,7 @@ use super::network::{HeartbeatBody, Network, SnapshotBody, VoteBody};
 use super::read_index::position;
 use super::succession::Succession;
 use super::transfer::Transfers;
+use crate::log::membership::witness;
 use crate::log::storage::read_budget::{entry_bytes, is_data};
 use crate::log::storage::store::LogStore;
 use crate::log::types::{LogTypes, Vote};
@@ -50,6 +51,7 @@ impl Receive {
             self.network.log_refused(from, &e);
             return Err(e.into());
         }
+        witness::before_accepting(&self.network, &envelope.from).await?;
         if let (Some(epoch), None) = (envelope.epoch, self.store.epoch()) {
             self.store.set_epoch(epoch).await.map_err(|e| CallError::elsewhere(Code::Storage, e.to_string()))?;
         }

@@ -4,7 +4,7 @@
 //! with a new plan before each. openraft checks once more, when it writes a step, that the members are still those of the
 //! plan: otherwise nothing happens.
 
-use super::members::{self, Candidate, FormerVoters, Health, Known, Precondition, Step};
+use super::members::{self, Candidate, FormerVoters, Health, Known, Precondition, Step, Unanswered};
 use crate::log::consensus::group::Group;
 use crate::log::consensus::network::QUICK;
 use crate::log::consensus::transfer::Transfers;
@@ -172,15 +172,18 @@ impl Changes {
     /// Whether a member responds under its Raft id, and whether its disk is full.
     async fn ask_member(&self, raft_id: u64, node: &Name) -> (bool, bool) {
         match self.forwarder.network.ask(node, &LogStatus, ANSWER_WITHIN).await {
-            Ok(status) => (status.info.raft_id == raft_id, status.full),
+            Ok(status) => (status.info.raft_id == raft_id && !status.has_older_disk(), status.full),
             // An older version of Beam, which runs.
             Err(e) => (e.code == Code::UnknownKind, false),
         }
     }
 
     /// What a node reports that may become a member.
-    async fn ask_candidate(&self, node: &Name) -> Result<Candidate, String> {
+    async fn ask_candidate(&self, node: &Name) -> Result<Candidate, Unanswered> {
         let Forwarder { group, network, readiness } = &self.forwarder;
+        if *node != group.options.node && !network.has_address(node) {
+            return Err(Unanswered::NoAddress);
+        }
         let deadline = group.env.now() + ANSWER_WITHIN;
         let asking = async {
             if *node == group.options.node {
@@ -195,8 +198,8 @@ impl Changes {
             Ok(Candidate { raft_id: info.raft_id, datacenter, epoch: info.epoch })
         };
         match group.env.timeout_at(deadline, asking).await {
-            Ok(answer) => answer.map_err(|e: CallError| e.to_string()),
-            Err(_) => Err(format!("no answer within {ANSWER_WITHIN:?}")),
+            Ok(answer) => answer.map_err(|e: CallError| Unanswered::Failed(e.to_string())),
+            Err(_) => Err(Unanswered::Failed(format!("no answer within {ANSWER_WITHIN:?}"))),
         }
     }
 }

@@ -50,7 +50,15 @@ pub struct Known {
     pub drained: BTreeSet<Name>,
     pub preferred: Option<Name>,
     /// The node that is to be added or replaced, or why it does not respond.
-    pub candidate: Option<Result<Candidate, String>>,
+    pub candidate: Option<Result<Candidate, Unanswered>>,
+}
+
+/// Why the leader knows nothing of the node that a change adds or replaces.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Unanswered {
+    /// Neither DNS nor the leader's topology names it.
+    NoAddress,
+    Failed(String),
 }
 
 /// The next step. After each, the leader plans again.
@@ -387,7 +395,9 @@ impl<'a> Draft<'a> {
     fn candidate(&self, node: &Name) -> Result<&'a Candidate, Impossible> {
         let unreachable = |why: &str| Impossible::CandidateUnreachable { node: node.clone(), why: why.into() };
         let candidate = match &self.known.candidate {
-            Some(candidate) => candidate.as_ref().map_err(|why| unreachable(why))?,
+            Some(Ok(candidate)) => candidate,
+            Some(Err(Unanswered::NoAddress)) => return Err(Impossible::NoAddress { node: node.clone() }),
+            Some(Err(Unanswered::Failed(why))) => return Err(unreachable(why)),
             None => return Err(unreachable("it was not asked")),
         };
         let ours = self.known.epoch;

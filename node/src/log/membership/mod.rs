@@ -6,3 +6,4 @@ pub(in crate::log) mod plan;
 pub(in crate::log) mod rejoin;
 pub(in crate::log) mod removed;
 pub(in crate::log) mod text;
+pub(in crate::log) mod witness;

@@ -157,6 +157,10 @@ pub enum Impossible {
         node: Name,
         why: String,
     },
+    /// The leader has no address of it.
+    NoAddress {
+        node: Name,
+    },
     /// Its log belongs to another epoch.
     OtherEpoch {
         node: Name,

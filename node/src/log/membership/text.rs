@@ -144,9 +144,14 @@ impl Display for Impossible {
             Self::CandidateUnreachable { node, why } => {
                 write!(f, "{node} is not responding: start it, with an empty disk ({why})")
             }
+            Self::NoAddress { node } => write!(
+                f,
+                "the leader has no address of {node}: add the node to DNS; without DNS, restart the other nodes one at a time \
+                 with a topology.toml that has it"
+            ),
             Self::OtherEpoch { node, theirs, ours } => write!(
                 f,
-                "{node} has a log of epoch {theirs}, but this log is in epoch {ours}: empty its data directory and restart it"
+                "{node} has a log of epoch {theirs}, but this log is in epoch {ours}: to archive it, run beam log recover"
             ),
             Self::OtherDatacenter { node, certified, requested } => {
                 write!(f, "{node} is in {certified} according to its certificate, not in {requested}")

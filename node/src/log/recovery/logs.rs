@@ -86,7 +86,8 @@ impl<'a> Logs<'a> {
                 return Some(NoRecovery::HasLeader { leader: node.name.clone(), ms_ago });
             }
         }
-        let ids: BTreeSet<u64> = self.current().map(|node| node.info().raft_id).collect();
+        let voting = self.current().filter(|node| !node.state.reply.status.has_older_disk());
+        let ids: BTreeSet<u64> = voting.map(|node| node.info().raft_id).collect();
         let responding = |voters: &Vec<u64>| voters.iter().filter(|id| ids.contains(id)).count();
         // While the membership changes there are two sets of voters, and each needs its majority.
         let sets = &newest.state.reply.voters;

@@ -21,8 +21,8 @@ pub struct Rebuilt {
     pub bytes: u64,
 }
 
-/// Archives or deletes the log's files, and leaves the marker that the node has to rejoin. After a crash no log starts
-/// in the directory until this is run again.
+/// Archives or deletes the log's files, and leaves the marker that the node has to rejoin. After a crash no log opens
+/// in the directory until this is run again, which the start of the node does.
 pub fn rebuild(disk: &dyn Disk, delete: bool) -> Result<Rebuilt, StoreError> {
     let files: Vec<String> = disk.list()?.into_iter().filter(|name| is_log_file(name)).collect();
     let former = match rejoin_marker::read(disk) {

@@ -28,3 +28,4 @@ pub mod rejoin_marker;
 pub(in crate::log) mod reserve_file;
 pub mod store;
 pub mod verify;
+pub(in crate::log) mod witness_file;

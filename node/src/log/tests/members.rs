@@ -5,7 +5,7 @@
 //! is the node `va9` under the Raft id 1. The leader is the first, and its log ends at entry 9999. Settings of the
 //! other commands apply until the next `cluster`. Run with `UPDATE_GOLDENFILES=1` to write the current plans.
 
-use crate::log::membership::members::{Candidate, Decision, Health, Known, Step, decide, finish};
+use crate::log::membership::members::{Candidate, Decision, Health, Known, Step, Unanswered, decide, finish};
 use crate::log::types::{LogNode, Membership};
 use beam_wire::ids::{Epoch, LogIndex, Name};
 use beam_wire::message::log::{Change, Member, MemberName, Plan};
@@ -141,7 +141,7 @@ impl goldenscript::Runner for Story {
                 return Ok(String::new());
             }
             Command::Silent(why) => {
-                known.candidate = Some(Err(why.clone()));
+                known.candidate = Some(Err(Unanswered::Failed(why.clone())));
                 return Ok(String::new());
             }
             Command::Finish => {

@@ -184,13 +184,13 @@ fn a_node_with_an_empty_disk_does_not_vote() {
         let old_id = cluster.info("log-or").unwrap().raft_id;
         cluster.kill("log-or", Loss::Nothing);
         cluster.wipe("log-or");
+        // Two of three nodes are a quorum. Without one of them, the empty node does not complete it.
+        client.append(vec!["two".into()], cluster.deadline_in(20)).await.unwrap();
+        cluster.kill("log-ie", Loss::Unsynced);
         cluster.start("log-or").await;
         let info = cluster.info("log-or").unwrap();
         assert_ne!(info.raft_id, old_id);
         assert_eq!((info.members.len(), info.last), (0, None));
-        // Two of three nodes are a quorum. Without one of them, the empty node does not complete it.
-        client.append(vec!["two".into()], cluster.deadline_in(20)).await.unwrap();
-        cluster.kill("log-ie", Loss::Unsynced);
         let refused = client.append(vec!["one".into()], cluster.deadline_in(15)).await.unwrap_err();
         assert!([Code::NoQuorum, Code::Unavailable].contains(&refused.code), "{refused:?}");
         assert_eq!(cluster.info("log-or").unwrap().last, None);

@@ -216,7 +216,7 @@ fn a_node_that_lost_its_disk_is_replaced_under_load() {
             assert!(refused.starts_with("log-or is not responding: start it, with an empty disk"), "{refused}");
             cluster.wipe("log-or");
             cluster.start("log-or").await;
-            load.progress(&cluster).await;
+            // The operator is quicker than the node itself.
             let says = |c: &Cluster| c.blocker("log-or").filter(|what| what.contains("beam log replace log-or"));
             cluster.wait(says).await;
             apply_change(&cluster, &operator, &replace("log-or")).await;

@@ -13,6 +13,7 @@ mod local_node;
 mod members;
 mod readers;
 mod recovery;
+mod rejoin;
 mod round_trips;
 mod transfer;
 

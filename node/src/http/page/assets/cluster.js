@@ -24,7 +24,9 @@ export function describeCluster(status, activity, isStatusStale) {
   const [leader] = (status?.log ?? [])
     .filter(({ node, leader }) => node === leader && !down.some((other) => other.node === node))
     .sort((a, b) => b.epoch - a.epoch || b.term - a.term);
-  const findings = [...(status?.findings ?? []), ...apiFindings(nodes)];
+  const reported = (status?.findings ?? []).map((finding) => withButton(finding, activity?.stopped ?? []));
+  const isNews = ({ severity, cause }) => severity === "unavailable" || !reported.some(isAbout(cause.node));
+  const findings = [...reported, ...apiFindings(nodes).filter(isNews)];
 
   const datacenters = (activity?.datacenters ?? []).map((name) => {
     const own = nodes.filter(({ datacenter }) => datacenter === name);
@@ -37,7 +39,6 @@ export function describeCluster(status, activity, isStatusStale) {
 
   let health = status?.health ?? "connecting";
   if (health === "healthy" && down.length > 0) health = "degraded";
-  if (health === "unavailable" && !findings.some(failsRequests)) health = "degraded";
   if (isStatusStale) health = "stale";
   if (nodes.length > 0 && apiFindings(nodes)[0]?.severity === "unavailable") health = "unavailable";
   const figures = {
@@ -49,12 +50,18 @@ export function describeCluster(status, activity, isStatusStale) {
   return { health, figures, datacenters, findings };
 }
 
-/** The banner speaks for the whole cluster, which still serves a partition that only one datacenter has lost. */
-function failsRequests({ severity, cause }) {
-  return severity === "unavailable" && !(cause.kind === "missing_replica" && cause.elsewhere.length > 0);
+/** A datacenter that was taken away on this page is brought back here, not by commands. */
+function withButton(finding, stopped) {
+  const { kind, datacenter } = finding.cause;
+  if (kind !== "datacenter_down" || !stopped.includes(datacenter)) return finding;
+  return { ...finding, remedy: { message: "Press its button “Bring back”.", commands: [] } };
 }
 
-/** The status comes from one api node, and says nothing of the others. */
+function isAbout(node) {
+  return ({ cause }) => cause.node === node || cause.nodes?.includes(node);
+}
+
+/** The status needs an api node, and those of earlier releases say nothing of the others. */
 function apiFindings(nodes) {
   const apis = nodes.filter(({ roles }) => roles.includes("api"));
   const down = apis.filter(({ up }) => !up);
@@ -76,7 +83,7 @@ function nodeRow({ node: name, up, reads, writes }, role, status, leader) {
   const report = status?.[role === "log" ? "log" : "views"].find(({ node }) => node === name);
   if (!report) return { name, role, state: "healthy", progress: "–" };
   if (report.error) return { name, role, state: "degraded", progress: "no status", note: report.error };
-  const finding = status.findings.find(({ cause }) => cause.node === name);
+  const finding = status.findings.find(isAbout(name));
   const row = { name, state: finding ? "degraded" : "healthy", note: finding?.message };
   if (role === "log") {
     return { ...row, role: report === leader ? "leader" : "follower", progress: `at ${number(report.last ?? 0)}` };

@@ -23,7 +23,7 @@ function findingView({ severity, message, remedy }) {
 /** The commands follow the line that ends in them, which then need not spell them out. */
 function remedyView({ message, commands }) {
   const advice = (text) => (text.trim() ? html("p", { class: "muted" }, text.trim()) : null);
-  const [before, ...after] = `${message}\n`.split(`: ${commands.join(", or ")}\n`);
+  const [before, ...after] = `${message}\n`.split(`: ${commands.join("; ")}\n`);
   return [advice(before), commands.map(commandView), after.map(advice)];
 }
 

@@ -1,0 +1,304 @@
+//! Findings about the log, and the voters that a quorum can count on.
+//!
+//! What a log node says of its own membership may be long out of date. So each is judged by the members that the leader knows: it is a
+//! voter only if the leader lists its Raft id, in its epoch.
+
+use super::diagnose::Reports;
+use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
+use beam_wire::message::api::{ApiStatusReply, NodeStatus};
+use beam_wire::message::health::Pace;
+use beam_wire::message::log::{LogInfoReply, LogStatusReply, Member, OLDER_DISK};
+use beam_wire::{LogIndex, Name};
+use std::collections::BTreeSet;
+
+/// What is known of the log nodes.
+pub(super) struct Log<'a> {
+    status: &'a ApiStatusReply,
+    details: &'a [LogStatusReply],
+    paces: &'a [(Name, Pace)],
+    /// The leader, else the node that knows most; none if no log node responds.
+    authority: Option<&'a LogInfoReply>,
+}
+
+/// What a log node is to the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// It does not respond.
+    Silent,
+    /// Its log is of another epoch.
+    Superseded,
+    /// It is listed as a voter, but its disk is empty, or an older copy.
+    LostDisk,
+    /// It votes.
+    Voter,
+    /// It receives entries, and does not vote.
+    Learner,
+    /// It is not listed.
+    Outsider,
+}
+
+/// What a log node is to the leader.
+pub fn standing(reports: &Reports<'_>, node: &Name) -> Standing {
+    Log::of(reports).standing(node)
+}
+
+/// Log nodes report their problems as sentences.
+pub(super) fn is_disk_fault(text: &str) -> bool {
+    let is_about_data = text.starts_with("not initialized") || text.starts_with(OLDER_DISK);
+    text.contains(" disk ") && !is_about_data
+}
+
+fn leads(info: &LogInfoReply) -> bool {
+    info.leader.as_ref() == Some(&info.node)
+}
+
+impl<'a> Log<'a> {
+    pub fn of(reports: &Reports<'a>) -> Self {
+        let infos = reports.status.log.iter().filter_map(|node| node.status.as_ref().ok());
+        Self {
+            status: reports.status,
+            details: reports.checks.map_or(reports.log, |checks| &checks.log),
+            paces: reports.checks.map_or(&[], |checks| &checks.members),
+            authority: infos.max_by_key(|info| (info.epoch, leads(info), info.term, info.committed)),
+        }
+    }
+
+    fn members(&self) -> &'a [Member] {
+        self.authority.map_or(&[], |info| &info.members)
+    }
+
+    /// One for each node: while a voter is replaced, both of its Raft ids vote.
+    fn voting(&self) -> Vec<&'a Member> {
+        let mut voters: Vec<&Member> = self.members().iter().filter(|member| member.voter).collect();
+        voters.sort_by(|a, b| a.node.cmp(&b.node));
+        voters.dedup_by(|a, b| a.node == b.node);
+        voters
+    }
+
+    fn is_listed_as_voter(&self, node: &Name) -> bool {
+        self.members().iter().any(|member| member.voter && member.node == *node)
+    }
+
+    fn details(&self, node: &Name) -> Option<&'a LogStatusReply> {
+        self.details.iter().find(|details| details.info.node == *node)
+    }
+
+    fn pace(&self, node: &Name) -> Option<Pace> {
+        self.paces.iter().find(|(other, _)| other == node).map(|(_, pace)| *pace)
+    }
+
+    /// What a node says if its disk hangs or has failed: in a warning, or as the reason for which it refuses calls.
+    fn disk_fault(&self, node: &Name) -> Option<&'a String> {
+        let warnings = self.details(node).into_iter().flat_map(|details| &details.warnings);
+        let refusals = self.status.log.iter().filter(|known| known.node == *node);
+        let mut texts = warnings.chain(refusals.filter_map(|known| known.status.as_ref().err()));
+        texts.find(|text| is_disk_fault(text))
+    }
+
+    /// Api nodes name a leader only if a majority has confirmed it.
+    fn has_leader(&self) -> bool {
+        self.status.log.iter().any(|node| node.status.as_ref().is_ok_and(|info| info.leader.is_some()))
+    }
+
+    fn standing(&self, node: &Name) -> Standing {
+        let reported = self.status.log.iter().find(|known| known.node == *node);
+        let Some(Ok(info)) = reported.map(|known| &known.status) else { return Standing::Silent };
+        if info.epoch.is_some() && info.epoch != self.authority.and_then(|authority| authority.epoch) {
+            return Standing::Superseded;
+        }
+        let has_older_disk = self.details(node).is_some_and(LogStatusReply::has_older_disk);
+        match self.members().iter().find(|member| member.raft_id == info.raft_id) {
+            Some(member) if member.voter && !has_older_disk => Standing::Voter,
+            _ if self.is_listed_as_voter(node) => Standing::LostDisk,
+            Some(_) => Standing::Learner,
+            None => Standing::Outsider,
+        }
+    }
+
+    /// None if no log node responds, or the log is not initialized.
+    fn quorum(&self) -> Option<Quorum> {
+        let voters = self.voting();
+        let responding = voters.iter().filter(|voter| self.standing(&voter.node) == Standing::Voter).count();
+        (!voters.is_empty()).then_some(Quorum { voters: voters.len(), responding })
+    }
+
+    pub fn quorum_size(&self) -> usize {
+        self.voting().len() / 2 + 1
+    }
+
+    pub fn voter_names(&self) -> Vec<Name> {
+        self.voting().iter().map(|voter| voter.node.clone()).collect()
+    }
+
+    /// The datacenter of each voter.
+    pub fn voters(&self) -> Vec<&'a Name> {
+        self.voting().into_iter().map(|voter| &voter.datacenter).collect()
+    }
+
+    /// The datacenter of each voter that would acknowledge an entry now.
+    pub fn sound_voters(&self) -> Vec<&'a Name> {
+        let is_sound = |voter: &&Member| {
+            let is_in_step = self.has_leader() && self.pace(&voter.node).is_none();
+            let is_full = self.details(&voter.node).is_some_and(|details| details.full);
+            let has_good_disk = !is_full && self.disk_fault(&voter.node).is_none();
+            self.standing(&voter.node) == Standing::Voter && is_in_step && has_good_disk
+        };
+        self.voting().into_iter().filter(is_sound).map(|voter| &voter.datacenter).collect()
+    }
+
+    pub fn findings(&self) -> Vec<Finding> {
+        let mut findings: Vec<Finding> = self.no_leader().into_iter().collect();
+        findings.extend(self.status.log.iter().flat_map(|node| self.of_node(node)));
+        findings.extend(self.voters_without_address());
+        findings.extend(self.full_disks());
+        findings.extend(self.drained());
+        findings
+    }
+
+    fn no_leader(&self) -> Option<Finding> {
+        if self.has_leader() {
+            return None;
+        }
+        let quorum = self.quorum();
+        let is_silent = |node: &Name| self.standing(node) == Standing::Silent;
+        let silent: Vec<Name> = self.voter_names().into_iter().filter(is_silent).collect();
+        let to_start = match quorum {
+            Some(_) => silent.clone(),
+            None => self.status.log.iter().map(|node| node.node.clone()).filter(is_silent).collect(),
+        };
+        let (faulty, to_start): (Vec<Name>, Vec<Name>) =
+            to_start.into_iter().partition(|node| self.disk_fault(node).is_some());
+        let mut views = self.status.views.iter().filter_map(|view| view.status.as_ref().ok());
+        let had_log = quorum.is_some() || views.any(|view| view.applied > LogIndex(0));
+        let remedy = match quorum.and_then(|quorum| quorum.spare()) {
+            None if !to_start.is_empty() => Remedy::StartLogNodes { nodes: to_start, has_quorum: false },
+            None if !faulty.is_empty() => Remedy::RepairLogDisk(faulty[0].clone()),
+            None if had_log => Remedy::RecoverLog,
+            _ => Remedy::AwaitElection,
+        };
+        Some(Finding {
+            severity: Severity::Unavailable,
+            cause: Cause::NoLeader { quorum, silent },
+            remedy: Some(remedy),
+        })
+    }
+
+    fn of_node(&self, reported: &NodeStatus<LogInfoReply>) -> Vec<Finding> {
+        let node = reported.node.clone();
+        if let Some(warning) = self.disk_fault(&node) {
+            let remedy = Remedy::RepairLogDisk(node.clone());
+            return vec![Finding::degraded(Cause::LogNodeWarning { node, warning: warning.clone() }, Some(remedy))];
+        }
+        if let Err(error) = &reported.status {
+            return vec![self.unreachable(&node, &reported.datacenter, error)];
+        }
+        // Without a leader, the finding about that says what to do first.
+        let if_led = |remedy: Remedy| self.has_leader().then_some(remedy);
+        match self.standing(&node) {
+            Standing::Superseded => {
+                vec![Finding::degraded(Cause::LogNodeSuperseded { node }, if_led(Remedy::RecoverLog))]
+            }
+            Standing::LostDisk => {
+                let has_older_disk = self.details(&node).is_some_and(LogStatusReply::has_older_disk);
+                let remedy = if has_older_disk { Remedy::RebuildLog } else { Remedy::ReplaceVoter };
+                let remedy = if_led(remedy(node.clone()));
+                vec![Finding::degraded(Cause::VoterLostDisk { node, has_older_disk }, remedy)]
+            }
+            Standing::Voter => self.lagging(&node).into_iter().chain(self.warnings(&node, None)).collect(),
+            Standing::Outsider => {
+                let add = Remedy::AddMembers { add: vec![node.clone()], promote: Vec::new() };
+                self.warnings(&node, if_led(add))
+            }
+            Standing::Learner | Standing::Silent => self.warnings(&node, None),
+        }
+    }
+
+    fn unreachable(&self, node: &Name, datacenter: &Name, error: &str) -> Finding {
+        let quorum = self.quorum().filter(|_| self.is_listed_as_voter(node));
+        // Without a majority, the finding about the leader says which nodes to start.
+        let has_quorum = self.quorum().is_some_and(|quorum| quorum.spare().is_some());
+        let remedy = has_quorum.then(|| match quorum {
+            Some(_) => Remedy::StartLogNodes { nodes: vec![node.clone()], has_quorum },
+            None => Remedy::StartNodes(vec![node.clone()]),
+        });
+        let (node, datacenter, error) = (node.clone(), datacenter.clone(), error.to_owned());
+        Finding::degraded(Cause::LogNodeUnreachable { node, datacenter, error, quorum }, remedy)
+    }
+
+    fn voters_without_address(&self) -> Vec<Finding> {
+        let is_unknown = |voter: &&Member| self.status.log.iter().all(|known| known.node != voter.node);
+        let finding = |voter: &Member| Finding {
+            remedy: Some(Remedy::PublishNodes(vec![voter.node.clone()])),
+            ..self.unreachable(&voter.node, &voter.datacenter, "it is a voter, but its address is unknown")
+        };
+        self.voting().into_iter().filter(is_unknown).map(finding).collect()
+    }
+
+    fn lagging(&self, node: &Name) -> Option<Finding> {
+        let (entries, is_advancing) = match self.pace(node)? {
+            Pace::Behind { entries } => (entries, true),
+            Pace::Stalled { entries } => (entries, false),
+            Pace::Ahead => return None,
+        };
+        // The finding about its disk says why.
+        if self.details(node).is_some_and(|details| details.full) {
+            return None;
+        }
+        let remedy = if is_advancing { Remedy::AwaitNode(node.clone()) } else { Remedy::CheckVoter(node.clone()) };
+        Some(Finding::degraded(Cause::VoterLagging { node: node.clone(), entries, is_advancing }, Some(remedy)))
+    }
+
+    fn warnings(&self, node: &Name, remedy: Option<Remedy>) -> Vec<Finding> {
+        let warnings = self.details(node).into_iter().flat_map(|details| &details.warnings);
+        let cause = |warning: &String| Cause::LogNodeWarning { node: node.clone(), warning: warning.clone() };
+        warnings.map(|warning| Finding::degraded(cause(warning), remedy.clone())).collect()
+    }
+
+    fn full_disks(&self) -> Vec<Finding> {
+        let full = || self.details.iter().filter(|details| details.full);
+        let full_voters = full().filter(|details| self.standing(&details.info.node) == Standing::Voter).count();
+        let stops_writes = full_voters >= self.quorum_size();
+        let severity = if stops_writes { Severity::Unavailable } else { Severity::Degraded };
+        let finding = |details: &LogStatusReply| {
+            let node = &details.info.node;
+            let cause = Cause::LogDiskFull { node: node.clone(), free_bytes: details.free_bytes, stops_writes };
+            Finding { severity, cause, remedy: Some(Remedy::FreeDisk(node.clone())) }
+        };
+        full().map(finding).collect()
+    }
+
+    /// Only voters are asked: a node that receives no entries does not hear that a datacenter has returned.
+    fn drained(&self) -> Vec<Finding> {
+        let is_current = |details: &&LogStatusReply| {
+            self.standing(&details.info.node) == Standing::Voter && self.pace(&details.info.node).is_none()
+        };
+        let drained: BTreeSet<&Name> = self.details.iter().filter(is_current).flat_map(|d| &d.drained).collect();
+        let finding = |datacenter: &Name| {
+            let cause = Cause::DatacenterDrained { datacenter: datacenter.clone() };
+            Finding::degraded(cause, Some(Remedy::ReturnDatacenter(datacenter.clone())))
+        };
+        drained.into_iter().map(finding).collect()
+    }
+
+    /// How to get voters that survive the loss of any datacenter. None if the remedy of another finding comes first.
+    pub fn more_voters(&self) -> Option<Remedy> {
+        let others: Vec<_> = self.status.log.iter().filter(|node| !self.is_listed_as_voter(&node.node)).collect();
+        let with =
+            |standing: Standing| others.iter().copied().filter(move |node| self.standing(&node.node) == standing);
+        let ready: Vec<_> = with(Standing::Learner).chain(with(Standing::Outsider)).collect();
+        // The fewest that may do: one in each datacenter that has no voter.
+        let mut covered: BTreeSet<&Name> = self.voters().into_iter().collect();
+        let fewest: Vec<_> = ready.iter().copied().filter(|node| covered.insert(&node.datacenter)).collect();
+        let are_enough = |new: &Vec<&NodeStatus<LogInfoReply>>| {
+            let voters: Vec<&Name> = self.voters().into_iter().chain(new.iter().map(|n| &n.datacenter)).collect();
+            voters.iter().all(|lost| voters.iter().filter(|other| *other != lost).count() > voters.len() / 2)
+        };
+        let is_complete = ready.len() == others.len();
+        let Some(new) = [fewest, ready].into_iter().find(are_enough) else {
+            return is_complete.then_some(Remedy::SpreadNodes);
+        };
+        let promote: Vec<Name> = new.iter().map(|node| node.node.clone()).collect();
+        let add = promote.iter().filter(|node| self.standing(node) == Standing::Outsider).cloned().collect();
+        (self.has_leader() && !promote.is_empty()).then_some(Remedy::AddMembers { add, promote })
+    }
+}

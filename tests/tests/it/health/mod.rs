@@ -1,0 +1,86 @@
+//! Every remedy of `beam status` works: a story breaks a cluster, the operator does what the findings say, and the cluster is healthy.
+//!
+//! The list below names the finding of each story. It does not compile while a kind of cause or of remedy has no story.
+
+mod operator;
+mod site;
+mod stories;
+
+use beam_node::coverage::Remedy as Replicas;
+use beam_node::health::{Cause, Finding, Remedy};
+use beam_tests::with_large_stack;
+use beam_wire::env::sim::SimWorld;
+use beam_wire::message::view::ViewProblem;
+use site::Setup;
+
+macro_rules! stories {
+    ($($story:ident: $cause:pat => $remedy:pat,)*) => {
+        $(#[test]
+        fn $story() {
+            let is_expected = |finding: &Finding| {
+                has_a_story(finding);
+                matches!((&finding.cause, &finding.remedy), ($cause, $remedy))
+            };
+            with_large_stack(move || {
+                SimWorld::run(35, |world| async move {
+                    let mut site = Box::pin(stories::$story(Setup { world, is_expected })).await?;
+                    Box::pin(operator::repair(&mut site)).await
+                })
+            });
+        })*
+
+        #[allow(unreachable_patterns, reason = "several stories have the same cause or remedy")]
+        fn has_a_story(finding: &Finding) {
+            match &finding.cause {
+                $($cause => {})*
+            }
+            match &finding.remedy {
+                $($remedy => {})*
+            }
+        }
+    };
+}
+
+stories! {
+    a_datacenter_is_down: Cause::DatacenterDown { .. } => Some(Remedy::StartDatacenter(_)),
+    two_datacenters_have_voters: Cause::SinglePointOfFailure { .. } => Some(Remedy::SpreadNodes),
+    learners_were_never_promoted: Cause::SinglePointOfFailure { .. } => Some(Remedy::AddMembers { .. }),
+    log_nodes_return_after_a_recovery: Cause::LogNodeSuperseded { .. } => Some(Remedy::RecoverLog),
+    two_voters_are_down: Cause::NoLeader { .. } => Some(Remedy::StartLogNodes { has_quorum: false, .. }),
+    two_voters_lose_their_disks: Cause::NoLeader { .. } => Some(Remedy::RecoverLog),
+    an_older_disk_is_half_of_what_is_left: Cause::VoterLostDisk { has_older_disk: true, .. } => None,
+    the_voters_are_cut_from_one_another: Cause::NoLeader { .. } => Some(Remedy::AwaitElection),
+    a_voter_is_down: Cause::LogNodeUnreachable { .. } => Some(Remedy::StartLogNodes { has_quorum: true, .. }),
+    a_voter_loses_its_disk: Cause::VoterLostDisk { has_older_disk: false, .. } => Some(Remedy::ReplaceVoter(_)),
+    a_voter_returns_with_an_older_disk: Cause::VoterLostDisk { .. } => Some(Remedy::RebuildLog(_)),
+    a_log_disk_fails: Cause::LogNodeWarning { .. } => Some(Remedy::RepairLogDisk(_)),
+    a_voter_does_not_advance: Cause::VoterLagging { .. } => Some(Remedy::CheckVoter(_)),
+    a_log_disk_is_full: Cause::LogDiskFull { .. } => Some(Remedy::FreeDisk(_)),
+    a_log_node_was_never_added: Cause::LogNodeWarning { .. } => Some(Remedy::AddMembers { .. }),
+    a_datacenter_is_drained: Cause::DatacenterDrained { .. } => Some(Remedy::ReturnDatacenter(_)),
+    the_log_grows: Cause::LogRetention { .. } => None,
+    an_api_node_is_down: Cause::ApiNodeUnreachable { .. } => Some(Remedy::StartNodes(_)),
+    a_node_is_not_in_dns: Cause::NodesUndiscovered { .. } => Some(Remedy::PublishNodes(_)),
+    a_view_is_down: Cause::ViewUnreachable { .. } => Some(Remedy::StartNodes(_)),
+    a_view_does_not_advance: Cause::ViewStalled { .. } => Some(Remedy::CheckLogConnection(_)),
+    a_view_catches_up_slowly: Cause::ViewLagging { .. } => Some(Remedy::AwaitNode(_)),
+    a_view_cannot_apply_an_entry:
+        Cause::ViewsStopped { problem: ViewProblem::CannotApply { .. }, .. } => Some(Remedy::PassEntry { .. }),
+    a_view_disk_is_full: Cause::ViewsStopped { problem: ViewProblem::DiskFull, .. } => Some(Remedy::RepairDisks(_)),
+    a_view_disk_fails:
+        Cause::ViewsStopped { problem: ViewProblem::DiskFailed { .. }, .. } => Some(Remedy::RepairDisks(_)),
+    views_return_to_a_new_log:
+        Cause::ViewsStopped { problem: ViewProblem::OtherLog { .. }, .. } => Some(Remedy::RecoverLog),
+    a_view_returns_with_lost_entries:
+        Cause::ViewsStopped { problem: ViewProblem::Diverged { .. }, .. } => Some(Remedy::Replicas(Replicas::Wait(_))),
+    all_voters_lose_their_disks: Cause::NoLeader { quorum: None, .. } => Some(Remedy::RecoverLog),
+    a_view_is_ejected: Cause::ViewEjected { .. } => Some(Remedy::CheckLoad(_)),
+    all_views_of_a_datacenter_are_down: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Start(_))),
+    a_view_bootstraps: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Wait(_))),
+    a_datacenter_has_one_view: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Add(_))),
+    a_view_holds_too_little: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Repartition(_))),
+    all_views_lose_their_disks: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Restore)),
+    the_topology_is_outdated: Cause::TopologyOutdated { .. } => Some(Remedy::UpdateTopology { .. }),
+    a_certificate_expires: Cause::CertificatesExpire { .. } => Some(Remedy::RenewCertificates),
+    a_query_is_quarantined: Cause::QueryQuarantined(_) => Some(Remedy::AllowQuery(_)),
+}

@@ -1,0 +1,51 @@
+//! Whether the nodes of a cluster do their work, beyond answering.
+
+use super::api::NodeStatus;
+use super::log::LogStatusReply;
+use super::view::ViewProblem;
+use super::{Call, Kind};
+use crate::ids::Name;
+use serde::{Deserialize, Serialize};
+
+/// Takes the newest version of the log, and reports which nodes do not reach it within two seconds, and what nodes say is wrong
+/// with them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiHealth;
+
+/// What an api node has found. Without a leader, no node is reported as out of step.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiHealthReply {
+    /// The log nodes that respond.
+    pub log: Vec<LogStatusReply>,
+    /// All api nodes, and why some do not respond.
+    pub api: Vec<NodeStatus<()>>,
+    /// The members of the log that respond and are out of step.
+    pub members: Vec<(Name, Pace)>,
+    /// The nodes with a view that answers queries and is out of step.
+    pub views: Vec<(Name, Pace)>,
+    /// Why views apply no entries, each with its node.
+    pub problems: Vec<(Name, ViewProblem)>,
+}
+
+/// How a node is out of step with the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Pace {
+    /// It advances, and still lacks entries.
+    Behind {
+        /// How many.
+        entries: u64,
+    },
+    /// It has not advanced, or the leader has no connection to it.
+    Stalled {
+        /// How many entries it lacks.
+        entries: u64,
+    },
+    /// It has applied entries that the log does not have.
+    Ahead,
+}
+
+impl Call for ApiHealth {
+    const KIND: Kind = Kind::ApiHealth;
+    type Item = ();
+    type Reply = ApiHealthReply;
+}
