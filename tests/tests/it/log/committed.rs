@@ -69,7 +69,8 @@ fn an_entry_that_a_log_node_has_proposed_twice_is_acknowledged_with_its_first_in
         for appender in &appenders {
             appender.append("warm".into(), cluster.deadline_in(10)).await.unwrap();
         }
-        // The followers then get no word that the leader has these entries, and must wait until it reports them committed.
+        // Only log-or gets the entries, and does not learn that they are committed: the leader has not flushed them.
+        world.net().cut(cluster.machines["log-va"].address, cluster.machines["log-ie"].address);
         cluster.machines["log-va"].disk.hang_syncs(true);
         let (env, deadline) = (cluster.env.clone(), cluster.deadline_in(20));
         let appends = (0..200u64).map(async |n| {

@@ -63,7 +63,15 @@ async fn check_no_stale_read(mut cluster: Cluster, after_the_cut: impl AsyncFnOn
 #[test]
 fn a_leader_with_longer_timers_trusts_a_promise_no_longer_than_its_voter_keeps_it() {
     SimWorld::run(151, |world| async move {
-        check_no_stale_read(led_by_va(&world, [Some(1000), None, None]).await, async |_| ()).await;
+        let mut cluster = led_by_va(&world, [Some(1000), None, None]).await;
+        let beside = cluster.client("va").at(name("log-va"));
+        beside.tail(true, cluster.deadline_in(5)).await.unwrap();
+        let outlast_promises = async |cluster: &mut Cluster| {
+            // The voters have promised 175 ms at most, and the leader's own timers would say 500 ms.
+            cluster.env.sleep(ms(180)).await;
+            beside.tail(true, cluster.deadline_in(1)).await.unwrap_err();
+        };
+        check_no_stale_read(cluster, outlast_promises).await;
     });
 }
 
