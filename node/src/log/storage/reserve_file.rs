@@ -17,8 +17,8 @@ const BYTES_MIN: u64 = 4 << 20;
 const BYTES_MAX: u64 = 64 << 20;
 /// Between both sizes, the file has this part of the log's.
 const ONE_IN: u64 = 4;
-/// The first step in which space is given back. Each further one doubles what is given back.
-const STEP_BYTES: u64 = 1 << 20;
+/// The first step in which space is given back. Each further one doubles what is given back, but leaves half of the rest.
+const STEP_BYTES: u64 = 256 << 10;
 
 /// See the top of this file.
 #[derive(Debug)]
@@ -82,7 +82,8 @@ impl ReserveFile {
         if self.bytes == 0 {
             return Ok(false);
         }
-        let left = self.bytes.saturating_sub(self.missing_bytes().max(STEP_BYTES));
+        let step = self.missing_bytes().min(self.bytes / 2).max(STEP_BYTES);
+        let left = self.bytes.saturating_sub(step);
         let file = disk.open(RESERVE)?;
         match file.set_len(left).map_err(StoreError::from) {
             Err(e) if e.is_disk_full() => return Ok(false),
