@@ -7,7 +7,7 @@
 mod roles;
 
 use crate::api::{ApiOptions, ApiRole};
-use crate::disk::{Directory as LogDirectory, Disk};
+use crate::disk::{Disk, open_or_unavailable};
 use crate::log::consensus::options::Admission;
 use crate::log::consensus::timers::TimerSettings;
 use crate::log::types::LogNode;
@@ -81,7 +81,7 @@ impl NodeOptions {
             }
         }
         let log_disk: Option<Arc<dyn Disk>> = match node.has_role(Role::Log) {
-            true => Some(Arc::new(LogDirectory::open(directory.join("log"))?)),
+            true => Some(open_or_unavailable(&directory.join("log"))?),
             false => None,
         };
         let mut credentials = Credentials::load(certs, name.as_str())?;

@@ -2,6 +2,9 @@
 
 pub mod budget;
 pub mod sim;
+mod unavailable;
+
+pub use unavailable::open_or_unavailable;
 
 use futures::future::BoxFuture;
 use redb::{BackendError, StorageBackend};
