@@ -12,6 +12,7 @@ use super::error::{LogCallError, stopped};
 use super::readiness::Readiness;
 use crate::log::consensus::full_disks::FullDisks;
 use crate::log::consensus::group::{Group, Leader, names};
+use crate::log::consensus::leadership::Leadership;
 use crate::log::consensus::network::Network;
 use crate::log::consensus::quorum::Quorum;
 use crate::log::consensus::transfer::Transfers;
@@ -43,6 +44,7 @@ pub(super) struct Appends {
     pub group: Group,
     pub network: Network,
     pub readiness: Readiness,
+    pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
     pub full_disks: Arc<FullDisks>,
     pub queue: Arc<Queue>,
@@ -106,6 +108,7 @@ pub(super) async fn run(appends: Appends) -> Result<(), LogCallError> {
         }
         changes.mark_seen();
         match transfers.proposals_go_to() {
+            Leader::ThisNode if appends.has_just_lost_majority() => group.env.sleep(REFUSED_PAUSE).await,
             Leader::ThisNode if readiness.bootstrap.is_initialized() => match full_disks.blocking() {
                 None if readiness.store.is_behind() => group.env.sleep(REFUSED_PAUSE).await,
                 None => appends.propose(queue.take(BATCH_BYTES_MAX)).await?,
@@ -159,6 +162,14 @@ impl Appends {
             Ok(Err(_)) => Err(stopped("its append queue has ended").into()),
             Err(_) => Err(self.timed_out().await.into()),
         }
+    }
+
+    /// Whether this leader has stopped hearing a majority, and openraft would still accept proposals. Its entries may still reach the
+    /// voters, which cannot agree on the newest log, and so on a successor, while their logs grow.
+    fn has_just_lost_majority(&self) -> bool {
+        let (now, options) = (self.group.env.now(), &self.group.options);
+        let answers = self.leadership.answers();
+        !answers.has_majority(now, options.unheard_after()) && answers.has_majority(now, options.election_max)
     }
 
     /// Why a proposal was not answered in time.

@@ -2,6 +2,7 @@
 
 use super::append::Appends;
 use super::append::queue::Queue;
+use super::contact::Contact;
 use super::forward::Forwarder;
 use super::identity::Identity;
 use super::outage::Outage;
@@ -26,6 +27,7 @@ use crate::log::consensus::succession::Succession;
 use crate::log::consensus::transfer::Transfers;
 use crate::log::membership::change::Changes;
 use crate::log::membership::rejoin::Rejoin;
+use crate::log::types::WatchSender;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -44,6 +46,8 @@ pub(super) struct Log {
     pub lease: Arc<Lease>,
     pub full_disks: Arc<FullDisks>,
     pub queue: Arc<Queue>,
+    /// Whether this node is in contact with the majority.
+    pub in_contact: WatchSender<bool>,
     pub timer_warnings: Arc<TimerWarnings>,
     pub disk: Arc<dyn Disk>,
     /// Why the node must restart, once it must. Only the node itself waits for it.
@@ -67,6 +71,16 @@ impl Log {
             network: self.network.clone(),
             leadership: self.leadership.clone(),
             transfers: self.transfers.clone(),
+        }
+    }
+
+    pub fn contact(&self) -> Contact {
+        Contact {
+            group: self.group.clone(),
+            readiness: self.readiness.clone(),
+            leadership: self.leadership.clone(),
+            transfers: self.transfers.clone(),
+            reports: self.in_contact.clone(),
         }
     }
 
@@ -157,6 +171,7 @@ impl Log {
             group: self.group.clone(),
             network: self.network.clone(),
             readiness: self.readiness.clone(),
+            leadership: self.leadership.clone(),
             transfers: self.transfers.clone(),
             full_disks: self.full_disks.clone(),
             queue: self.queue.clone(),

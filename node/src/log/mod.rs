@@ -36,6 +36,7 @@
 
 mod append;
 pub mod consensus;
+mod contact;
 mod contexts;
 mod error;
 mod forward;

@@ -1,12 +1,13 @@
 //! Dispatches each call to the module that answers it.
 
 use super::contexts::Log;
-use super::{append, info, read, truncate};
+use super::{append, contact, info, read, truncate};
 use crate::log::membership::change;
 use crate::log::recovery::recover;
 use beam_wire::error::{CallError, Code};
 use beam_wire::message::{Kind, log as message};
 use beam_wire::quic::{Handle, Incoming};
+use openraft::async_runtime::WatchSender;
 
 pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
     match call.kind {
@@ -61,6 +62,7 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             let reply = log.network.witness().answer(&log.group, call.peer.identity.name(), &call.request);
             call.reply(&reply).await
         }
+        Kind::LogContact => contact::report(log.in_contact.subscribe(), call.open()?).await,
         Kind::RaftPipe => log.receive().replicate(call.open()?).await,
         Kind::RaftHeartbeat => log.receive().heartbeat(call.open()?).await,
         Kind::RaftVote => log.receive().vote(call.open()?).await,

@@ -26,7 +26,7 @@ use crate::log::recovery::superseded::{self, Superseded};
 use crate::log::storage::error::StoreError;
 use crate::log::storage::rejoin_marker::{self, RejoinMarker};
 use crate::log::storage::store::LogStore;
-use crate::log::types::{LogId, LogNode, Watch};
+use crate::log::types::{LogId, LogNode, LogTypes, Watch};
 use beam_wire::env::Env;
 use beam_wire::error::CallError;
 use beam_wire::ids::Name;
@@ -34,6 +34,7 @@ use beam_wire::quic::Peers;
 use beam_wire::quic::directory::Directory;
 use bytes::Bytes;
 use openraft::Raft;
+use openraft::type_config::TypeConfigExt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -133,6 +134,7 @@ pub(super) async fn start(
         commits: Arc::new(Commits::new(group.clone(), store.clone())),
         full_disks: Arc::new(FullDisks::new(group.clone(), store)),
         queue,
+        in_contact: LogTypes::watch_channel(false).0,
         timer_warnings: Arc::default(),
         disk,
         restart: watch::Sender::new(None),
@@ -160,6 +162,7 @@ fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, r
     tasks.serve("log.answer", commits::answer(log.commits.clone(), log.queue.clone())).detach();
     tasks.serve("log.tell", commits::tell(group(), network())).detach();
     tasks.serve("log.heartbeat", heartbeat::run(log.keepalives())).detach();
+    tasks.serve("log.contact", log.contact().run()).detach();
     tasks.serve("log.step_down", step_down::run(group(), leadership())).detach();
     tasks.serve("log.election", election::run(group(), leadership(), store(), superseded.clone())).detach();
     tasks.serve("log.succession", succession::run(log.succession.clone())).detach();

@@ -16,6 +16,7 @@ use beam_wire::ids::{Name, Version};
 use beam_wire::message::log::LogTail;
 use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
 use futures::stream::{FuturesUnordered, StreamExt};
+use openraft::async_runtime::WatchReceiver;
 use openraft::errors::RaftError;
 use openraft::raft::linearizable_read::LinearizerOption;
 use std::collections::BTreeMap;
@@ -46,12 +47,26 @@ impl Tail {
         let deadline = deadline.map_or(latest, |deadline| deadline.min(latest));
         let within = (deadline.saturating_duration_since(began) / 2).min(CONFIRM_WITHIN);
         if !call.forwarded
-            && let Ok(Some(index)) = group.env.timeout(within, self.newest()).await
+            && let Ok(Some(index)) = group.env.timeout(within, self.newest_of_any_leader()).await
         {
             return readiness.version(index);
         }
         let deadline = Some(deadline);
         self.forwarder.at_leader(call, deadline, || self.confirmed()).await
+    }
+
+    /// As [`Tail::newest`], with a further attempt whenever the leader changes: the earlier ones may wait for a leader that is lost.
+    async fn newest_of_any_leader(&self) -> Option<u64> {
+        let mut changes = self.forwarder.group.raft.server_metrics();
+        let mut attempts = FuturesUnordered::new();
+        loop {
+            drop(changes.borrow_and_update());
+            attempts.push(self.newest());
+            tokio::select! { biased;
+                index = attempts.next() => return index.flatten(),
+                changed = changes.changed() => changed.ok()?,
+            }
+        }
     }
 
     /// The newest index, by the leader's lease or by the voters. None if neither is possible.
@@ -66,11 +81,13 @@ impl Tail {
     async fn agreed(&self) -> Option<u64> {
         let Forwarder { group, readiness, .. } = &self.forwarder;
         readiness.epoch().ok()?;
-        let mut positions = BTreeMap::from([(group.id(), position(group, &readiness.store, &self.leadership)?)]);
+        let mut positions = BTreeMap::new();
         let ask = |(id, node): (u64, _)| async move { (id, self.position_of(id, &node).await) };
         let voters = group.other_voters().into_iter().map(|(id, node)| (id, node.node));
         let mut answers: FuturesUnordered<_> = voters.map(ask).collect();
         loop {
+            // Taken again after each answer: this node may have been elected meanwhile.
+            positions.insert(group.id(), position(group, &readiness.store, &self.leadership)?);
             if let Some(index) = read_index(&positions) {
                 return self.commits.reach(index).await.then_some(index);
             }

@@ -181,6 +181,7 @@ impl Service for Roles {
                 let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
                 running.log.as_ref().map(|log| log.serve(call)).or_else(refusal)
             }
+            LogContact => self.running().log.as_ref().map(|log| log.serve(call)),
             ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
             | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop
             | ViewVerify | ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse | ViewPieceOf

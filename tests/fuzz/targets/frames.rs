@@ -43,6 +43,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::RaftSnapshot => call::<raft::RaftSnapshot>,
         Kind::RaftTransfer => call::<raft::RaftTransfer>,
         Kind::RaftHeartbeat => call::<raft::RaftHeartbeat>,
+        Kind::LogContact => call::<log::LogContact>,
         Kind::ViewStatus => call::<view::ViewStatus>,
         Kind::ViewLookup => call::<view::ViewLookup>,
         Kind::ViewTerms => call::<view::ViewTerms>,

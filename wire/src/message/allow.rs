@@ -15,6 +15,8 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // Views follow; api nodes read for watchers and for the outcome of transactions.
         LogRead | LogFollow => (&[View, Api], Some(ClientRole::Admin)),
         LogTail | LogInfo | LogProve => (&[Log, View, Api], Some(ClientRole::Admin)),
+        // Appenders and readers leave a log node that is cut off.
+        LogContact => (&[View, Api], Some(ClientRole::Admin)),
         // Operators change members. A log node that lost its disk requests its own replacement.
         LogChange => (&[Log], Some(ClientRole::Admin)),
         // Irreversible, so only for operators.
@@ -93,6 +95,7 @@ mod tests {
         RaftSnapshot   L - -  - - -
         RaftTransfer   L - -  - - -
         RaftHeartbeat  L - -  - - -
+        LogContact     - V A  - - a
         ViewStatus     - V A  - - a
         ViewLookup     - - A  - - a
         ViewTerms      - - A  - - a

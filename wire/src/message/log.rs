@@ -5,12 +5,14 @@
 //! changes, `log/place.rs` how a reader proves its place, and `log/recover.rs` the recovery from a lost quorum.
 
 mod change;
+mod contact;
 mod place;
 mod recover;
 mod status;
 mod witness;
 
 pub use change::*;
+pub use contact::*;
 pub use place::*;
 pub use recover::*;
 pub use status::*;

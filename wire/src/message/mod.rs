@@ -42,6 +42,7 @@ pub enum Kind {
     RaftSnapshot = 34,
     RaftTransfer = 35,
     RaftHeartbeat = 36,
+    LogContact = 40,
     ViewStatus = 48,
     ViewLookup = 49,
     ViewTerms = 50,
@@ -97,7 +98,7 @@ pub enum Kind {
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 69] = [
+    pub const ALL: [Kind; 70] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -116,6 +117,7 @@ impl Kind {
         Kind::RaftSnapshot,
         Kind::RaftTransfer,
         Kind::RaftHeartbeat,
+        Kind::LogContact,
         Kind::ViewStatus,
         Kind::ViewLookup,
         Kind::ViewTerms,

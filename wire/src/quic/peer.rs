@@ -121,6 +121,17 @@ impl Peer {
         self.connection.rtt()
     }
 
+    /// The number of datagrams that have arrived, also those that only acknowledge others. While it grows, the peer runs and its
+    /// packets get through.
+    pub fn datagrams_received(&self) -> u64 {
+        self.connection.stats().udp_rx.datagrams
+    }
+
+    /// The number of our packets that the peer has acknowledged. While it grows, packets get through in both directions.
+    pub fn packets_acknowledged(&self) -> u64 {
+        super::congestion::acked_packets(&self.connection)
+    }
+
     /// Closes the connection, which ends all its calls. The peer receives `why`.
     pub fn close(&self, why: &str) {
         self.connection.close(reason::DONE, why.as_bytes());

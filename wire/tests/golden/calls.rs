@@ -258,6 +258,11 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::RaftSnapshot => raft!(RaftSnapshot),
         Kind::RaftTransfer => raft!(RaftTransfer),
         Kind::RaftHeartbeat => raft!(RaftHeartbeat),
+        Kind::LogContact => {
+            samples.add("one", LogContact);
+            samples.add("in_contact", LogContactReply { in_contact: true });
+            names::<LogContact>(kind)
+        }
         Kind::ViewStatus => {
             samples.add("watch", ViewStatus { watch: true });
             samples.add("serving", view_status());

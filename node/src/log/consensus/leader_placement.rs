@@ -2,11 +2,13 @@
 //! drained one, or on a full disk, while another voter can lead.
 //!
 //! It moves by [transfer](super::transfer), not by election: the old leader chooses a voter that has caught up, and
-//! accepts no proposals until that voter leads.
+//! accepts no proposals until that voter leads. A voter that was lost as leader again and again must be healthy for
+//! longer before leadership returns to it ([`super::lost_leaders`]).
 
 use super::full_disks::FullDisks;
 use super::group::Group;
 use super::leadership::Leadership;
+use super::lost_leaders::LostLeaders;
 use super::transfer::Transfers;
 use crate::log::recovery::superseded::Superseded;
 use crate::log::storage::store::LogStore;
@@ -49,6 +51,7 @@ struct Rules<'a> {
     /// Whether the leader's disk is full, or hangs.
     full: bool,
     stable_for: Duration,
+    lost: &'a LostLeaders,
 }
 
 impl Placement {
@@ -67,9 +70,9 @@ impl Placement {
             None
         } else {
             // A voter that flaps is never healthy for long enough, so the leader does not follow it.
-            let stable = |since: &Instant| now.duration_since(*since) >= rules.stable_for;
+            let wait = |voter: &Voter| rules.lost.wait(voter.id, now, rules.stable_for);
             healthy
-                .filter(|(voter, since)| is_preferred(voter) && stable(since))
+                .filter(|(voter, since)| is_preferred(voter) && now.duration_since(*since) >= wait(voter))
                 .min_by_key(|(v, since)| (*since, v.id))
         };
         chosen.map(|(voter, _)| voter.id)
@@ -90,8 +93,17 @@ impl LeaderPlacement {
     pub async fn run(self) {
         let Self { group, store, leadership, .. } = &self;
         let mut placement = Placement::default();
+        let mut lost = LostLeaders::default();
+        let mut followed = None;
         loop {
             group.env.sleep(group.options.heartbeat).await;
+            if let Some(vote) = store.vote().filter(|vote| vote.committed)
+                && let Some(before) = followed.replace(vote)
+                && before.leader_id.node_id != vote.leader_id.node_id
+                && !self.transfers.has_handed_over(&before)
+            {
+                lost.lost(before.leader_id.node_id, group.env.now());
+            }
             let may_elect = !abstains(group, store, leadership) && self.superseded.check().is_ok();
             group.raft.runtime_config().elect(may_elect);
             let leads = group.is_leader();
@@ -104,8 +116,10 @@ impl LeaderPlacement {
             let drained = if store.hangs() { BTreeSet::new() } else { store.machine().course.drained.clone() };
             let (here, preferred) = (&group.options.datacenter, group.options.preferred.as_ref());
             let (full, stable_for) = (store.is_full() || store.hangs(), group.options.stable_for);
-            let rules = Rules { here, preferred, drained: &drained, full, stable_for };
-            if let Some(to) = placement.choose(group.env.now(), &rules, &self.others()) {
+            let (now, others) = (group.env.now(), self.others());
+            others.iter().filter(|voter| !voter.healthy).for_each(|voter| lost.unhealthy(voter.id, now));
+            let rules = Rules { here, preferred, drained: &drained, full, stable_for, lost: &lost };
+            if let Some(to) = placement.choose(now, &rules, &others) {
                 match self.transfers.transfer(to).await {
                     Ok(()) => placement = Placement::default(),
                     Err(e) => tracing::warn!("{e}"),
@@ -126,6 +140,7 @@ impl LeaderPlacement {
             let answered = metrics.heartbeat.as_ref().and_then(|h| h.get(&id)).and_then(|at| *at);
             let healthy = matched.is_some_and(|m| m.index + LAG_MAX >= last)
                 && answered.is_some_and(|at| at.elapsed() < self.group.options.election_max * 2)
+                && self.leadership.answers().is_steady(id, self.group.env.now(), self.group.options.election_max)
                 // Leaders with full disks would otherwise hand over to one another all the time.
                 && self.full_disks.of(id).map_or(!full, |full| !full);
             Some(Voter { id, datacenter: membership.get_node(&id)?.datacenter.clone(), healthy })
@@ -205,6 +220,7 @@ mod tests {
                         drained: &self.drained,
                         full: self.full,
                         stable_for: Duration::from_secs(5),
+                        lost: &LostLeaders::default(),
                     };
                     let now = self.began + Duration::from_millis(*ms);
                     Ok(match self.placement.choose(now, &rules, &voters(others)) {

@@ -1,6 +1,8 @@
 //! Leader state beyond openraft's metrics: when this node last heard a leader, and for how long it has been leading
 //! itself.
 
+use super::answers::Answers;
+pub(in crate::log) use super::pauses::Hearing;
 use super::pauses::Pauses;
 use crate::log::types::Vote;
 use beam_wire::env::Env;
@@ -18,6 +20,7 @@ pub(in crate::log) struct Leadership {
     /// order, which simulations could not reproduce.
     heard: watch::Sender<Option<Instant>>,
     pauses: Mutex<Pauses>,
+    answers: Mutex<Answers>,
     /// Since when this node leads.
     since: Mutex<Option<Instant>>,
     stepped_down: AtomicBool,
@@ -35,6 +38,7 @@ impl Leadership {
             started,
             heard,
             pauses,
+            answers: Mutex::default(),
             since: Mutex::default(),
             stepped_down: AtomicBool::new(false),
             stuck: AtomicBool::new(false),
@@ -46,6 +50,22 @@ impl Leadership {
         let now = self.env.now();
         self.pauses().end(vote, now);
         self.heard.send_replace(Some(now));
+    }
+
+    /// A keepalive has just arrived from the leader of this vote, which says whether that hears this node and a majority.
+    pub fn heard_keepalive(&self, vote: &Vote, is_heard: bool) {
+        self.heard_leader(vote);
+        self.pauses().set_heard(vote, is_heard, self.env.now());
+    }
+
+    /// Whether the leader hears this node and a majority.
+    pub fn hearing(&self) -> Hearing {
+        self.pauses().hearing()
+    }
+
+    /// When the members were last heard, while this node leads.
+    pub fn answers(&self) -> MutexGuard<'_, Answers> {
+        self.answers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The longest time between two messages of the same leader that is remembered: see [`super::pauses`].

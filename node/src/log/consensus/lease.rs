@@ -230,7 +230,9 @@ pub(in crate::log) async fn run(lease: Arc<Lease>) {
         group.env.sleep(group.options.keepalive).await;
         // A leader that hands over or steps down must be silent, or the others elect none.
         let silent = |vote: &Vote| leadership.has_stepped_down() || transfers.has_begun(vote);
-        let vote = store.vote().filter(|vote| vote.committed && group.is_leader() && !silent(vote));
+        // So must one that hears no majority: their promises would not reach it, but bind them.
+        let hears_majority = leadership.answers().has_majority(group.env.now(), group.options.unheard_after());
+        let vote = store.vote().filter(|vote| vote.committed && group.is_leader() && !silent(vote) && hears_majority);
         let Some(vote) = vote else {
             asking.clear();
             continue;

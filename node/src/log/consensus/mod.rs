@@ -1,5 +1,6 @@
 //! Raft: openraft with this node's storage, network, clock and tasks, and what keeps a healthy leader in place.
 
+mod answers;
 pub mod bootstrap;
 pub(in crate::log) mod chosen;
 pub(in crate::log) mod commits;
@@ -14,6 +15,7 @@ pub(in crate::log) mod hung_disk;
 pub(in crate::log) mod leader_placement;
 pub(in crate::log) mod leadership;
 pub(in crate::log) mod lease;
+mod lost_leaders;
 pub mod machine;
 pub mod network;
 mod old_data;

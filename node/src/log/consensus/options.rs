@@ -1,6 +1,6 @@
 //! The settings of a log node, and what they mean to openraft.
 
-use super::timers::{TimerSettings, Timers};
+use super::timers::{MISSED_AFTER_HALVES, TimerSettings, Timers};
 use crate::log::recovery::new_epoch::AnnouncementBody;
 use crate::log::storage::options::StoreOptions;
 use crate::log::types::LogNode;
@@ -46,7 +46,7 @@ pub struct LogOptions {
     pub heartbeat: Duration,
     /// Whether the leader answers linearizable reads without asking the others: see [`super::lease`].
     pub read_lease: bool,
-    /// How often the leader sends a one-way keepalive to every member.
+    /// The interval of one-way keepalives that this node expects of a leader. As leader it may send them more often.
     pub keepalive: Duration,
     /// The shortest time, beyond the lease, that openraft waits before it starts an election by itself.
     /// [`super::election`] is sooner.
@@ -120,6 +120,16 @@ impl LogOptions {
     /// For how long a voter promises to elect no other leader: shorter than it takes to replace one.
     pub(in crate::log) fn lease(&self) -> Duration {
         self.election_max / 2
+    }
+
+    /// A follower misses a leader after this silence, unless the leader is known to pause for longer.
+    pub(in crate::log) fn missed_after(&self) -> Duration {
+        self.keepalive * MISSED_AFTER_HALVES / 2
+    }
+
+    /// A leader no longer hears a member after this silence: at least five acknowledgements of keepalives were lost.
+    pub(in crate::log) fn unheard_after(&self) -> Duration {
+        self.keepalive * 11 / 2
     }
 
     /// The timers in force.

@@ -2,6 +2,9 @@
 //!
 //! Every pause that is remembered delays the next fail-over. So one that did no harm is forgotten soon after the overload or the packet
 //! loss that caused it. One that cost an election is remembered for longer.
+//!
+//! Keepalives also say when the leader does not hear this node, or no majority. A pause of either node has the same effect for a moment,
+//! so this counts only if the leader's messages have arrived without a gap: then the way back is cut.
 
 use crate::log::types::Vote;
 use std::time::Duration;
@@ -11,6 +14,8 @@ use tokio::time::Instant;
 const HARMLESS_REMEMBERED: Duration = Duration::from_secs(30);
 /// The same for a pause in which it was replaced.
 const COSTLY_REMEMBERED: Duration = Duration::from_secs(600);
+/// A time between two messages that may explain why the leader hears nothing: three keepalives and a half.
+const GAP: Duration = Duration::from_millis(70);
 
 /// See the top of this file.
 pub(super) struct Pauses {
@@ -24,18 +29,59 @@ pub(super) struct Pauses {
     max: Duration,
     harmless: Longest,
     costly: Longest,
+    /// Since when the messages of the newest leader have arrived without a [`GAP`].
+    regular_since: Instant,
+    hearing: Hearing,
+}
+
+/// Whether the leader hears this node and a majority, by its last keepalive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::log) enum Hearing {
+    /// It does.
+    Heard,
+    /// It does not, but it is new, or one of the two nodes has paused.
+    NotYet,
+    /// It does not, although its own messages arrive.
+    Cut,
 }
 
 impl Pauses {
     pub fn new(now: Instant, max: Duration) -> Self {
         let longest = |period| Longest { period, began: now, current: Duration::ZERO, previous: Duration::ZERO };
         let (harmless, costly) = (longest(HARMLESS_REMEMBERED), longest(COSTLY_REMEMBERED));
-        Self { leader: None, replaced: None, first: now, max, harmless, costly }
+        Self {
+            leader: None,
+            replaced: None,
+            first: now,
+            max,
+            harmless,
+            costly,
+            regular_since: now,
+            hearing: Hearing::Heard,
+        }
     }
 
     /// The longest pause that is remembered.
     pub fn longest(&self) -> Duration {
         self.harmless.get().max(self.costly.get())
+    }
+
+    /// Whether the leader hears this node and a majority.
+    pub fn hearing(&self) -> Hearing {
+        self.hearing
+    }
+
+    /// The message that has just arrived was a keepalive, which says whether the leader of this vote hears this node and a majority.
+    pub fn set_heard(&mut self, vote: &Vote, is_heard: bool, now: Instant) {
+        if self.leader.is_none_or(|(leader, _)| leader != *vote) {
+            return;
+        }
+        let is_regular = now.duration_since(self.regular_since) >= self.max;
+        self.hearing = match is_heard {
+            true => Hearing::Heard,
+            false if is_regular || self.hearing == Hearing::Cut => Hearing::Cut,
+            false => Hearing::NotYet,
+        };
     }
 
     /// A message has arrived from the leader of this vote.
@@ -44,17 +90,28 @@ impl Pauses {
         self.costly.advance(now);
         let pause = |last: Instant| Some(now.duration_since(last)).filter(|pause| *pause < self.max);
         match self.leader {
-            Some((leader, last)) if leader == *vote => match pause(last) {
-                Some(pause) if last > self.first + self.max => self.harmless.add(pause),
-                Some(_) => {}
-                None => self.first = now,
-            },
+            Some((leader, last)) if leader == *vote => {
+                if now.duration_since(last) >= GAP {
+                    self.regular_since = now;
+                }
+                match pause(last) {
+                    // Without acknowledgements QUIC sends ever less, which is no pause of the leader.
+                    Some(_) if self.hearing == Hearing::Cut => {}
+                    Some(pause) if last > self.first + self.max => self.harmless.add(pause),
+                    Some(_) => {}
+                    None => self.first = now,
+                }
+            }
             Some((leader, _)) if leader.leader_id > vote.leader_id => {
                 let replaced = self.replaced.take_if(|(replaced, _)| replaced == vote);
                 self.costly.add(replaced.and_then(|(_, last)| pause(last)).unwrap_or_default());
                 return;
             }
-            before => (self.replaced, self.first) = (before, now),
+            before => {
+                // A leader that was replaced because it heard nothing has not paused, however long its messages go on.
+                self.replaced = before.filter(|_| self.hearing != Hearing::Cut);
+                (self.first, self.regular_since, self.hearing) = (now, now, Hearing::Heard);
+            }
         }
         self.leader = Some((*vote, now));
     }
@@ -109,5 +166,28 @@ mod tests {
         assert_eq!(hear(1, 1, 10), 200, "the replaced leader was only busy");
         assert_eq!(hear(2, 50 * 600, 20), 200);
         assert_eq!(hear(2, 50 * 601, 20), 20);
+    }
+
+    #[test]
+    #[allow(clippy::disallowed_methods, reason = "any instant will do")]
+    fn a_leader_that_hears_nothing_counts_as_cut_only_if_no_pause_explains_it() {
+        let mut now = Instant::now();
+        let mut pauses = Pauses::new(now, Duration::from_millis(350));
+        let mut hear = |term: u64, messages: u32, every_ms: u64, is_heard: bool| {
+            for _ in 0..messages {
+                now += Duration::from_millis(every_ms);
+                pauses.end(&Vote::new_committed(term, 1), now);
+                pauses.set_heard(&Vote::new_committed(term, 1), is_heard, now);
+            }
+            (pauses.hearing(), pauses.longest().as_millis())
+        };
+        assert_eq!(hear(1, 7, 20, false).0, Hearing::NotYet, "the leader is new");
+        assert_eq!(hear(1, 50, 20, true).0, Hearing::Heard);
+        hear(1, 1, 130, false);
+        assert_eq!(hear(1, 7, 20, false).0, Hearing::NotYet);
+        assert_eq!(hear(1, 50, 20, true).0, Hearing::Heard);
+        assert_eq!(hear(1, 1, 20, false), (Hearing::Cut, 130));
+        hear(2, 1, 190, true);
+        assert_eq!(hear(1, 1, 10, false), (Hearing::Heard, 130), "the replaced leader changes nothing");
     }
 }

@@ -3,6 +3,7 @@
 use super::chosen::Flushed;
 use super::commits::Commits;
 use super::group::Group;
+use super::heartbeat::UNHEARD;
 use super::leadership::Leadership;
 use super::lease::Promises;
 use super::network::{HeartbeatBody, Network, SnapshotBody, VoteBody};
@@ -171,10 +172,9 @@ impl Receive {
                     Err(e) => return Err(stopped(e)),
                 },
                 item = call.item() => {
-                    if item?.is_none() {
-                        return Ok(());
-                    }
-                    self.leadership.heard_leader(&vote);
+                    let Some(RaftBytes(content)) = item? else { return Ok(()) };
+                    self.leadership.heard_keepalive(&vote, content != UNHEARD);
+                    self.succession.report_if_unheard(vote);
                     if unprocessed.len() < KEEPALIVES_MAX {
                         unprocessed.push(self.group.raft.append_entries(keepalive(vote)));
                     }

@@ -5,12 +5,14 @@
 //! election, and the others already forward their proposals to it. Raft elects it as it does the target of a leadership transfer:
 //! the voters need not wait until the lease of the old leader ends.
 //!
+//! A voter also misses a leader whose keepalives say that it no longer hears this voter, or no majority ([`super::heartbeat`]).
+//!
 //! Nothing depends on this agreement. If the voters don't come to one, or their successor isn't elected, the election timeout does
 //! its work ([`super::election`]).
 
 use super::group::Group;
 use super::leader_placement::abstains;
-use super::leadership::Leadership;
+use super::leadership::{Hearing, Leadership};
 use super::lease::Promises;
 use super::network::{HeartbeatBody, Network};
 use super::transfer::Transfers;
@@ -27,8 +29,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// After this many halves of a keepalive without a message, the leader is missed: at least four messages were lost.
-const PATIENCE_HALVES: u32 = 9;
 /// If a timer fires this much too late, the machine was busy, and messages of the leader may be waiting.
 const LATE: Duration = Duration::from_millis(10);
 /// For this many keepalives, a report counts. It is repeated as long as the leader is missed.
@@ -92,7 +92,7 @@ impl Succession {
         state.missed.insert(voter, (report, until));
         state.missed.retain(|_, (_, until)| *until >= now);
         let Some((own, _)) = state.missed.get(&self.group.id()).cloned() else { return };
-        let still_missed = self.leadership.silence() >= self.patience();
+        let still_missed = self.leadership.silence() >= self.patience() || self.leadership.hearing() == Hearing::Cut;
         if !still_missed || state.replaced == Some(own.vote) || self.store.vote() != Some(own.vote) {
             return;
         }
@@ -124,11 +124,18 @@ impl Succession {
         }
     }
 
+    /// A keepalive has arrived from the leader of this vote. If the way back to it is cut, the other voters are told.
+    pub fn report_if_unheard(&self, vote: Vote) {
+        if self.leadership.hearing() == Hearing::Cut && self.followed() == Some(vote) {
+            self.report(vote);
+        }
+    }
+
     /// How long the leader may be silent before it is missed: four keepalives and a half, or longer if it has lately paused for longer.
     fn patience(&self) -> Duration {
         let options = &self.group.options;
         let pause = self.leadership.longest_pause();
-        (options.keepalive * PATIENCE_HALVES / 2).max(pause * 3 / 2).min(options.election_max)
+        options.missed_after().max(pause * 3 / 2).min(options.election_max)
     }
 
     /// The vote of the leader that this voter follows.
@@ -200,7 +207,7 @@ fn successor(missed: &BTreeMap<u64, &Missed>, voters: &[BTreeSet<u64>]) -> Optio
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log::consensus::timers::Timers;
+    use crate::log::consensus::timers::{MISSED_AFTER_HALVES, Timers};
     use openraft::vote::leader_id_adv::LeaderId;
     use rand::rngs::StdRng;
     use rand::{Rng, SeedableRng};
@@ -215,7 +222,7 @@ mod tests {
     fn a_day_of_packet_loss_causes_no_election() {
         const JITTER_MS: f64 = 10.0;
         let keepalive = Timers::default().keepalive.as_secs_f64() * 1000.0;
-        let patience = keepalive * f64::from(PATIENCE_HALVES) / 2.0;
+        let patience = keepalive * f64::from(MISSED_AFTER_HALVES) / 2.0;
         let mut random = StdRng::seed_from_u64(1);
         // When each voter misses the leader, and its reports count.
         let mut missed = [Vec::new(), Vec::new()];

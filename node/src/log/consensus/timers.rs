@@ -11,7 +11,8 @@
 //! - *election_min*: openraft waits between this and the lease before it starts an election by itself, and waits this
 //!   long for a vote. It is 5/7 of the lease: longer than a heartbeat and than any round trip.
 //! - *keepalive*: the interval of the leader's one-way messages, which need no round trip. After four and a half of them, voters tell
-//!   one another that they miss the leader ([`super::succession`]).
+//!   one another that they miss the leader ([`super::succession`]). A long lease in the topology makes a voter wait for longer keepalives,
+//!   but as leader it still sends them each [`KEEPALIVE`].
 //!
 //! Within one building these times would be a few milliseconds, less than the pauses of a busy machine: hence the
 //! minimums. Timers that the topology sets are used as they are, with a warning when they do not fit.
@@ -27,7 +28,10 @@ const JITTER: Duration = Duration::from_millis(35);
 const UNKNOWN: Duration = Duration::from_millis(130);
 const HEARTBEAT_MIN: Duration = Duration::from_millis(100);
 const LEASE_MIN: Duration = Duration::from_millis(300);
-const KEEPALIVE: Duration = Duration::from_millis(20);
+/// No leader sends keepalives more rarely, whatever its own timers: its followers may have the default ones.
+pub(super) const KEEPALIVE: Duration = Duration::from_millis(20);
+/// After this many halves of a keepalive without a message, the leader is missed: at least four messages were lost.
+pub(super) const MISSED_AFTER_HALVES: u32 = 9;
 /// What an answer needs beyond the round trip.
 const MARGIN: Duration = Duration::from_millis(5);
 /// A lease is reported as too long if it exceeds the fitting one by both this factor and [`SLOW`].

@@ -109,6 +109,16 @@ impl Transfers {
         self.newest.borrow().as_ref().is_some_and(|target| target.vote == *vote)
     }
 
+    /// Whether the leader of this vote has itself chosen the next one, and was not replaced for its silence.
+    pub fn has_handed_over(&self, vote: &Vote) -> bool {
+        self.newest.borrow().as_ref().is_some_and(|target| target.vote == *vote && target.answers)
+    }
+
+    /// Whether this node knows which voter is about to lead.
+    pub fn is_under_way(&self) -> bool {
+        self.target().is_some()
+    }
+
     /// Whether the leader of this vote has tried to hand over, and failed. openraft then accepts no more proposals
     /// under that vote: the others must elect a leader, which they do only when they hear none.
     pub fn has_failed(&self, vote: &Vote) -> bool {

@@ -1,11 +1,13 @@
 //! How long writes wait for the next leader.
 
 use super::cluster::{Cluster, name};
+use super::members::apply;
 use super::transfer::busy;
 use super::{disk, ms, wan};
 use beam_node::disk::sim::Loss;
 use beam_tests::seeds;
 use beam_wire::env::sim::{Link, SimWorld};
+use beam_wire::message::log::Change;
 use std::time::Duration;
 
 /// The leader, in va, is lost. Returns the longest time without an acknowledgement, as clients of the others see it.
@@ -50,6 +52,7 @@ fn the_sixth_fail_over_is_as_quick_as_the_first() {
         cluster.options.stable_for = ms(3_000);
         cluster.start_all().await;
         let clients = ["or", "ie"].map(|dc| busy(&mut cluster, dc, 16));
+        let operator = cluster.operator("or");
         let mut gaps = Vec::new();
         for _ in 0..6 {
             cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
@@ -59,6 +62,9 @@ fn the_sixth_fail_over_is_as_quick_as_the_first() {
             cluster.env.sleep(ms(4_000)).await;
             gaps.push(clients.each_ref().map(|(seen, _)| seen.lock().unwrap().gap(lost - ms(100), cluster.env.now())));
             world.net().heal();
+            // By itself, leadership would return later each time.
+            cluster.env.sleep(ms(3_000)).await;
+            apply(&cluster, &operator, &Change::Lead { node: name("log-va") }, false).await.unwrap();
         }
         println!("{gaps:?}");
         assert!(gaps.iter().flatten().all(|gap| *gap < ms(500)), "{gaps:?}");

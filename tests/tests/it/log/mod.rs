@@ -11,6 +11,7 @@ mod hung_disks;
 mod leases;
 mod local_node;
 mod members;
+mod pauses;
 mod readers;
 mod recovery;
 mod rejoin;
