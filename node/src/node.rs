@@ -181,6 +181,9 @@ impl Node {
             if node.has_role(Role::Api) { &[Role::Log, Role::View, Role::Api] } else { &[Role::Log, Role::View] };
         let directory = Directory::start(&env, &topology.zone, datacenters, known, DirectoryOptions::default());
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), node.datacenter.clone());
+        if node.has_role(Role::View) || node.has_role(Role::Api) {
+            env.tasks().serve("remote.log.connect", log.clone().stay_connected()).detach();
+        }
 
         if let Some(disk) = options.log_disk {
             let mut role_options = log_options(&topology, node);

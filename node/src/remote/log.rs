@@ -2,10 +2,12 @@
 //!
 //! Any log node answers every call, so a call goes to those of the caller's datacenter first, and to others when these fail. A node that
 //! does not respond is ejected until it answers again: a dead node delays the calls that are under way, and none after them. When a stream
-//! of entries breaks it continues at the next index from another node: it never goes back, repeats or skips.
+//! of entries breaks it continues at the next index from another node: it never goes back, repeats or skips. Streams also leave a
+//! node that falls silent or is cut off from the majority ([`contact`]).
 
 mod append;
 mod ask;
+mod contact;
 mod frames;
 mod nodes;
 pub(crate) mod pipeline;
@@ -49,13 +51,14 @@ pub struct RemoteLog {
     only: Option<Name>,
     /// Clones share it.
     known: Arc<Mutex<LogNodes>>,
+    watched: Arc<Mutex<contact::Watched>>,
 }
 
 impl RemoteLog {
     /// `datacenter` is the caller's own: its log nodes are asked first.
     pub fn new(env: &Env, peers: Peers, directory: Directory, datacenter: Name) -> Self {
         let known = Arc::new(Mutex::new(LogNodes::new(env.now(), peers.endpoint().local_addr())));
-        Self { env: env.clone(), peers, directory, datacenter, only: None, known }
+        Self { env: env.clone(), peers, directory, datacenter, only: None, known, watched: Arc::default() }
     }
 
     /// The log as this one node has it: no other is asked.

@@ -1,7 +1,7 @@
 //! Appends over one long-lived stream, to any log node that accepts them.
 //!
-//! The stream leaves a log node that does not respond, and returns to its own datacenter once a log node there responds:
-//! that is checked in the background.
+//! The stream leaves a log node that does not respond or is cut off from the majority ([`super::contact`]), and returns to its own
+//! datacenter once a log node there responds: that is checked in the background.
 
 use super::pipeline::{InFlight, Pipeline};
 use super::round::Tried;
@@ -22,8 +22,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 /// How often a stream to another datacenter checks whether a log node of its own responds again.
-const CHECK_HOME_EVERY: Duration = Duration::from_secs(30);
-/// How long a log node may owe an answer before it gets a health check.
+const CHECK_HOME_EVERY: Duration = Duration::from_secs(1);
+/// How long a log node may owe an answer before it gets a health check. It finds failed nodes of earlier versions, which
+/// don't report whether they are in contact, and nodes that report but receive nothing.
 const SILENT_MAX: Duration = Duration::from_millis(500);
 /// The timeout of that health check. With less, a node that is merely busy, or behind a bad link, would be abandoned, and the
 /// proposals sent to it would be in the log twice.
@@ -174,13 +175,16 @@ enum Ended {
     Done,
     /// A log node of the own datacenter responds again.
     GoesHome,
+    /// The log node is silent or cut off from the majority, and this one is not.
+    Replaced(NodeAddress),
 }
 
 impl Stream {
     async fn run(mut self) {
         let mut tried = Tried::default();
+        let mut replacement = None;
         loop {
-            if self.unsent.is_empty() {
+            if self.unsent.is_empty() && replacement.is_none() {
                 let Some(job) = self.waiting.recv().await else { return };
                 self.unsent.push_back(job);
             }
@@ -188,7 +192,7 @@ impl Stream {
             if nodes.is_empty() {
                 self.set_error(no_log_node());
             }
-            let Some(node) = tried.next(nodes) else {
+            let Some(node) = replacement.take().or_else(|| tried.next(nodes)) else {
                 self.log.env.sleep(BETWEEN_ROUNDS).await;
                 self.unsent.retain(|job| !job.done.is_closed());
                 continue;
@@ -197,6 +201,11 @@ impl Stream {
                 Ok(Ended::Done) => return,
                 Ok(Ended::GoesHome) => {
                     tried = Tried::default();
+                    continue;
+                }
+                Ok(Ended::Replaced(other)) => {
+                    replacement = Some(other);
+                    self.unsent.retain(|job| !job.done.is_closed());
                     continue;
                 }
                 Err(e) => e,
@@ -228,10 +237,19 @@ impl Stream {
 
     /// Appends at one log node until that fails. What it has not answered is to be sent again.
     async fn append_at(&mut self, node: &NodeAddress) -> Result<Ended, CallError> {
-        let peer = self.log.peer(node).await?;
-        let open = LogAppend { epoch: None, forwarded: false };
-        let mut pipeline = Pipeline::open(&self.log.env, &peer, &open).await?;
-        let ended = self.feed(&mut pipeline, node).await;
+        let mut replacement = self.log.replacement(node);
+        let opening = async {
+            let peer = self.log.peer(node).await?;
+            Pipeline::open(&self.log.env, &peer, &LogAppend { epoch: None, forwarded: false }).await
+        };
+        let mut pipeline = tokio::select! { biased;
+            pipeline = opening => pipeline?,
+            other = &mut replacement => return Ok(Ended::Replaced(other)),
+        };
+        let ended = tokio::select! { biased;
+            ended = self.feed(&mut pipeline, node) => ended,
+            other = replacement => Ok(Ended::Replaced(other)),
+        };
         let mut unanswered = pipeline.into_unanswered();
         unanswered.append(&mut self.unsent);
         self.unsent = unanswered;

@@ -81,7 +81,7 @@ impl RemoteLog {
         }
     }
 
-    fn eject(&self, node: &Name) {
+    pub(super) fn eject(&self, node: &Name) {
         if self.known().failed(node, self.env.now()) {
             tracing::info!(
                 "log node {node} ejected: it does not respond. Other log nodes are used, and it is probed each second"
@@ -114,7 +114,7 @@ impl RemoteLog {
         self.peer(node).await?.ask(call, deadline).await
     }
 
-    /// The first answer to a question that may be asked twice: when a log node is slower than the hedge delay, the next is asked as well.
+    /// The first answer to a question that may be asked twice: when a log node is slower than the hedge delay, all others are asked as well.
     pub(super) async fn ask_tail(&self, call: &LogTail, deadline: Instant) -> Result<Version, CallError> {
         let mut reason = no_log_node();
         loop {

@@ -1,7 +1,7 @@
 //! Which log node is next: decided here, without I/O and without a clock.
 //!
-//! A question goes to one log node. When that refuses, the next is asked; when it is slower than the hedge delay, the next is asked as
-//! well, and the first answer counts ([`Round`]). A stream is open to one log node at a time ([`Tried`]).
+//! A question goes to one log node. When that refuses, the next is asked; when it is slower than the hedge delay, all others are asked
+//! as well, since the same cut may hide the next one, too. The first answer counts ([`Round`]). A stream is open to one log node at a time ([`Tried`]).
 
 use beam_wire::ids::Name;
 use beam_wire::quic::directory::NodeAddress;
@@ -56,7 +56,8 @@ impl Round {
         let next = self.asked;
         self.asked += 1;
         self.unanswered.insert(next);
-        self.next_at = now + self.hedge_delay;
+        let is_hedge = self.unanswered.len() > 1;
+        self.next_at = if is_hedge { now } else { now + self.hedge_delay };
         Next::Ask(next)
     }
 
