@@ -5,7 +5,9 @@
 //!
 //! A stream is dropped only when its replacement has delivered a frame. Over a bad link, a frame that has partly arrived took long, and
 //! would take as long again. A stream from another datacenter is replaced by one from the caller's own, once a log node there has kept up.
+//! Only a node that is silent altogether, or cut off from the majority, is left at once ([`super::contact`]).
 
+use super::contact::Replacement;
 use super::frames::Frames;
 use super::round::Tried;
 use super::trail::Trail;
@@ -14,11 +16,15 @@ use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{Epoch, LogIndex};
 use beam_wire::message::log::{Entries, Followed, LogFollow, LogIdentity, LogRead, LogTail, Place};
 use beam_wire::quic::directory::NodeAddress;
+use futures::future::OptionFuture;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a stream stays with a log node of another datacenter before it tries a node of its own again, beside it.
-const TRY_HOME_AFTER: Duration = Duration::from_secs(30);
+const TRY_HOME_AFTER: Duration = Duration::from_secs(1);
+
+/// How long that node may take to keep up, before another one of the datacenter is tried.
+const KEEP_UP_WITHIN: Duration = Duration::from_secs(30);
 
 /// After two to four seconds without a frame, another log node is asked whether it has more. The time is random, because all views of an
 /// idle log have received its last entry at the same moment. Writes are refused when views are four seconds behind.
@@ -49,6 +55,8 @@ pub struct Reader {
     /// Which of the others to ask next whether it has more.
     other_rank: usize,
     tried: Tried,
+    /// The node to read from next, if the last one was left for it.
+    instead: Option<NodeAddress>,
     /// The position at which a log node failed last.
     failed_at: LogIndex,
     /// Which node of the caller's datacenter to try next.
@@ -64,6 +72,8 @@ struct Open {
     try_home_at: Option<Instant>,
     /// The first index that the node reported, and when: only of a stream that is to take over.
     reported: Option<(LogIndex, Instant)>,
+    /// Only of a stream that follows the log.
+    replacement: Option<Replacement>,
 }
 
 /// Since when no frame has come, and when to ask another log node whether it has more.
@@ -88,6 +98,7 @@ impl Reader {
             silence,
             other_rank: 0,
             tried: Tried::default(),
+            instead: None,
             failed_at: next,
             home_rank: 0,
             last_error,
@@ -148,7 +159,7 @@ impl Reader {
                 if nodes.is_empty() {
                     self.last_error = Some(no_log_node());
                 }
-                let Some(node) = self.tried.next(nodes) else {
+                let Some(node) = self.instead.take().or_else(|| self.tried.next(nodes)) else {
                     self.log.env.sleep(BETWEEN_ROUNDS).await;
                     continue;
                 };
@@ -194,6 +205,10 @@ impl Reader {
                     }
                 },
                 next = open.call.next() => next?,
+                Some(other) = OptionFuture::from(open.replacement.as_mut()) => {
+                    self.instead = Some(other);
+                    return Err(not_responding(&open.node));
+                }
                 first = first_from_ahead, if request.read.follow => match first {
                     Ok(first) => {
                         tracing::info!("log node {} has stalled: reading the log from another one", open.node.node);
@@ -247,7 +262,8 @@ impl RemoteLog {
         let call = Frames::open(self.peer(&node).await?, request).await?;
         let away = node.datacenter != self.datacenter;
         let try_home_at = away.then(|| self.env.now() + TRY_HOME_AFTER);
-        Ok(Open { call, node, try_home_at, reported: None })
+        let replacement = request.read.follow.then(|| self.replacement(&node));
+        Ok(Open { call, node, try_home_at, reported: None, replacement })
     }
 
     /// The first frame of a stream from the caller's datacenter that has kept up. Safe to cancel: `opened` is kept.
@@ -258,7 +274,7 @@ impl RemoteLog {
         opened: &mut Option<Open>,
     ) -> Result<Followed, CallError> {
         if opened.is_none() {
-            let mut home = self.nodes();
+            let mut home = self.healthy();
             home.retain(|node| node.datacenter == self.datacenter);
             let node = home.get(rank % home.len().max(1)).cloned().ok_or_else(no_log_node)?;
             *opened = Some(self.open(node, request).await?);
@@ -268,7 +284,7 @@ impl RemoteLog {
             let frame = match *reported {
                 None => call.next().await?,
                 // It may have stalled, and another one may not.
-                Some((_, since)) => match self.env.timeout_at(since + TRY_HOME_AFTER, call.next()).await {
+                Some((_, since)) => match self.env.timeout_at(since + KEEP_UP_WITHIN, call.next()).await {
                     Ok(frame) => frame?,
                     Err(_) => return Err(has_no_more(node)),
                 },
