@@ -105,8 +105,13 @@ impl Client {
         // The nodes with a request in flight, in the order in which they were tried.
         let mut asked: VecDeque<Name> = VecDeque::new();
         let (mut started, mut wake) = (0, env.now());
+        // Halfway to a hedged request, the next node is connected to, so that the request need not wait for a handshake.
+        let mut connect_at: Option<Instant> = None;
         lock(pace).called();
         while env.now() < deadline {
+            if connect_at.take_if(|at| env.now() >= *at).is_some() {
+                nodes.front().into_iter().for_each(|next| self.begin_to_connect(next));
+            }
             if env.now() >= wake && self.request().is_some_and(|request| request.exposure().must_wait()) {
                 wake = env.now() + WHILE_EXPOSED;
             }
@@ -116,7 +121,9 @@ impl Client {
                     Some(address) => match self.may_start(started, running.is_empty()) {
                         Ok(()) => {
                             started += 1;
-                            wake = env.now() + self.hedge_delay(&address.node, changes) + text_delay(self.text_bytes);
+                            let delay = self.hedge_delay(&address.node, changes) + text_delay(self.text_bytes);
+                            wake = env.now() + delay;
+                            connect_at = Some(env.now() + delay / 2);
                             asked.push_back(address.node.clone());
                             running.push(Box::pin(self.attempt(address, deadline, &evaluating, &call)));
                         }
@@ -146,7 +153,7 @@ impl Client {
             let attempt = tokio::select! {
                 biased;
                 attempt = poll_fn(|cx| take_ended(&mut running, cx)) => attempt,
-                () = env.sleep_until(wake.min(deadline)) => continue,
+                () = env.sleep_until(connect_at.unwrap_or(wake).min(wake).min(deadline)) => continue,
             };
             let Attempt { node, sent, outcome, took } = attempt;
             let position = asked.iter().position(|name| *name == node);
@@ -284,6 +291,11 @@ impl Client {
             *lock(evaluating) = Some(peer.info().hello.name.clone());
         }
         std::future::pending().await
+    }
+
+    /// The handshake goes on in the background. If it fails, the attempt that needs the connection reports that.
+    fn begin_to_connect(&self, address: &NodeAddress) {
+        let _pending = self.inner().peers.peer(&address.target(), Lane::Calls).now_or_never();
     }
 
     async fn dial(&self, address: &NodeAddress, deadline: Instant) -> Result<Peer, CallError> {
