@@ -1,5 +1,5 @@
 //! A client of HTTP/1.1 that does little more than write and read: it shares the cores with the servers that it measures.
-//! A response must have a length or be chunked, without trailers.
+//! A response with a body must have a length or be chunked, without trailers.
 
 use anyhow::{Context, Result, anyhow, ensure};
 use bytes::{Buf, Bytes, BytesMut};
@@ -26,9 +26,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
 
     /// Posts a query as a form, and returns the result. Virtuoso 7.2.5 never answers a query that is the body itself.
     pub async fn query(&mut self, query: &str, accepted: &str) -> Result<Bytes> {
-        let mut form = String::with_capacity(2 * query.len());
-        form.push_str("query=");
-        form.extend(utf8_percent_encode(query, NON_ALPHANUMERIC));
+        self.post("query=", query, accepted).await
+    }
+
+    /// Posts an update as a form.
+    pub async fn update(&mut self, update: &str) -> Result<()> {
+        self.post("update=", update, "*/*").await.map(drop)
+    }
+
+    async fn post(&mut self, field: &str, text: &str, accepted: &str) -> Result<Bytes> {
+        let mut form = String::with_capacity(2 * text.len());
+        form.push_str(field);
+        form.extend(utf8_percent_encode(text, NON_ALPHANUMERIC));
         let headers = " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-www-form-urlencoded\r\nAccept: ";
         let length = form.len().to_string();
         let request = ["POST ", self.path, headers, accepted, "\r\nContent-Length: ", &length, "\r\n\r\n", &form];
@@ -36,9 +45,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
         let (status, length) = self.parse(head).await?;
         let body = match length {
             Some(length) => self.take(length).await?,
+            None if status == 204 => BytesMut::new(),
             None => self.chunks().await?,
         };
-        ensure!(status == 200, "status {status}: {}", String::from_utf8_lossy(&body));
+        ensure!(matches!(status, 200 | 204), "status {status}: {}", String::from_utf8_lossy(&body));
         Ok(body.freeze())
     }
 

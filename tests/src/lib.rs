@@ -122,7 +122,7 @@ impl SimCluster {
     }
 
     /// All addresses that nodes and clients of a datacenter can have.
-    fn addresses(&self, datacenter: &Name) -> Vec<SocketAddr> {
+    pub fn addresses(&self, datacenter: &Name) -> Vec<SocketAddr> {
         let clients = (1..=CLIENTS_MAX).map(|n| address(self.place(datacenter), 1, n));
         self.topology.nodes_in(datacenter).map(|n| n.address).chain(clients).collect()
     }

@@ -12,6 +12,7 @@ use beam_node::node::{Node, NodeOptions};
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::wan::EmulatedWan;
+use beam_wire::message::log::{Apply, Change};
 use beam_wire::topology::Topology;
 use beam_wire::{ClientRole, Identity, Name, Role};
 use std::collections::BTreeMap;
@@ -20,6 +21,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
+use tokio::time::Instant;
 
 /// The nodes of each datacenter, by role.
 const NODES: [(&str, &str); 4] = [("log", "log"), ("view-1", "view"), ("view-2", "view"), ("api", "api")];
@@ -28,10 +30,23 @@ const HEALTHY_WITHIN: Duration = Duration::from_secs(90);
 /// The pause between two checks.
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
+/// Leadership returns by itself within this time, unless the leader was lost several times.
+pub const LEADER_RETURNS_WITHIN: Duration = Duration::from_secs(10);
+
+/// Where the log nodes are in the emulated WAN.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LogNodes {
+    /// In the place of their datacenter.
+    WithOthers,
+    /// In places of their own within their datacenters, so that they can be cut off alone.
+    Apart,
+}
+
 /// The cluster. Dropping it ends the emulation.
 pub struct Cluster {
     pub wan: EmulatedWan<usize>,
     pub topology: Arc<Topology>,
+    log_nodes: LogNodes,
     home: TempDir,
     resolver: Arc<Resolver>,
     running: BTreeMap<Name, Node>,
@@ -40,7 +55,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// Starts all nodes.
-    pub async fn start(profile: &Profile, wan: EmulatedWan<usize>) -> Result<Cluster> {
+    pub async fn start(profile: &Profile, wan: EmulatedWan<usize>, log_nodes: LogNodes) -> Result<Cluster> {
         let home = tempfile::tempdir()?;
         let topology = Arc::new(topology(profile)?);
         let bare = Env::real(Arc::new(Resolver::new(&[])?));
@@ -50,6 +65,7 @@ impl Cluster {
         beam_certs::ensure(&bare, &home.path().join("certs"), &topology.cluster, &identities)?;
         let mut cluster = Cluster {
             wan,
+            log_nodes,
             resolver: Arc::new(Resolver::new(&[dns.address()])?),
             running: BTreeMap::new(),
             _dns: dns,
@@ -66,7 +82,9 @@ impl Cluster {
             if self.running.contains_key(&node.name) {
                 continue;
             }
-            let env = self.env(&node.datacenter, node.name.as_str());
+            let datacenter = self.position(&node.datacenter);
+            let place = if node.has_role(Role::Log) { self.log_place(datacenter) } else { datacenter };
+            let env = self.env(place, node.name.as_str());
             let directory = self.home.path().join(node.name.as_str());
             let options =
                 NodeOptions::in_directory(&env, self.topology.clone(), node.name.clone(), &self.certs(), &directory)?;
@@ -100,9 +118,23 @@ impl Cluster {
         self.home.path().join("certs")
     }
 
-    /// An environment in a datacenter.
-    pub fn env(&self, datacenter: &Name, name: &str) -> Env {
-        Env::with_sockets(self.resolver.clone(), self.wan.sockets(self.position(datacenter))).child(name)
+    /// An environment in a place of the WAN.
+    fn env(&self, place: usize, name: &str) -> Env {
+        Env::with_sockets(self.resolver.clone(), self.wan.sockets(place)).child(name)
+    }
+
+    /// The place of the log node of the datacenter at this position.
+    pub fn log_place(&self, datacenter: usize) -> usize {
+        match self.log_nodes {
+            LogNodes::WithOthers => datacenter,
+            LogNodes::Apart => datacenter + self.topology.datacenters.len(),
+        }
+    }
+
+    /// The name of the log node of the datacenter at this position.
+    pub fn log_node(&self, datacenter: usize) -> &Name {
+        let mut nodes = self.topology.nodes_in(&self.topology.datacenters[datacenter]);
+        &nodes.find(|node| node.has_role(Role::Log)).expect("each datacenter has one").name
     }
 
     /// The position of a datacenter in the profile.
@@ -114,21 +146,37 @@ impl Cluster {
     pub async fn sites(&self, graph: &str) -> Result<Vec<Site>> {
         let mut sites = Vec::new();
         for datacenter in &self.topology.datacenters {
-            let env = self.env(datacenter, "bench");
+            let env = self.env(self.position(datacenter), "bench");
             let tls = Credentials::load(&self.certs(), "admin")?.tls(&env)?;
             sites.push(Site::connect(env, tls, &self.topology, datacenter, graph).await?);
         }
         Ok(sites)
     }
 
-    /// Waits until the log is led from the first datacenter, which its topology prefers.
-    pub async fn wait_for_preferred_leader(&self, sites: &[Site]) -> Result<()> {
+    /// Waits until the log is led from the first datacenter, which its topology prefers. After `patience`, orders it.
+    pub async fn wait_for_preferred_leader(&self, sites: &[Site], patience: Duration) -> Result<()> {
         let (site, preferred) = (&sites[0], &self.topology.datacenters[0]);
-        let deadline = site.env.now() + HEALTHY_WITHIN;
+        let began = site.env.now();
+        let deadline = began + HEALTHY_WITHIN;
+        let mut ordered = Ok(());
         while !leader(&site.client).await.is_ok_and(|(_, datacenter)| datacenter == *preferred) {
-            anyhow::ensure!(site.env.now() < deadline, "the log is not led from {preferred}");
+            if site.env.now() >= deadline {
+                ordered.with_context(|| format!("leadership cannot be transferred to {preferred}"))?;
+                bail!("the log is not led from {preferred}");
+            }
+            if site.env.now() >= began + patience {
+                ordered = self.order_preferred_leader(site, deadline).await;
+            }
             site.env.sleep(CHECK_EVERY).await;
         }
+        Ok(())
+    }
+
+    /// As `beam log lead`.
+    async fn order_preferred_leader(&self, site: &Site, deadline: Instant) -> Result<()> {
+        let change = Change::Lead { node: self.log_node(0).clone() };
+        let seen = site.log.change(&change, None, deadline).await?.plan.at;
+        site.log.change(&change, Some(Apply { seen, force: false }), deadline).await?;
         Ok(())
     }
 

@@ -84,6 +84,7 @@ async fn round_trips(site: &Site, args: &Args, name: &str) -> Result<Run> {
         local: local.with_context(|| format!("datacenter {} has no log node", site.datacenter))?,
         latencies: vec![],
         failovers: vec![],
+        cuts: vec![],
         losses: vec![],
         etcd: vec![],
         against: None,

@@ -1,6 +1,6 @@
 //! Faults while clients write from every datacenter: the longest time without an acknowledged write, and the time until full health.
 
-use super::cluster::{Cluster, leader};
+use super::cluster::{Cluster, LEADER_RETURNS_WITHIN, leader};
 use super::operation::Site;
 use super::run::{Failover, Writers};
 use anyhow::Result;
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 /// Writers in each datacenter. Each waits for its acknowledgement before it writes again.
 pub const WRITERS: usize = 16;
 /// The longest pause of a writer between two writes. Pauses are random, so that writers do not run in step.
-const PAUSE_MAX_MS: usize = 50;
+pub const PAUSE_MAX_MS: usize = 50;
 /// The time before a fault, for comparison; and between the end of a fault and the end of the writers, at least.
 const CALM: Duration = Duration::from_secs(3);
 /// The duration of a fault.
@@ -78,7 +78,7 @@ pub async fn measure(cluster: &mut Cluster, sites: &[Site], fault: Fault) -> Res
     }
     cluster.wait_until_healthy(sites).await?;
     let healthy = env.now();
-    cluster.wait_for_preferred_leader(sites).await?;
+    cluster.wait_for_preferred_leader(sites, LEADER_RETURNS_WITHIN).await?;
     let led = env.now();
     env.sleep_until(until + CALM).await;
 
@@ -138,7 +138,7 @@ impl Writing {
 }
 
 /// The longest part of an interval without an event. `times` ascend.
-fn gap(times: &[Instant], from: Instant, until: Instant) -> Duration {
+pub fn gap(times: &[Instant], from: Instant, until: Instant) -> Duration {
     let within = times.iter().copied().filter(|time| (from..until).contains(time));
     let ends: Vec<Instant> = [from].into_iter().chain(within).chain([until]).collect();
     ends.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()

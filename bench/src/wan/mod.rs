@@ -5,6 +5,7 @@
 
 mod against;
 mod cluster;
+mod cuts;
 mod echo;
 mod etcd;
 mod existing;
@@ -16,6 +17,7 @@ mod operation;
 mod profile;
 mod relay;
 mod run;
+mod shape;
 mod table;
 
 use against::Comparison;
@@ -24,7 +26,7 @@ use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::wan::EmulatedWan;
-use cluster::Cluster;
+use cluster::{Cluster, LEADER_RETURNS_WITHIN, LogNodes};
 use failover::Fault;
 use indicatif::{ProgressBar, ProgressStyle};
 use operation::{Operation, Site};
@@ -48,6 +50,15 @@ pub struct Args {
     /// How often each fault is repeated. The pauses are then medians
     #[arg(long, default_value_t = 1, value_name = "COUNT")]
     faults: usize,
+    /// Measure only how long cuts of all shapes interrupt calls, and repeat each cut this often
+    #[arg(long, value_name = "COUNT", conflicts_with_all = ["topology", "etcd", "against", "html", "faults"])]
+    cuts: Option<usize>,
+    /// With --cuts: only the cuts whose name contains this text, and the loss of the leader's datacenter
+    #[arg(long, value_name = "TEXT", requires = "cuts")]
+    only: Option<String>,
+    /// With --cuts: the clusters that share the work. They run at once, on the same cores
+    #[arg(long, default_value_t = 1, value_name = "COUNT", requires = "cuts")]
+    clusters: usize,
     /// Measure the existing cluster of this topology from here. Nothing fails, and all writes go to a graph of their own, which is
     /// cleared at the end
     #[arg(long, value_name = "FILE", conflicts_with = "profile")]
@@ -85,6 +96,8 @@ const ECHO: Duration = Duration::from_secs(2);
 pub fn run(args: Args, json: bool) -> Result<()> {
     ensure!(!args.in_flight.contains(&0), "--in-flight must be at least 1");
     ensure!(args.faults > 0, "--faults must be at least 1");
+    ensure!(args.cuts != Some(0), "--cuts must be at least 1");
+    ensure!(args.clusters > 0, "--clusters must be at least 1");
     ensure!((0.1..=3600.0).contains(&args.seconds), "--seconds must be 0.1 to 3600");
     if let Some(binary) = &args.etcd {
         let version = std::process::Command::new(binary).arg("--version").output();
@@ -96,9 +109,10 @@ pub fn run(args: Args, json: bool) -> Result<()> {
         std::fs::write(file, "").with_context(|| format!("cannot write {}", file.display()))?;
     }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let mut run = match &args.topology {
-        Some(topology) => runtime.block_on(existing::measure(topology, &args, json))?,
-        None => runtime.block_on(measure(&Profile::load(&args.profile)?, &args, json))?,
+    let mut run = match (&args.topology, args.cuts) {
+        (Some(topology), _) => runtime.block_on(existing::measure(topology, &args, json))?,
+        (None, Some(count)) => runtime.block_on(cuts::measure(&Profile::load(&args.profile)?, &args, count, json))?,
+        (None, None) => runtime.block_on(measure(&Profile::load(&args.profile)?, &args, json))?,
     };
     run.against = args.against.iter().zip(&earlier).map(|(file, earlier)| Comparison::of(&run, earlier, file)).next();
     if let Some(file) = &args.html {
@@ -153,10 +167,10 @@ async fn measure(profile: &Profile, args: &Args, json: bool) -> Result<Run> {
     progress.end();
 
     progress.begin("starting three datacenters");
-    let mut cluster = Cluster::start(profile, wan).await?;
+    let mut cluster = Cluster::start(profile, wan, LogNodes::WithOthers).await?;
     let sites = cluster.sites("urn:beam:bench:wan").await?;
     cluster.wait_until_healthy(&sites).await?;
-    cluster.wait_for_preferred_leader(&sites).await?;
+    cluster.wait_for_preferred_leader(&sites, LEADER_RETURNS_WITHIN).await?;
     run.leader = cluster::leader(&sites[0].client).await?.1;
     sites[0].load().await?;
     progress.end();
@@ -234,6 +248,7 @@ async fn emulation(profile: &Profile, wan: &EmulatedWan<usize>, args: &Args) -> 
         local: echo::measure(&envs[0], &envs[0], ECHO / 4).await?,
         latencies: vec![],
         failovers: vec![],
+        cuts: vec![],
         losses: vec![],
         etcd: vec![],
         against: None,

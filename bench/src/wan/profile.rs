@@ -121,11 +121,12 @@ impl Profile {
         self.links.iter().find(|Link { between: (one, other), .. }| (one, other) == (a, b) || (one, other) == (b, a))
     }
 
-    /// Emulates the networks. A datacenter's place is its position.
+    /// Emulates the networks. A datacenter's place is its position. Further places are in the datacenters in turn.
     pub fn emulate(&self) -> Result<EmulatedWan<usize>> {
         let profile = self.clone();
         let emulated = EmulatedWan::start(move |from: &usize, to: &usize| {
-            profile.link(*from, *to).map(|link| wan::Link {
+            let count = profile.datacenters.len();
+            profile.link(from % count, to % count).map(|link| wan::Link {
                 one_way: Duration::from_secs_f64(link.round_trip_ms / 2e3),
                 jitter: Duration::from_secs_f64(link.jitter_ms / 1e3),
                 loss: link.loss_percent / 100.0,

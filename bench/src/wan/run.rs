@@ -1,6 +1,7 @@
 //! The document of a run: `--json` prints it, and `--against` reads it. docs/wan.md describes its keys.
 
 use super::against::Comparison;
+use super::cuts::Call;
 use super::operation::Operation;
 use super::profile::Link;
 use beam_wire::Name;
@@ -29,6 +30,9 @@ pub struct Run {
     pub local: Measured,
     pub latencies: Vec<Latency>,
     pub failovers: Vec<Failover>,
+    /// With `--cuts`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cuts: Vec<Interruption>,
     pub losses: Vec<Loss>,
     /// Calls of etcd on the same links, with `--etcd`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -128,6 +132,22 @@ pub struct Writers {
     pub failed: u64,
     /// Acknowledged writes in each tenth of a second.
     pub acknowledged: Vec<u32>,
+}
+
+/// What one shape of cut does to the calls of one kind from one datacenter.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Interruption {
+    pub cut: String,
+    pub call: Call,
+    pub datacenter: Name,
+    /// The longest time without a success during each repetition of the cut, ascending.
+    pub repetitions_ms: Vec<f64>,
+    pub median_ms: f64,
+    pub worst_ms: f64,
+    /// The median of the longest time without a success just before the cut.
+    pub before_ms: f64,
+    /// The calls that returned an error, in all repetitions.
+    pub failed: u64,
 }
 
 /// Calls while all links between datacenters lose packets.

@@ -1,8 +1,9 @@
 //! The figures of a run as text.
 
 use super::against::{Comparison, FigureRatio};
+use super::cuts::Call;
 use super::loss::IN_FLIGHT;
-use super::run::{Failover, Latency, Network, Percentile, Run};
+use super::run::{Failover, Interruption, Latency, Network, Percentile, Run};
 use comfy_table::{CellAlignment, Table, presets};
 use std::fmt::Write;
 
@@ -43,6 +44,14 @@ pub fn figures(run: &Run) -> String {
     if !run.failovers.is_empty() {
         line(&mut text, "Fail-over: the longest time without an acknowledged write, in ms");
         line(&mut text, &failovers(&run.failovers));
+    }
+    for call in Call::ALL.into_iter().filter(|_| !run.cuts.is_empty()) {
+        let count = run.cuts[0].repetitions_ms.len();
+        line(
+            &mut text,
+            &format!("{}: the longest time without a success, median / worst of {count}, in ms", call.name()),
+        );
+        line(&mut text, &cuts(run, call));
     }
     if !run.losses.is_empty() {
         line(&mut text, &format!("Packet loss between datacenters in each direction, {IN_FLIGHT} calls in flight"));
@@ -107,6 +116,25 @@ fn failovers(failovers: &[Failover]) -> String {
                 format!("{:.1} s", failover.leader_back_after_s),
             ]);
         }
+    }
+    finish(table)
+}
+
+fn cuts(run: &Run, call: Call) -> String {
+    let from: Vec<String> = run.datacenters.iter().map(|datacenter| format!("FROM {datacenter}")).collect();
+    let header: Vec<&str> =
+        ["CUT"].into_iter().chain(from.iter().map(String::as_str)).chain(["BEFORE", "FAILED"]).collect();
+    let mut table = new(&header);
+    let all: Vec<&Interruption> = run.cuts.iter().filter(|one| one.call == call).collect();
+    for same in all.chunk_by(|a, b| a.cut == b.cut) {
+        let mut row = vec![same[0].cut.clone()];
+        for datacenter in &run.datacenters {
+            let seen = same.iter().find(|one| one.datacenter == *datacenter);
+            row.push(seen.map_or("–".into(), |one| format!("{:.0} / {:.0}", one.median_ms, one.worst_ms)));
+        }
+        row.push(format!("{:.0}", same.iter().map(|one| one.before_ms).fold(0.0, f64::max)));
+        row.push(same.iter().map(|one| one.failed).sum::<u64>().to_string());
+        table.add_row(row);
     }
     finish(table)
 }

@@ -6,6 +6,7 @@ mod backup;
 mod bulk;
 mod certificates;
 mod containment;
+mod cuts;
 mod export;
 mod exposure;
 mod fallback;

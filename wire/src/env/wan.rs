@@ -87,7 +87,12 @@ impl<P: Place> EmulatedWan<P> {
         self.emulation.part(these, those);
     }
 
-    /// Ends all network partitions.
+    /// Drops all packets from some places to others, including those in flight. The other direction is not affected.
+    pub fn cut(&self, from: &[P], to: &[P]) {
+        self.emulation.cut(from, to);
+    }
+
+    /// Ends all cuts and network partitions.
     pub fn heal(&self) {
         self.emulation.heal();
     }

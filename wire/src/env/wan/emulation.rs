@@ -7,6 +7,7 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -30,6 +31,8 @@ struct Shared<P> {
     place: Box<dyn Fn(SocketAddr) -> Option<P> + Send + Sync>,
     link: LinkBetween<P>,
     state: Mutex<State<P>>,
+    /// Whether anything is cut. Packets that are sent directly need not lock the state otherwise.
+    has_cuts: AtomicBool,
     /// An earlier packet was queued, or the emulation ends.
     changed: Condvar,
 }
@@ -89,6 +92,7 @@ impl<P: Place> Emulation<P> {
             place: Box::new(place),
             link: Box::new(link),
             state: Mutex::new(state),
+            has_cuts: AtomicBool::new(false),
             changed: Condvar::new(),
         });
         let delivering = shared.clone();
@@ -98,9 +102,11 @@ impl<P: Place> Emulation<P> {
 
     /// The path and network to an address; none if packets to it are sent directly.
     pub fn route(&self, from: &P, to: SocketAddr) -> Option<((P, P), Link)> {
-        let to = (self.shared.place)(to)?;
-        let link = (self.shared.link)(from, &to)?;
-        Some(((from.clone(), to), link))
+        let path = (from.clone(), (self.shared.place)(to)?);
+        // A path without a network can be cut, too.
+        let is_cut = || self.shared.has_cuts.load(Relaxed) && self.shared.state().parted.contains(&path);
+        let link = (self.shared.link)(from, &path.1).or_else(|| is_cut().then(Link::default))?;
+        Some((path, link))
     }
 
     /// Sends datagrams that `content` returns for the share of lost packets, unless the link is cut or its queue is full. With headers they
@@ -135,15 +141,19 @@ impl<P: Place> Emulation<P> {
     }
 
     pub fn part(&self, these: &[P], those: &[P]) {
-        let mut state = self.shared.state();
-        for (a, b) in these.iter().flat_map(|a| those.iter().map(move |b| (a, b))) {
-            state.parted.insert((a.clone(), b.clone()));
-            state.parted.insert((b.clone(), a.clone()));
-        }
+        self.cut(these, those);
+        self.cut(those, these);
+    }
+
+    pub fn cut(&self, from: &[P], to: &[P]) {
+        let paths = from.iter().flat_map(|a| to.iter().map(move |b| (a.clone(), b.clone())));
+        self.shared.state().parted.extend(paths);
+        self.shared.has_cuts.store(true, Relaxed);
     }
 
     pub fn heal(&self) {
         self.shared.state().parted.clear();
+        self.shared.has_cuts.store(false, Relaxed);
     }
 }
 

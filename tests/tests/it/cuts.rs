@@ -1,0 +1,353 @@
+//! How long clients wait after a cut that leaves a majority connected. The leader is in va.
+//!
+//! In each datacenter, one caller of each kind makes one call after the other. Its interruption is the longest time between two of
+//! its successes. `BEAM_SEEDS=0..20 cargo test -p beam-tests cuts:: -- --nocapture` prints the median and the worst of 20.
+
+use anyhow::{Result, ensure};
+use beam_client::{Client, Position};
+use beam_node::disk::sim::Loss;
+use beam_node::remote::log::RemoteLog;
+use beam_tests::{SimCluster, seeds, with_large_stack};
+use beam_wire::env::Task;
+use beam_wire::env::sim::SimWorld;
+use beam_wire::message::log::{Apply, Change, Entry};
+use beam_wire::{LogIndex, Name, Range, Role};
+use futures::future::try_join_all;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::time::Instant;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+/// The time before a fault, in which each caller succeeds once.
+const CALM: Duration = Duration::from_millis(350);
+/// The duration of most faults: long enough to see calls resume.
+const SHORT: Duration = Duration::from_millis(1_100);
+/// A fault of this duration outlasts the connections that it cuts, which time out after 4 s.
+const LONG: Duration = Duration::from_millis(4_600);
+/// The aim for the worst interruption.
+const WORST: Duration = Duration::from_millis(1_500);
+/// With fewer seeds than this, the median may exceed its aim by a quarter.
+const SEEDS_MIN: usize = 5;
+
+/// One end of a cut.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum End {
+    Datacenter(&'static str),
+    OtherDatacenters,
+    LogNode(&'static str),
+    OtherLogNodes,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Fault {
+    /// Packets from the first end to the second are dropped.
+    OneWay(End, End),
+    BothWays(End, End),
+    Killed(&'static str),
+    Paused(&'static str),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Call {
+    /// `INSERT DATA`, as the gateway sends it.
+    Write,
+    Latest,
+    /// An update that reads at `Latest`, appends, and gets its verdict from a view.
+    Conditional,
+}
+
+use End::*;
+use Fault::*;
+
+impl Call {
+    /// The aim for the median. A conditional update needs the log twice, and a detour makes that 206 ms each time.
+    fn median_max(self) -> Duration {
+        Duration::from_millis(if self == Call::Conditional { 800 } else { 600 })
+    }
+
+    async fn make(self, client: &Client, datacenter: &Name, number: u64) -> Result<()> {
+        match self {
+            Call::Write => {
+                client.update(&format!("INSERT DATA {{ <urn:w:{datacenter}> <urn:p> {number} }}")).await?;
+            }
+            Call::Latest => drop(client.query_all("SELECT ?o { <urn:s> <urn:p> ?o }", Position::Latest).await?),
+            Call::Conditional => {
+                let update =
+                    format!("INSERT {{ <urn:c:{datacenter}> <urn:q> {number} }} WHERE {{ <urn:s> <urn:p> 1 }}");
+                client.update(&update).await?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// When each call of one caller has succeeded.
+type Successes = Arc<Mutex<Vec<Instant>>>;
+
+fn call_without_end(client: Client, datacenter: Name, call: Call) -> (Successes, Task) {
+    let successes = Successes::default();
+    let (env, noted) = (client.env().clone(), successes.clone());
+    let task = env.clone().tasks().serve("caller", async move {
+        loop {
+            // A failed call shows as an interruption.
+            if call.make(&client, &datacenter, env.random_u64() >> 32).await.is_ok() {
+                noted.lock().unwrap().push(env.now());
+            }
+            env.sleep(Duration::from_millis(env.random_below(20) as u64)).await;
+        }
+    });
+    (successes, task)
+}
+
+/// The longest time without a success, from the last one before `from`.
+fn interruption(successes: &[Instant], from: Instant, until: Instant) -> Duration {
+    let last = successes.iter().rposition(|at| *at <= from).expect("a call succeeds before the fault");
+    let ends: Vec<Instant> = successes[last..].iter().copied().chain([until]).collect();
+    ends.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap()
+}
+
+fn name(text: &str) -> Name {
+    Name::new(text).unwrap()
+}
+
+fn log_address(cluster: &SimCluster, datacenter: &str) -> SocketAddr {
+    cluster.topology.node(&name(&format!("log-{datacenter}"))).unwrap().address
+}
+
+fn addresses(cluster: &SimCluster, end: End) -> Vec<SocketAddr> {
+    let all = ["va", "or", "ie"];
+    match end {
+        Datacenter(datacenter) => cluster.addresses(&name(datacenter)),
+        OtherDatacenters => all.iter().flat_map(|datacenter| cluster.addresses(&name(datacenter))).collect(),
+        LogNode(datacenter) => vec![log_address(cluster, datacenter)],
+        OtherLogNodes => all.iter().map(|datacenter| log_address(cluster, datacenter)).collect(),
+    }
+}
+
+fn cut(cluster: &SimCluster, from: End, to: End) {
+    let (mut senders, mut receivers) = (addresses(cluster, from), addresses(cluster, to));
+    match from {
+        OtherDatacenters | OtherLogNodes => senders.retain(|address| !receivers.contains(address)),
+        Datacenter(_) | LogNode(_) => receivers.retain(|address| !senders.contains(address)),
+    }
+    for sender in senders {
+        receivers.iter().for_each(|receiver| cluster.world.net().cut(sender, *receiver));
+    }
+}
+
+impl Fault {
+    /// The three ways to cut between two ends.
+    fn between(a: End, b: End) -> [Fault; 3] {
+        [BothWays(a, b), OneWay(a, b), OneWay(b, a)]
+    }
+
+    fn cuts_off(self, datacenter: &Name) -> bool {
+        match self {
+            OneWay(Datacenter(lost), OtherDatacenters)
+            | OneWay(OtherDatacenters, Datacenter(lost))
+            | BothWays(Datacenter(lost), OtherDatacenters) => lost == datacenter.as_str(),
+            _ => false,
+        }
+    }
+
+    async fn begin(self, cluster: &mut SimCluster, lasts: Duration) {
+        match self {
+            OneWay(from, to) => cut(cluster, from, to),
+            BothWays(a, b) => {
+                cut(cluster, a, b);
+                cut(cluster, b, a);
+            }
+            Killed(datacenter) => cluster.kill_node(&name(&format!("log-{datacenter}")), Loss::Unsynced).await,
+            Paused(datacenter) => cluster.world.net().stall(log_address(cluster, datacenter), lasts),
+        }
+    }
+
+    async fn repair(self, cluster: &mut SimCluster) -> Result<()> {
+        cluster.world.net().heal();
+        match self {
+            Killed(datacenter) => cluster.return_datacenter(&name(datacenter)).await,
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Two views in each datacenter: replicas of one partition, or with odd seeds one view for each of two.
+async fn start(world: SimWorld, loss: f64) -> Result<SimCluster> {
+    let is_whole = world.seed().is_multiple_of(2);
+    SimCluster::start(world, loss, |topology| {
+        topology.verdicts.slots_log2 = 12;
+        topology.nodes.retain(|node| !node.has_role(Role::View) || node.name.as_str().ends_with('a'));
+        let served = topology.nodes.iter_mut().flat_map(|node| &mut node.serves);
+        served.filter(|_| is_whole).for_each(|served| served.range = Range::ALL);
+    })
+    .await
+}
+
+/// Transfers leadership to va, unless it is there.
+async fn lead_from_va(cluster: &SimCluster, operator: &RemoteLog) -> Result<()> {
+    let (change, deadline) = (Change::Lead { node: name("log-va") }, cluster.env().now() + PATIENCE);
+    while operator.info(&name("log-or"), deadline).await?.leader != Some(name("log-va")) {
+        let seen = operator.change(&change, None, deadline).await?.plan.at;
+        operator.change(&change, Some(Apply { seen, force: false }), deadline).await?;
+        cluster.env().sleep(Duration::from_millis(200)).await;
+    }
+    Ok(())
+}
+
+type Interruptions = BTreeMap<(Fault, Call, Name), Vec<Duration>>;
+
+async fn measure(world: SimWorld, faults: &[Fault], lasts: Duration, found: &mut Interruptions) -> Result<()> {
+    let mut cluster = start(world, 0.0).await?;
+    let env = cluster.env();
+    let clients = cluster.clients_everywhere(PATIENCE).await?;
+    let operator = cluster.log(&name("va"))?;
+    clients[&name("va")].update("INSERT DATA { <urn:s> <urn:p> 1 }").await?;
+    operator.tail(true, env.now() + PATIENCE).await?;
+    for (number, fault) in faults.iter().enumerate() {
+        if number > 0 {
+            // Nodes connect again, and streams return to their datacenters.
+            env.sleep(lasts + Duration::from_secs(2)).await;
+        }
+        lead_from_va(&cluster, &operator).await?;
+        env.sleep(Duration::from_secs(1)).await;
+        // A client that has been idle needs a version for the id of its first write.
+        try_join_all(clients.values().map(Client::new_id)).await?;
+        let mut callers = Vec::new();
+        for (datacenter, client) in &clients {
+            for call in [Call::Write, Call::Latest, Call::Conditional] {
+                callers.push((datacenter, call, call_without_end(client.clone(), datacenter.clone(), call)));
+            }
+        }
+        env.sleep(CALM + Duration::from_millis(env.random_below(100) as u64)).await;
+        let from = env.now();
+        fault.begin(&mut cluster, lasts).await;
+        env.sleep_until(from + lasts).await;
+        for (datacenter, call, (successes, _)) in callers.into_iter().filter(|caller| !fault.cuts_off(caller.0)) {
+            let interruption = interruption(&successes.lock().unwrap(), from, env.now());
+            found.entry((*fault, call, datacenter.clone())).or_default().push(interruption);
+        }
+        fault.repair(&mut cluster).await?;
+    }
+    Ok(())
+}
+
+/// Injects the faults one after the other, once for each seed.
+fn calls_resume_quickly(seed: u64, lasts: Duration, faults: Vec<Fault>) {
+    with_large_stack(move || {
+        let mut found = Interruptions::new();
+        for seed in seeds(seed..seed + 1) {
+            SimWorld::run(seed, |world| measure(world, &faults, lasts, &mut found))?;
+        }
+        let mut slow = Vec::new();
+        for ((fault, call, datacenter), mut times) in found {
+            times.sort_unstable();
+            let (median, worst) = (times[times.len() / 2], times[times.len() - 1]);
+            let line = format!("{fault:?}: {call:?} from {datacenter}: median {median:.0?}, worst {worst:.0?}");
+            println!("{line}");
+            let median_max = if times.len() < SEEDS_MIN { call.median_max() * 5 / 4 } else { call.median_max() };
+            if median > median_max || worst > WORST {
+                slow.push(line);
+            }
+        }
+        ensure!(slow.is_empty(), "too slow:\n{}", slow.join("\n"));
+        Ok(())
+    });
+}
+
+#[test]
+fn a_link_to_the_leaders_datacenter_is_cut() {
+    let links = ["or", "ie"].map(|other| Fault::between(Datacenter("va"), Datacenter(other)));
+    calls_resume_quickly(600, SHORT, links.concat());
+}
+
+#[test]
+fn the_link_between_the_followers_is_cut() {
+    calls_resume_quickly(601, SHORT, Fault::between(Datacenter("or"), Datacenter("ie")).into());
+}
+
+#[test]
+fn a_log_node_is_cut_from_the_others() {
+    calls_resume_quickly(602, SHORT, ["va", "or"].map(|lost| Fault::between(LogNode(lost), OtherLogNodes)).concat());
+}
+
+#[test]
+fn a_datacenter_is_cut_off() {
+    calls_resume_quickly(
+        603,
+        SHORT,
+        ["va", "or"].map(|lost| Fault::between(Datacenter(lost), OtherDatacenters)).concat(),
+    );
+}
+
+#[test]
+fn a_log_node_is_killed_or_paused() {
+    calls_resume_quickly(604, SHORT, vec![Killed("va"), Paused("va"), Killed("ie"), Paused("or")]);
+}
+
+#[test]
+fn calls_go_on_when_the_connections_across_a_cut_time_out() {
+    calls_resume_quickly(605, LONG, vec![OneWay(Datacenter("or"), Datacenter("va"))]);
+}
+
+/// As if one process had all roles: the client must change to an api node that it has never used.
+#[test]
+fn the_leader_is_killed_together_with_the_api_node() {
+    with_large_stack(|| SimWorld::run(608, all_roles_are_killed));
+}
+
+async fn all_roles_are_killed(world: SimWorld) -> Result<()> {
+    let mut cluster = start(world, 0.0).await?;
+    let (env, home) = (cluster.env(), name("va"));
+    let client = cluster.clients_everywhere(PATIENCE).await?[&home].clone();
+    let operator = cluster.log(&home)?;
+    operator.tail(true, env.now() + PATIENCE).await?;
+    lead_from_va(&cluster, &operator).await?;
+    let (successes, _task) = call_without_end(client, home.clone(), Call::Write);
+    env.sleep(Duration::from_secs(2)).await;
+    let from = env.now();
+    cluster.lose_datacenter(&home, Loss::Unsynced).await;
+    env.sleep(SHORT).await;
+    let interruption = interruption(&successes.lock().unwrap(), from, env.now());
+    ensure!(interruption < Call::Write.median_max(), "{interruption:?}");
+    Ok(())
+}
+
+/// Packet loss and short pauses are no reason to change the log node or the leader.
+#[test]
+fn a_healthy_cluster_appends_nothing_twice_and_keeps_its_leader() {
+    with_large_stack(|| seeds(606..607).try_for_each(|seed| SimWorld::run(seed, stays_calm)));
+}
+
+async fn stays_calm(world: SimWorld) -> Result<()> {
+    let mut cluster = start(world, 0.02).await?;
+    let env = cluster.env();
+    // These clients know one api node each, so they send nothing twice themselves.
+    let clients = cluster.clients(PATIENCE).await?;
+    let operator = cluster.log(&name("va"))?;
+    operator.tail(true, env.now() + PATIENCE).await?;
+    lead_from_va(&cluster, &operator).await?;
+    env.sleep(Duration::from_secs(3)).await;
+    let before = operator.info(&name("log-va"), env.now() + PATIENCE).await?;
+    let write = |(datacenter, client): (Name, Client)| call_without_end(client, datacenter, Call::Write);
+    let callers: Vec<_> = clients.into_iter().map(write).collect();
+    for follower in ["or", "ie"].repeat(3) {
+        env.sleep(Duration::from_secs(1)).await;
+        cluster.world.net().stall(log_address(&cluster, follower), Duration::from_millis(140));
+    }
+    drop(callers);
+    let after = operator.info(&name("log-va"), env.now() + PATIENCE).await?;
+    ensure!(after.term == before.term, "{} elections", after.term - before.term);
+
+    let mut reader = operator.read(None, before.committed.map_or(LogIndex(0), LogIndex::next), false);
+    let mut bodies = BTreeSet::new();
+    while let Some(frame) = reader.next().await? {
+        for entry in frame.entries {
+            let Entry::Data { body, origin } = entry else { continue };
+            ensure!(bodies.insert(body), "{} has appended a write a second time", origin.node);
+        }
+    }
+    ensure!(bodies.len() > 120, "only {} writes", bodies.len());
+    Ok(())
+}
