@@ -57,7 +57,7 @@ impl Pauses {
             harmless,
             costly,
             regular_since: now,
-            hearing: Hearing::Heard,
+            hearing: Hearing::NotYet,
         }
     }
 
@@ -110,7 +110,7 @@ impl Pauses {
             before => {
                 // A leader that was replaced because it heard nothing has not paused, however long its messages go on.
                 self.replaced = before.filter(|_| self.hearing != Hearing::Cut);
-                (self.first, self.regular_since, self.hearing) = (now, now, Hearing::Heard);
+                (self.first, self.regular_since, self.hearing) = (now, now, Hearing::NotYet);
             }
         }
         self.leader = Some((*vote, now));

@@ -174,7 +174,7 @@ enum Ended {
     /// There is no appender any more.
     Done,
     /// A log node of the own datacenter responds again.
-    GoesHome,
+    GoesHome(NodeAddress),
     /// The log node is silent or cut off from the majority, and this one is not.
     Replaced(NodeAddress),
 }
@@ -182,9 +182,10 @@ enum Ended {
 impl Stream {
     async fn run(mut self) {
         let mut tried = Tried::default();
-        let mut replacement = None;
+        // The node that a stream has left its own for. The next stream opens at once, so that the node is watched.
+        let mut next = None;
         loop {
-            if self.unsent.is_empty() && replacement.is_none() {
+            if self.unsent.is_empty() && next.is_none() {
                 let Some(job) = self.waiting.recv().await else { return };
                 self.unsent.push_back(job);
             }
@@ -192,19 +193,20 @@ impl Stream {
             if nodes.is_empty() {
                 self.set_error(no_log_node());
             }
-            let Some(node) = replacement.take().or_else(|| tried.next(nodes)) else {
+            let Some(node) = next.take().or_else(|| tried.next(nodes)) else {
                 self.log.env.sleep(BETWEEN_ROUNDS).await;
                 self.unsent.retain(|job| !job.done.is_closed());
                 continue;
             };
             let e = match self.append_at(&node).await {
                 Ok(Ended::Done) => return,
-                Ok(Ended::GoesHome) => {
+                Ok(Ended::GoesHome(home)) => {
                     tried = Tried::default();
+                    next = Some(home);
                     continue;
                 }
                 Ok(Ended::Replaced(other)) => {
-                    replacement = Some(other);
+                    next = Some(other);
                     self.unsent.retain(|job| !job.done.is_closed());
                     continue;
                 }
@@ -260,14 +262,14 @@ impl Stream {
         let env = self.log.env.clone();
         let away = node.datacenter != self.log.datacenter;
         let mut home = pin!(home_responds(self.log.clone()));
-        let mut goes_home = false;
+        let mut goes_home = None;
         loop {
             if !self.unsent.is_empty() {
                 pipeline.send(next_frame(&mut self.unsent)).await?;
                 continue;
             }
-            if goes_home && pipeline.is_empty() {
-                return Ok(Ended::GoesHome);
+            if let Some(home) = goes_home.take_if(|_| pipeline.is_empty()) {
+                return Ok(Ended::GoesHome(home));
             }
             let (owes_answers, silent_at) = (!pipeline.is_empty(), pipeline.heard() + SILENT_MAX);
             tokio::select! { biased;
@@ -281,9 +283,9 @@ impl Stream {
                     }
                     pipeline.set_heard();
                 }
-                () = &mut home, if away && !goes_home => goes_home = true,
+                found = &mut home, if away && goes_home.is_none() => goes_home = Some(found),
                 // Everything in flight is answered before the stream returns home.
-                job = self.waiting.recv(), if !goes_home => {
+                job = self.waiting.recv(), if goes_home.is_none() => {
                     let Some(job) = job else { return Ok(Ended::Done) };
                     self.unsent.push_back(job);
                     // Include all others that wait.
@@ -298,13 +300,13 @@ impl Stream {
     }
 }
 
-/// Waits until a log node of the own datacenter responds.
-async fn home_responds(log: RemoteLog) {
+/// Waits until a log node of the own datacenter responds, and returns it.
+async fn home_responds(log: RemoteLog) -> NodeAddress {
     loop {
         log.env.sleep(CHECK_HOME_EVERY).await;
         for node in log.nodes().iter().filter(|node| node.datacenter == log.datacenter) {
             if log.probe(node).await {
-                return;
+                return node.clone();
             }
         }
     }

@@ -32,6 +32,9 @@ const CONNECT_WITHIN: Duration = Duration::from_millis(500);
 /// A node is left only after it was out of contact or silent for this long. Voters agree on the next leader sooner, and most pauses of
 /// a busy machine are shorter. The other nodes are asked meanwhile.
 const GRACE: Duration = Duration::from_millis(125);
+/// A node that has not been seen in contact yet gets this much longer. When a cluster starts, the leader is in contact a few round trips
+/// before its followers.
+const FIRST_CONTACT_WITHIN: Duration = Duration::from_millis(700);
 /// The pause before a node is asked again whose reports have failed.
 const AFTER_FAILURE: Duration = Duration::from_millis(200);
 /// The same for a node of an earlier version, which makes no reports until it is upgraded.
@@ -90,11 +93,21 @@ impl RemoteLog {
 
     async fn find_replacement(&self, node: &NodeAddress) -> NodeAddress {
         let mut reports = self.reports(node);
+        let mut was_in_contact = reports.next().await == Some(true);
         loop {
-            until(&mut reports, false).await;
+            if was_in_contact {
+                until(&mut reports, false).await;
+            }
+            let finding = async move {
+                let other = self.other_in_contact(node).await;
+                if !was_in_contact {
+                    self.env.sleep(FIRST_CONTACT_WITHIN).await;
+                }
+                other
+            };
             tokio::select! { biased;
-                () = until(&mut reports, true) => {}
-                other = self.other_in_contact(node) => {
+                () = until(&mut reports, true) => was_in_contact = true,
+                other = finding => {
                     tracing::info!("log node {} is silent or cut off from the majority: using {}", node.node, other.node);
                     self.eject(&node.node);
                     return other;

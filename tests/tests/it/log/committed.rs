@@ -64,7 +64,7 @@ fn an_entry_that_a_log_node_has_proposed_twice_is_acknowledged_with_its_first_in
         cluster.options.preferred = Some(name("va"));
         cluster.start_all().await;
         cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
-        let clients = ["or", "ie"].map(|dc| cluster.client(dc));
+        let clients = ["or", "ie"].map(|dc| cluster.client(dc).at(name(&format!("log-{dc}"))));
         let appenders = clients.each_ref().map(|client| client.appender());
         for appender in &appenders {
             appender.append("warm".into(), cluster.deadline_in(10)).await.unwrap();
