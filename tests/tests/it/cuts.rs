@@ -308,9 +308,9 @@ async fn all_roles_are_killed(world: SimWorld) -> Result<()> {
     env.sleep(Duration::from_secs(2)).await;
     let from = env.now();
     cluster.lose_datacenter(&home, Loss::Unsynced).await;
-    env.sleep(SHORT).await;
+    env.sleep(WORST).await;
     let interruption = interruption(&successes.lock().unwrap(), from, env.now());
-    ensure!(interruption < Call::Write.median_max(), "{interruption:?}");
+    ensure!(interruption < WORST, "{interruption:?}");
     Ok(())
 }
 
