@@ -68,7 +68,8 @@ type Samples = BTreeMap<(usize, Call, usize), Vec<Sample>>;
 /// Makes each cut `count` times.
 pub(super) async fn measure(profile: &Profile, args: &Args, count: usize, json: bool) -> Result<Run> {
     let name = |shape: &Shape| shape.name(&profile.datacenters);
-    let is_wanted = |shape: &Shape| args.only.as_ref().is_none_or(|text| name(shape).contains(text));
+    let is_wanted =
+        |shape: &Shape| args.only.is_empty() || args.only.iter().any(|text| name(shape).contains(text.as_str()));
     let mut shapes = Shape::all();
     let names: Vec<String> = shapes.iter().map(name).collect();
     ensure!(shapes.iter().any(is_wanted), "--only matches none of the cuts: {}", names.join("; "));

@@ -53,9 +53,9 @@ pub struct Args {
     /// Measure only how long cuts of all shapes interrupt calls, and repeat each cut this often
     #[arg(long, value_name = "COUNT", conflicts_with_all = ["topology", "etcd", "against", "html", "faults"])]
     cuts: Option<usize>,
-    /// With --cuts: only the cuts whose name contains this text, and the loss of the leader's datacenter
+    /// With --cuts: only the cuts whose name contains this text, and the loss of the leader's datacenter. May be repeated
     #[arg(long, value_name = "TEXT", requires = "cuts")]
-    only: Option<String>,
+    only: Vec<String>,
     /// With --cuts: the clusters that share the work. They run at once, on the same cores
     #[arg(long, default_value_t = 1, value_name = "COUNT", requires = "cuts")]
     clusters: usize,
