@@ -125,7 +125,8 @@ impl Home {
         std::fs::rename(inside(self.path(), "/var/lib/beam").join(part), self.data_of(node).join(part)).unwrap();
     }
 
-    fn beam(&self, arguments: &[&str]) -> Command {
+    /// A command that is typed in this directory.
+    pub fn beam(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_beam-today"));
         command.args(arguments).current_dir(self.path()).stdin(Stdio::null());
         for variable in ["BEAM_TOPOLOGY", "BEAM_CERTS", "BEAM_CLIENT", "BEAM_DATACENTER"] {

@@ -2,12 +2,13 @@
 //! did, and its data and backups open with the same content.
 
 mod cluster;
+mod stopped;
 mod stored;
 
 use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
-use stored::{A26F149, CHECKSUMS, FORMAT_2, JOURNAL, SEGMENTS, Sample};
+use stored::{A26F149, CHECKSUMS, FORMAT_2, FORMAT_3, JOURNAL, SEGMENTS, Sample};
 
 const EXAMPLES: [(&str, &str); 6] = [
     ("read_your_write", env!("CARGO_BIN_EXE_a26f149-read_your_write")),
@@ -82,6 +83,16 @@ fn data_and_backups_of_format_2_open_with_the_same_content() {
     assert_eq!(home.succeeds(&["query", dropped, "--format", "tsv"]).trim(), "false");
     cluster.stop();
     assert_restores(FORMAT_2);
+}
+
+#[test]
+fn data_and_backups_of_format_3_open_with_the_same_content() {
+    let home = Home::new(Nodes::with_logs(&["log-va"]));
+    FORMAT_3.unpack("beam-data.tar.zst", home.path());
+    let cluster = home.start();
+    FORMAT_3.assert_complete(&home, "latest");
+    cluster.stop();
+    assert_restores(FORMAT_3);
 }
 
 #[test]

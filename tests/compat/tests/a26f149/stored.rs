@@ -15,6 +15,9 @@ pub const A26F149: Sample = Sample("a26f149");
 /// What the first version with command format 2 has stored: graphs were replaced, copied, cleared and dropped.
 pub const FORMAT_2: Sample = Sample("format2");
 
+/// Command format 3. One view has evicted the parts of an abandoned transaction, and the backup is without log.
+pub const FORMAT_3: Sample = Sample("format3");
+
 /// The log of a node that was killed: its newest entries are only in the journal. There are no views, so all facts come from it.
 pub const JOURNAL: Sample = Sample("journal");
 
@@ -56,6 +59,13 @@ impl Sample {
             }
             file.set_len(length).unwrap();
         }
+    }
+
+    /// The number of facts that were stored.
+    pub fn facts(self) -> usize {
+        let rows = zstd::decode_all(File::open(self.file("all.tsv.zst")).unwrap()).unwrap();
+        // The first line is the header.
+        String::from_utf8(rows).unwrap().lines().count() - 1
     }
 
     /// Every fact that was stored is found at a version, and no other.
