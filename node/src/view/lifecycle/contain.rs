@@ -20,7 +20,7 @@ use crate::view::verdicts::JudgeError;
 use beam_wire::env::Task;
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::{ViewProblem, ViewState};
-use beam_wire::{CallError, Code, LogIndex, Name};
+use beam_wire::{CallError, LogIndex, Name};
 use futures::Stream;
 use std::time::Duration;
 
@@ -154,11 +154,8 @@ impl Lifecycle {
     fn problem_of(&self, error: &ViewError) -> ViewProblem {
         let why = error.to_string();
         match error {
-            ViewError::Apply(ApplyError::LeftBehind { .. }) => ViewProblem::Diverged { why },
-            ViewError::Apply(ApplyError::OtherCluster { .. }) | ViewError::OtherEpoch { .. } => {
-                ViewProblem::OtherLog { why }
-            }
-            ViewError::Log { why: refusal, .. } if refusal.code == Code::WrongEpoch => ViewProblem::Diverged { why },
+            ViewError::Apply(ApplyError::OtherCluster { .. }) => ViewProblem::OtherLog { why },
+            _ if error.is_out_of_line() => ViewProblem::OtherLog { why },
             ViewError::Log { from: index, .. } | ViewError::Ended { at: index } => {
                 ViewProblem::CannotApply { index: *index, why }
             }

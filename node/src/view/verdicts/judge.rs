@@ -36,7 +36,7 @@ pub struct VerdictState {
     ids: HashMap<TransactionId, LogIndex>,
     /// The same by index, oldest first.
     committed: VecDeque<(LogIndex, TransactionId)>,
-    /// Ids that were committed before this index are not known, however recent they are.
+    /// Whether an id from before this index was committed is not known, however recent it is.
     known_from: LogIndex,
     /// The parts of large transactions that are not committed yet.
     staged: StagedParts,
@@ -177,9 +177,11 @@ impl VerdictState {
         VerdictState { judged, rules, history, dirty, ids, committed, staged, hash, ..VerdictState::new() }
     }
 
-    /// Notes that nothing is known of the entries before an index. That is within the window only after a recovery from views.
+    /// Notes that nothing is known of the entries before an index. That is within the window only after a blank
+    /// checkpoint.
     pub fn set_known_from(&mut self, index: LogIndex) {
-        self.known_from = index;
+        // Index 0 has no data.
+        self.known_from = if index > LogIndex(1) { index } else { LogIndex(0) };
     }
 
     /// Limits the newest format that is read, to stop at the same entry as an older program.
@@ -251,12 +253,6 @@ impl VerdictState {
         for id in self.staged.with_evicted() {
             self.hash -= self.staged.drop_of(&id);
         }
-    }
-
-    /// Judges the next entry as one without data.
-    pub(super) fn skip(&mut self) {
-        self.judged = self.judged.next();
-        self.drop_expired();
     }
 
     /// Judges the next entry. `stored` has the bodies of all parts so far.
@@ -374,7 +370,7 @@ impl VerdictState {
         if id.born >= index {
             return Some(Verdict::Rejected(Rejection::BornAhead));
         }
-        if index.0 - id.born.0 > rules.window || id.born.next() < self.known_from {
+        if index.0 - id.born.0 > rules.window || id.born < self.known_from {
             return Some(Verdict::Expired);
         }
         self.ids.get(id).map(|of| Verdict::Duplicate { of: *of })

@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | not a command; a format above the one in force; another epoch; `born` or `read_index` at or after `i` | rejected |
 //! | from format 3 on: too many triple terms | rejected |
-//! | `i − born` above the window W; `born` before the version that a recovery from views has continued | expired |
+//! | `i − born` above the window W; `born` before a [blank checkpoint](checkpoint::write_blank) | expired |
 //! | its id was committed within the last W indexes | duplicate of that index |
 //! | something that it read was written after `read_index` | conflict |
 //! | a part that it names is not in the log, has expired, or is of another transaction | rejected |
