@@ -58,8 +58,8 @@ pub enum DatabaseError {
     TooOld(BootstrapError<ManifestError>),
     /// No views cover all ranges.
     #[error(
-        "no usable views cover all partitions: run `beam status`. If the log was never truncated, `beam log backup` \
-         saves the whole database"
+        "no usable views cover all partitions: run `beam status`. Views that have refused the log can be stopped, and saved \
+         with `beam export --data`. If views are missing, and the log was never truncated, `beam log backup` saves the whole database"
     )]
     NoViews,
     /// The directory has a backup of another cluster.

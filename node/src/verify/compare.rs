@@ -188,9 +188,23 @@ fn compare_ranges(what: What, reported: &BTreeMap<Served, Votes>, comparison: &m
             && what == What::Live
             && !is_part(reported, *served)
         {
-            comparison.unverified.push(Unverified::SingleReplica { served: *served, node: (*node).clone() });
+            add_single_replica(&mut comparison.unverified, *served, node);
         }
         comparison.findings.extend(difference(what, Some(*served), &votes));
+    }
+}
+
+/// A view has hundreds of ranges with a checksum each, so neighbours are reported as one.
+fn add_single_replica(unverified: &mut Vec<Unverified>, next: Served, only: &Name) {
+    match unverified.last_mut() {
+        Some(Unverified::SingleReplica { served, node })
+            if node == only
+                && served.space == next.space
+                && served.range.last.0.checked_add(1) == Some(next.range.first.0) =>
+        {
+            served.range.last = next.range.last;
+        }
+        _ => unverified.push(Unverified::SingleReplica { served: next, node: only.clone() }),
     }
 }
 

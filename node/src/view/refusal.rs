@@ -26,6 +26,9 @@ pub enum Refusal {
     /// The same, for a call that only this view can answer.
     #[error("{0}. The view is not rebuilt yet")]
     NotRebuilt(Arc<ViewError>),
+    /// The view keeps intact data that the log does not continue.
+    #[error("this view does not follow the log: {0}. Run `beam status`")]
+    OutOfLine(Arc<ViewError>),
     /// No view of the node holds exactly these ranges.
     #[error("no view of this node holds exactly these ranges any more: list its views again")]
     RangesChanged,
@@ -143,7 +146,9 @@ impl From<Refusal> for CallError {
         use Refusal::*;
         let message = refusal.to_string();
         match refusal {
-            NoData | Closed | NoCursor | NoCheckpoint => CallError::elsewhere(Code::Unavailable, message),
+            NoData | OutOfLine(_) | Closed | NoCursor | NoCheckpoint => {
+                CallError::elsewhere(Code::Unavailable, message)
+            }
             Failed(_) | NotRebuilt(_) => CallError::elsewhere(Code::Storage, message),
             ScanAborted => CallError::elsewhere(Code::Internal, message),
             Behind { .. } | CannotApply { .. } => CallError::elsewhere(Code::Ahead, message),

@@ -20,6 +20,12 @@ pub fn epoch<'a>(views: impl IntoIterator<Item = &'a View>) -> Option<Epoch> {
     views.into_iter().filter_map(|v| v.status.epoch).max()
 }
 
+/// Whether no view answers, and some keep data from which they do not: they have refused the log.
+pub fn have_refused(table: &[View]) -> bool {
+    let has_refused = |view: &View| view.status.state == ViewState::Damaged && view.status.epoch.is_some();
+    !table.iter().any(|view| view.status.state.answers()) && table.iter().any(has_refused)
+}
+
 /// The newest version that the given views cover: for every range of every space, one of them has applied it.
 pub fn covered<'a>(views: impl IntoIterator<Item = &'a View> + Clone) -> Result<Version, Uncovered> {
     let none = Uncovered { space: Space::Subject, point: Point(0) };

@@ -86,6 +86,7 @@ impl ApiRole {
 
     /// A version that includes everything that was acknowledged before.
     pub(in crate::api) async fn tail(&self, deadline: Instant) -> Result<Version, CallError> {
+        self.check_views()?;
         let asked_at = self.uptime();
         let tail = self.latest.version(reason_by(self.env.now(), deadline)).await?;
         self.check_epoch(tail)?;
@@ -103,10 +104,21 @@ impl ApiRole {
                 Ok(version) => return Ok(version),
                 Err(uncovered) => uncovered,
             };
+            self.check_views()?;
             if self.env.timeout_at(give_up, changed).await.is_err() {
                 return Err(CallError::later(Code::Unavailable, 500, uncovered.to_string()));
             }
         }
+    }
+
+    /// Fails at once if no view will answer before an operator has acted.
+    fn check_views(&self) -> Result<(), CallError> {
+        if !position::have_refused(&self.views.table()) {
+            return Ok(());
+        }
+        let message =
+            "no view answers: their data is not of the log that the log nodes have, or is damaged. Run `beam status`";
+        Err(CallError::later(Code::Unavailable, 500, message))
     }
 
     /// As [`ApiRole::recent`], without waiting.

@@ -2,6 +2,7 @@
 //! It shows a plan, and with `--apply` carries it out.
 
 use crate::cli::connect::{Connection, topology_at};
+use crate::coverage::text::range_of;
 use crate::log::recovery::plan::{self, NoRecovery};
 use crate::log::recovery::survey::{LogNodeState, Survey, ViewData};
 use crate::log::recovery::text::next_steps;
@@ -9,6 +10,7 @@ use crate::recovery::{add_voters, carry_out, survey};
 use anyhow::{Result, bail};
 use beam_wire::{CallError, Code, LogIndex, Name, Role};
 use comfy_table::{Table, presets};
+use std::collections::BTreeMap;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -82,7 +84,7 @@ fn logs_table(survey: &Survey) -> Table {
                     info.leader.as_ref().map_or("-".into(), Name::to_string),
                 ]
             }
-            Err(why) => vec![node.to_string(), why.clone()],
+            Err(_) => vec![node.to_string(), "no answer".into()],
         });
     }
     table
@@ -91,10 +93,14 @@ fn logs_table(survey: &Survey) -> Table {
 /// What each view with data holds.
 fn views_table(survey: &Survey) -> Table {
     let mut table = Table::new();
-    table.load_style(presets::NOTHING).set_header(["VIEW", "VERSION", "OLDEST", "LOG", "RANGES"]);
+    table.load_style(presets::NOTHING).set_header(["VIEW", "VERSION", "OLDEST", "LOG", "HOLDS"]);
     for ViewData { node, serves, place, oldest, .. } in &survey.views {
         let log = place.log.map_or("-".into(), |log| log.to_string());
-        let ranges: Vec<String> = serves.iter().map(|served| format!("{} {}", served.space, served.range)).collect();
+        let by_range = serves.iter().fold(BTreeMap::<_, Vec<_>>::new(), |mut by_range, served| {
+            by_range.entry(served.range).or_default().push(served.space);
+            by_range
+        });
+        let ranges: Vec<String> = by_range.iter().map(|(range, spaces)| range_of(spaces, range)).collect();
         table.add_row([node.to_string(), place.version.to_string(), oldest.to_string(), log, ranges.join(", ")]);
     }
     for node in &survey.silent_views {

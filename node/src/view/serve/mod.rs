@@ -199,6 +199,7 @@ fn exactly(instances: Vec<Arc<Instance>>, serves: &[Served]) -> Result<ViewServi
     let instance = instances.iter().find(|instance| instance.shared_status().serves() == serves);
     let instance = instance.ok_or(Refusal::RangesChanged)?;
     instance.service().ok_or_else(|| match instance.shared_status().damage() {
+        Some(why) if why.is_out_of_line() => Refusal::OutOfLine(why),
         Some(why) => Refusal::NotRebuilt(why),
         None => Refusal::NoData,
     })

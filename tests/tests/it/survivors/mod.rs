@@ -116,6 +116,10 @@ impl Story {
         self.env.sleep(seconds(3)).await;
         let report = verify(&self.env, &self.views, true, self.env.now() + PATIENCE).await;
         ensure!(report.findings.is_empty() && report.compared.len() == views.len(), "{report:?}");
+        ensure!(
+            report.unverified.len() <= 3,
+            "a partition with one replica is reported once for each space: {report:?}"
+        );
         for view in views {
             ensure!(!self.cluster.view_directory(&name(view)).join("aside").exists(), "{view} still has its old files");
         }

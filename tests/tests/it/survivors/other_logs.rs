@@ -6,6 +6,7 @@ use beam_client::{Builder, ClientError, Position};
 use beam_node::backup::write::{BackupError, back_up};
 use beam_node::disk::sim::SimDisk;
 use beam_node::log::recovery::plan::{NoRecovery, Source, Warning};
+use beam_node::verify::verify;
 use beam_wire::command::Command;
 use beam_wire::message::view::ViewState;
 use beam_wire::{Epoch, LogIndex, Term, TransactionId};
@@ -79,6 +80,13 @@ fn views_that_return_to_a_new_log_refuse_it_and_keep_their_data() {
             story.start(&VIEWS).await?;
             story.until_state(&VIEWS, ViewState::Damaged).await?;
             story.refuses_writes().await?;
+            let read = story.client.query_all("ASK { ?s ?p ?o }", Position::Latest).await.err().context("an answer")?;
+            ensure!(read.to_string().contains("their data is not of the log"), "{read}");
+            let report = verify(&story.env, &story.views, false, story.env.now() + PATIENCE).await;
+            ensure!(
+                report.findings.is_empty() && report.missing.len() == VIEWS.len(),
+                "no view is damaged: {report:?}"
+            );
             let warnings = story.recover_from_views().await?;
             ensure!(warnings.iter().any(|warning| matches!(warning, Warning::LogNotKept { is_apart: true, .. })));
             Ok(())
