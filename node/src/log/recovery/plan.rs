@@ -76,6 +76,8 @@ pub enum Warning {
     OlderEntries { node: Name, first: LogIndex, chosen: Name, chosen_first: LogIndex },
     /// The newest log has entries that the views don't. They are archived.
     LogNotKept { node: Name, last: Version, is_apart: bool },
+    /// A superseded log has committed entries up to `committed`, of which the database has kept those up to `kept`.
+    LostEntriesArchived { node: Name, kept: LogIndex, committed: LogIndex },
     /// The entries up to the views' version are in no log.
     NoEarlierEntries,
     /// If the unreachable nodes still run, both sides accept writes.
@@ -269,7 +271,13 @@ impl Planner<'_> {
             }
         };
         let joining: Vec<_> = self.logs.all.iter().copied().filter(should_vote).map(log_node).collect();
-        let (source, unreachable, warnings) = (Source::Begun, self.unreachable(), Vec::new());
+        let has_lost_entries = |node: Responding<'_>| {
+            let kept = shared_up_to(&newest.state.reply.status.epochs, node.epoch()?)?;
+            let committed = node.info().committed.filter(|committed| *committed > kept)?;
+            Some(Warning::LostEntriesArchived { node: node.name.clone(), kept, committed })
+        };
+        let warnings = self.logs.superseded().filter_map(has_lost_entries).collect();
+        let (source, unreachable) = (Source::Begun, self.unreachable());
         let plan = Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings };
         (!plan.orders.is_empty() || !plan.joining.is_empty()).then_some(plan)
     }

@@ -71,7 +71,8 @@ impl Display for Warning {
             Warning::ViewsGoBack { views, applied, kept } => write!(
                 f,
                 "The views of {} have applied acknowledged entries up to {applied}, which the views of other ranges lack. They go \
-                 back to {kept}, and their later entries are lost. To save those first, stop the views and copy their directories.",
+                 back to {kept}, and their later entries are lost. A copy of their directories keeps those, in case \
+                 a view of the other ranges turns up.",
                 names(views)
             ),
             Warning::ViewsApart { views } => write!(
@@ -81,8 +82,8 @@ impl Display for Warning {
             ),
             Warning::ViewsSilent { views } => write!(
                 f,
-                "The views of {} do not respond, and may hold a newer version. If you can, start them and plan again: when they \
-                 return later, they give up what the plan has not kept.",
+                "The views of {} do not respond, and may hold a newer version. If you can, start them and plan again. When they \
+                 return later, they give up what the plan has not kept: copy their directories before you start them.",
                 names(views)
             ),
             Warning::LogNotKept { node, last, is_apart: true } => write!(
@@ -94,6 +95,12 @@ impl Display for Warning {
                 f,
                 "The log of {node} ends at {last}, but its last entries cannot be applied to what the views hold. They are archived, \
                  and are not in the database."
+            ),
+            Warning::LostEntriesArchived { node, kept, committed } => write!(
+                f,
+                "The log of {node} has acknowledged entries from {} to {committed} that the recovery has not kept. Its archived \
+                 files may be their last copy.",
+                kept.next()
             ),
             Warning::NoEarlierEntries => write!(
                 f,
