@@ -152,7 +152,8 @@ impl<'a> Views<'a> {
         }
         let (node, datacenter) = (view.node.clone(), view.datacenter.clone());
         let stalled = self.stalled(&node);
-        let is_receiving = committed > applied;
+        let advances = self.paces.iter().any(|(other, pace)| *other == node && matches!(pace, Pace::Behind { .. }));
+        let is_receiving = committed > applied || advances;
         let remedy = match is_receiving && stalled.is_none() {
             true => Remedy::AwaitNode(node.clone()),
             false => Remedy::CheckLogConnection(node.clone()),

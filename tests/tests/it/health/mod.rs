@@ -63,7 +63,8 @@ stories! {
     a_node_is_not_in_dns: Cause::NodesUndiscovered { .. } => Some(Remedy::PublishNodes(_)),
     a_view_is_down: Cause::ViewUnreachable { .. } => Some(Remedy::StartNodes(_)),
     a_view_does_not_advance: Cause::ViewStalled { .. } => Some(Remedy::CheckLogConnection(_)),
-    a_view_catches_up_slowly: Cause::ViewLagging { .. } => Some(Remedy::AwaitNode(_)),
+    a_view_lags_far: Cause::ViewLagging { .. } => Some(Remedy::CheckLogConnection(_)),
+    nodes_catch_up_slowly: Cause::ViewLagging { .. } | Cause::VoterLagging { .. } => Some(Remedy::AwaitNode(_)),
     a_view_cannot_apply_an_entry:
         Cause::ViewsStopped { problem: ViewProblem::CannotApply { .. }, .. } => Some(Remedy::PassEntry { .. }),
     a_view_disk_is_full: Cause::ViewsStopped { problem: ViewProblem::DiskFull, .. } => Some(Remedy::RepairDisks(_)),

@@ -36,10 +36,10 @@ fn wipe_log(site: &mut Site, node: &str) {
     site.cluster.set_disk(&name(node), SimDisk::new(&site.env, SimDiskOptions::default()));
 }
 
-/// Sets the one-way delay between a view and the log nodes.
-fn set_latency(site: &Site, view: &str, ms: u64) {
+/// Sets the one-way delay between a node and the log nodes.
+fn set_latency(site: &Site, node: &str, ms: u64) {
     for log in LOG {
-        site.cluster.world.net().set_link(site.address(view), site.address(log), Link::of(Duration::from_millis(ms)));
+        site.cluster.world.net().set_link(site.address(node), site.address(log), Link::of(Duration::from_millis(ms)));
     }
 }
 
@@ -259,23 +259,29 @@ pub async fn a_view_does_not_advance(setup: Setup) -> Result<Site> {
     Ok(site)
 }
 
-pub async fn a_view_catches_up_slowly(setup: Setup) -> Result<Site> {
-    let small_window = |topology: &mut Topology| {
-        smallest(topology);
-        topology.verdicts.window = 32;
-    };
+/// A view lags far if it lacks more than four entries.
+fn small_window(topology: &mut Topology) {
+    smallest(topology);
+    topology.verdicts.window = 32;
+}
+
+pub async fn a_view_lags_far(setup: Setup) -> Result<Site> {
+    let site = setup.healthy_with(small_window).await?;
+    site.cut("view-or-1a", &LOG);
+    site.write(8).await?;
+    Ok(site)
+}
+
+pub async fn nodes_catch_up_slowly(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy_with(small_window).await?;
-    set_latency(&site, "view-or-1a", 300);
-    // The view hears of entries sooner than a slow link brings them.
-    let writer = site.client.clone();
-    let noise = |site: &Site| -> String { (0..2500).map(|_| format!("{:016x}", site.env.random_u64())).collect() };
-    let updates: Vec<String> =
-        (0..60).map(|_| format!("INSERT DATA {{ <urn:large> <urn:p> '{}' }}", noise(&site))).collect();
-    for some in updates.chunks(10) {
-        futures::future::try_join_all(some.iter().map(|update| writer.update(update))).await?;
-    }
+    let slow = ["view-or-1a", "log-ie"];
+    site.kill(&slow).await;
+    write_large(&site, 60).await?;
+    // New connections begin with a small window, so the entries take many round trips.
+    slow.iter().for_each(|node| set_latency(&site, node, 300));
+    site.start(&slow).await?;
     site.diagnosed().await?;
-    set_latency(&site, "view-or-1a", 1);
+    slow.iter().for_each(|node| set_latency(&site, node, 1));
     Ok(site)
 }
 
