@@ -107,8 +107,10 @@ impl<'a> Log<'a> {
             return Standing::Superseded;
         }
         let has_older_disk = self.details(node).is_some_and(LogStatusReply::has_older_disk);
+        // It may have restarted with an empty log between its two reports.
+        let has_new_id = self.details(node).is_some_and(|details| details.info.raft_id != info.raft_id);
         match self.members().iter().find(|member| member.raft_id == info.raft_id) {
-            Some(member) if member.voter && !has_older_disk => Standing::Voter,
+            Some(member) if member.voter && !has_older_disk && !has_new_id => Standing::Voter,
             _ if self.is_listed_as_voter(node) => Standing::LostDisk,
             Some(_) => Standing::Learner,
             None => Standing::Outsider,
