@@ -32,11 +32,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// The pause between two reports to the other nodes.
+/// The interval of the reports to the other nodes.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// How long a node may take to answer: a handshake and a call across the world.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
-/// The pause between attempts to meet a node whose Raft message waits.
+/// The pause between attempts to meet a node.
 const RETRY_EVERY: Duration = Duration::from_millis(50);
 /// How often a leader notes what the members have acknowledged. openraft forgets that when the leader changes.
 const NOTE_EVERY: Duration = Duration::from_millis(100);
@@ -265,15 +265,21 @@ async fn meet_or_give_up(network: Network, node: Name, done: oneshot::Sender<()>
 /// Reports to all other log nodes, again and again.
 pub(in crate::log) async fn report(group: Group, network: Network) {
     loop {
-        let others = group.others();
+        let (others, next_at) = (group.others(), group.env.now() + REPORT_EVERY);
         let network = &network;
         let comparing = others.into_iter().map(|node| async move {
-            if let Err(e) = compare(network, &node).await {
-                tracing::debug!("cannot report to {node} what this node has on disk: {e}");
+            let witness = network.witness();
+            while let Err(e) = compare(network, &node).await {
+                // A node is met as soon as it has started, so that no election has to wait for that.
+                if witness.has_met(&node) || witness.env.now() >= next_at {
+                    tracing::debug!("cannot report to {node} what this node has on disk: {e}");
+                    break;
+                }
+                witness.env.sleep(RETRY_EVERY).await;
             }
         });
         join_all(comparing).await;
-        group.env.sleep(REPORT_EVERY).await;
+        group.env.sleep_until(next_at).await;
     }
 }
 
