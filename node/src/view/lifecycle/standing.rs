@@ -57,7 +57,12 @@ fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>) -> W
     let is_recovered = newest > Some(epoch);
     let said = |standing: Standing| replies.iter().any(|reply| reply.standings == [standing]);
     if said(Standing::Holds) || said(Standing::Truncated) {
-        return Way::Follow { is_proved: is_recovered || (said(Standing::Holds) && place.leader.is_some()) };
+        // The entry that a base stands for has no leader, and is the same wherever its epoch is.
+        let mut bases = replies.iter().filter_map(|reply| reply.lineage?.base);
+        let is_at_base = bases.any(|base| base.epoch == epoch && applied == base.version.index.next());
+        return Way::Follow {
+            is_proved: is_recovered || is_at_base || (said(Standing::Holds) && place.leader.is_some()),
+        };
     }
     match shared_up_to(&any.epochs, epoch) {
         Some(kept) if applied > kept => Way::GoBack { kept, is_base: false },
