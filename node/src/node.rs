@@ -287,6 +287,10 @@ pub fn log_options(topology: &Topology, node: &topology::Node) -> LogOptions {
     options.preferred = topology.log.preferred.clone();
     options.hold_bytes = TruncateOptions::of(topology).hold_bytes;
     options.begin_body = begin_body;
+    options.first_format = |body| match Command::decode(body) {
+        Ok(Command::Genesis(genesis)) => Some(genesis.format),
+        _ => None,
+    };
     options.read_lease = topology.log.read_lease;
     let round_trip = |n: &topology::Node| match n.datacenter == node.datacenter {
         true => Some((n.name.clone(), Duration::ZERO)),

@@ -89,7 +89,7 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
         let datacenter = directory.find(node).ok_or_else(left_dns)?.datacenter;
         Ok::<_, CallError>(LogNodeState { datacenter, reply, proof })
     };
-    let states = join_all(nodes.iter().map(|node| ask(node))).await;
+    let states = join_all(nodes.iter().map(ask)).await;
     survey.nodes =
         nodes.iter().cloned().zip(states.into_iter().map(|state| state.map_err(|e| e.to_string()))).collect();
     survey

@@ -25,7 +25,7 @@ pub fn of(directory: &Path, manifest: &Manifest) -> Result<Option<Place>, Manife
     let entries = chunk::read(directory, record).map_err(damaged)?;
     let indexes = (record.first.0..).map(LogIndex);
     let proposed = indexes.zip(&entries).filter_map(|(index, entry)| Proposed::of(index, entry)).last();
-    Ok(Some(Place { log: saved.and_then(|saved| saved.log), version, leader: None, proposed }))
+    Ok(Some(Place { log: saved.and_then(|saved| saved.log), proposed, ..Place::of(version) }))
 }
 
 /// The log that a backup is of, if it knows that.

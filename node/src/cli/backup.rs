@@ -160,7 +160,7 @@ pub fn restore(args: RestoreArgs) -> Result<()> {
             let made = make_log(&env, &topology, node, &log_in(&args.directory), &args.data, to).await?;
             println!(
                 "{}: log up to entry {}, in epoch {}. Start {} with it first, then all other log nodes with empty \
-                 directories, and add them: beam log add NAME",
+                 directories, and make them voters: beam log recover",
                 args.data.join("log").display(),
                 made.kept,
                 made.epoch,

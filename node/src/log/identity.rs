@@ -20,8 +20,9 @@ use crate::log::storage::store::LogStore;
 use crate::log::types::{EntryContent, Watch, leader_of};
 use beam_wire::codec;
 use beam_wire::env::Env;
-use beam_wire::ids::{LogIndex, Name};
+use beam_wire::ids::{LogIndex, Name, Origin};
 use beam_wire::message::log::{LeaderId, Lineage, LogIdentity, LogProve, LogProveReply};
+use bytes::Bytes;
 use futures::stream::{FuturesUnordered, StreamExt};
 use openraft::async_runtime::watch::Watch as _;
 use openraft::async_runtime::{WatchReceiver, WatchSender};
@@ -90,8 +91,8 @@ pub(super) async fn find(identity: Arc<Identity>, group: Group, network: Network
     readiness.bootstrap.initialized().await;
     while identity.get().is_none() {
         let (at, others) = members(&group);
-        let found = match of_first_entry(&group, &readiness.store).await {
-            Some(log) => Some(Lineage { log, base: None }),
+        let found = match first_data(&group, &readiness.store).await {
+            Some((origin, _)) => Some(Lineage { log: LogIdentity(origin.boot), base: None }),
             None => of_members(&network, &readiness.store, at, others).await,
         };
         if let Some(lineage) = found
@@ -114,16 +115,16 @@ fn members(group: &Group) -> (MembersAt, Vec<(u64, Name)>) {
     (at, others.map(|(id, node)| (*id, node.node.clone())).collect())
 }
 
-/// None if the log was truncated, which also makes reading it fail.
-async fn of_first_entry(group: &Group, store: &LogStore) -> Option<LogIdentity> {
+/// The log's first entry with data. None if the log was truncated, which also makes reading it fail.
+pub(super) async fn first_data(group: &Group, store: &LogStore) -> Option<(Origin, Bytes)> {
     let committed = group.committed()?.index;
     let mut from = 0;
     while from <= committed {
         let entries = store.read(from, committed, SEARCH_BYTES).await.ok()?;
         from = entries.last()?.0 + 1;
         for (_, entry) in entries {
-            if let EntryContent::Data { origin, .. } = entry {
-                return Some(LogIdentity(origin.boot));
+            if let EntryContent::Data { origin, body } = entry {
+                return Some((origin, body));
             }
         }
     }

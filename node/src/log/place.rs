@@ -2,9 +2,10 @@
 //!
 //! A leader appends one entry at each index, and Raft ids are random. So an entry with the reader's leader at the reader's index proves
 //! everything before it. Where there is no such proof, because the entry was truncated or the reader does not know its leader, the
-//! log's identity and the starts of its epochs decide.
+//! log's identity and the starts of its epochs decide. A view that an older release has written knows no identity either. But command
+//! formats only rise, so it cannot have read a log that began with a newer format than its own.
 
-use super::identity::Identity;
+use super::identity::{Identity, first_data};
 use super::readiness::Readiness;
 use super::tail::Tail;
 use crate::log::consensus::commits::Commits;
@@ -47,6 +48,8 @@ struct Held {
     leader: Option<LeaderId>,
     /// It has an entry where the reader has its last one with data, and that entry is another.
     has_other_proposal: bool,
+    /// The command format that the log began with, if the proof needs it and the log still has its first entry.
+    first_format: Option<u16>,
 }
 
 impl Places {
@@ -139,11 +142,16 @@ impl Places {
             has_other_proposal =
                 found.is_some_and(|found| Proposed::of(proposed.index, &content(&found)) != Some(proposed));
         }
+        let mut first_format = None;
+        if place.leader.is_none() && place.format.is_some() {
+            let first = first_data(&self.group, &self.readiness.store).await;
+            first_format = first.and_then(|(_, body)| (self.group.options.first_format)(&body));
+        }
         let state = self.readiness.store.state();
         let id = entry.map(|entry| entry.log_id).or(state.purged.filter(|purged| purged.index == index.0));
         let log = self.identity.get().map(|lineage| lineage.log);
         let first = LogIndex(state.first);
-        Ok(Held { log, epoch, epochs, first, committed, leader: id.map(leader_of), has_other_proposal })
+        Ok(Held { log, epoch, epochs, first, committed, leader: id.map(leader_of), has_other_proposal, first_format })
     }
 
     async fn entry(&self, index: LogIndex) -> Result<Option<Entry>, CallError> {
@@ -157,7 +165,7 @@ fn standing(place: &Place, held: &Held) -> Standing {
     let same_leader = place.leader.zip(held.leader).map(|(theirs, ours)| theirs == ours);
     let is_same_entry = same_leader == Some(true) && !held.has_other_proposal;
     let is_other_log = place.log.zip(held.log).is_some_and(|(theirs, ours)| theirs != ours);
-    if is_other_log && !is_same_entry {
+    if (is_other_log && !is_same_entry) || is_older_than_log(place, held) {
         return Standing::Foreign;
     }
     if epoch > held.epoch {
@@ -186,6 +194,10 @@ fn standing(place: &Place, held: &Held) -> Standing {
     }
 }
 
+fn is_older_than_log(place: &Place, held: &Held) -> bool {
+    place.format.zip(held.first_format).is_some_and(|(theirs, first)| theirs < first)
+}
+
 fn lost(place: &Place, held: &Held) -> CallError {
     let (version, mine) = (place.version, held.epoch);
     let kept = shared_up_to(&held.epochs, version.epoch).unwrap_or_default();
@@ -202,6 +214,9 @@ fn foreign(place: &Place, held: &Held) -> String {
     match place.log.zip(held.log) {
         Some((theirs, ours)) if theirs != ours => {
             format!("this is log {ours}, and version {version} is of log {theirs}: it is another log")
+        }
+        _ if is_older_than_log(place, held) => {
+            format!("this log began with a newer command format than version {version} has: it is another log")
         }
         _ if shared_up_to(&held.epochs, version.epoch).is_none() => format!(
             "this log is in epoch {}, which does not descend from epoch {}: it is another log",
@@ -235,7 +250,7 @@ mod tests {
         // Log 7 is in epoch 90, which shares entries up to 50 with epoch 1. It has entries from 20 on, committed up to 70.
         let check = |what: &str, (log, epoch, index, leader), at_index, has_other_proposal, expected| {
             let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
-            let place = Place { log: Option::map(log, LogIdentity), version, leader, proposed: None };
+            let place = Place { log: Option::map(log, LogIdentity), leader, ..Place::of(version) };
             let held = Held {
                 log: Some(LogIdentity(7)),
                 epoch: Epoch(90),
@@ -244,6 +259,7 @@ mod tests {
                 committed: Some(LogIndex(70)),
                 leader: at_index,
                 has_other_proposal,
+                first_format: None,
             };
             assert_eq!(standing(&place, &held), expected, "{what}");
         };

@@ -624,6 +624,7 @@ fn place() -> Place {
         version: version(),
         leader: Some(LeaderId { term: 9, raft_id: 300 }),
         proposed: Some(Proposed { index: LogIndex(299), boot: 1 << 40, sequence: 7 }),
+        format: Some(2),
     }
 }
 

@@ -111,9 +111,8 @@ impl<'a> Watcher<'a> {
     }
 
     fn reach(&mut self, index: LogIndex) {
-        while let Some(place) = self.ahead.pop_front_if(|place| place.version.index <= index) {
-            self.reached = place;
-        }
+        let passed = self.ahead.partition_point(|place| place.version.index <= index);
+        self.reached = self.ahead.drain(..passed).next_back().unwrap_or(self.reached);
     }
 
     async fn reply(&mut self, reply: WatchReply) -> Result<(), CallError> {

@@ -97,7 +97,7 @@ pub async fn restore_backup(args: RestoreArgs) -> Result<()> {
     let made = make_log(&env, &topology, node, &args.directory, &args.data, args.to.map(LogIndex)).await?;
     println!(
         "{}: log entries {} to {}, in epoch {}. Start {} with it first, then all other log nodes and all views with empty \
-         directories, and add the log nodes: beam log add NAME",
+         directories, and make the log nodes voters: beam log recover",
         args.data.join("log").display(),
         made.first,
         made.kept,

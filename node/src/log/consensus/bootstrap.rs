@@ -97,7 +97,8 @@ impl fmt::Display for Blocker {
                 f,
                 "all log nodes are empty, but the views of {} have data of an existing log, so no new log is created. If the \
                  log's disks are missing, check their mounts and --data. If they are lost, run beam log recover to continue \
-                 from the views. To start an empty database instead, stop these views and move their directories away",
+                 from the views. To start an empty database instead, stop these views and move their directories away. \
+                 Views of an older release count as having data until they are upgraded",
                 names(views)
             ),
             Self::WaitingForViews(views) => write!(f, "asking the views of {} whether they have data", names(views)),

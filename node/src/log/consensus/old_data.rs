@@ -31,11 +31,12 @@ pub(super) struct OldData {
 
 /// What a view node answers.
 enum Answer {
+    /// It says so, or is of an older release, which does not answer log nodes and could not apply a new log either.
     HasData,
     IsEmpty,
     /// It runs, and is opening its views.
     Starting,
-    /// It cannot be reached, or is of a release that does not answer log nodes.
+    /// It cannot be reached.
     Unknown,
 }
 
@@ -76,6 +77,7 @@ async fn ask(group: &Group, network: &Network, node: &Name) -> Answer {
     match group.env.timeout(ANSWER_WITHIN, asking).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(e)) if e.code == Code::Unavailable => Answer::Starting,
+        Ok(Err(e)) if e.code == Code::UnknownKind => Answer::HasData,
         Ok(Err(_)) | Err(_) => Answer::Unknown,
     }
 }

@@ -68,6 +68,8 @@ pub struct LogOptions {
     pub hold_bytes: u64,
     /// The body of the entry with which an epoch begins (default: a line of text).
     pub begin_body: AnnouncementBody,
+    /// The command format that the first entry of a log puts in force, given its body (default: none).
+    pub first_format: fn(&[u8]) -> Option<u16>,
     /// Which entries a caller may propose (default: all).
     pub admission: Admission,
     /// How the log is stored.
@@ -99,6 +101,7 @@ impl LogOptions {
             stable_for: Duration::from_secs(5),
             hold_bytes: u64::MAX,
             begin_body: |epoch, kept| format!("begin {epoch} {kept}").into(),
+            first_format: |_| None,
             admission: Admission(Arc::new(|_, _| Ok(()))),
             leader_restore: false,
         }

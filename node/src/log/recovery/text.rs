@@ -46,7 +46,7 @@ impl Display for Plan {
             }
         }
         for joining in &self.joining {
-            writeln!(f, "  {}: copies the log, and becomes a voter", joining.node)?;
+            writeln!(f, "  {}: copies the log, and becomes a voter unless that is unsafe", joining.node)?;
         }
         for (node, why) in &self.unreachable {
             writeln!(f, "  {node}: does not respond ({why})")?;

@@ -39,7 +39,7 @@ impl Trail {
         let Trail { log, leader, proposed_before: mut proposed, .. } = *self;
         (frame.first.0..).map(LogIndex).zip(&frame.entries).map(move |(index, entry)| {
             proposed = Proposed::of(index, entry).or(proposed);
-            Place { log, version: Version { epoch: frame.epoch, index }, leader, proposed }
+            Place { log, version: Version { epoch: frame.epoch, index }, leader, proposed, format: None }
         })
     }
 }

@@ -32,7 +32,7 @@ impl Store {
         let stored: Option<StoredPlace> = read(snapshot.engine().get(&self.meta, META_PLACE)?)?;
         let (_, leader, proposed) = stored.filter(|(index, ..)| *index == progress.applied).unwrap_or_default();
         let version = Version { epoch: rules.epoch, index: progress.applied };
-        Ok(Some(Place { log: read(self.meta.get(META_LOG)?)?, version, leader, proposed }))
+        Ok(Some(Place { log: read(self.meta.get(META_LOG)?)?, version, leader, proposed, format: Some(rules.format) }))
     }
 
     /// Notes which log the view follows, durably.

@@ -7,7 +7,8 @@ use beam_node::backup::write::{BackupError, back_up};
 use beam_node::disk::sim::SimDisk;
 use beam_node::log::recovery::plan::{NoRecovery, Source, Warning};
 use beam_node::verify::verify;
-use beam_wire::command::Command;
+use beam_wire::command::{Command, FORMAT};
+use beam_wire::message::log::{Place, Standing};
 use beam_wire::message::view::ViewState;
 use beam_wire::{Epoch, LogIndex, Term, TransactionId};
 
@@ -92,6 +93,19 @@ fn views_that_return_to_a_new_log_refuse_it_and_keep_their_data() {
             Ok(())
         });
     }
+}
+
+/// Such a view knows neither the identity of its log nor the leader of its last entry.
+#[test]
+fn a_view_of_an_older_release_is_not_of_a_log_that_began_with_a_newer_format() {
+    story(19, async |story| {
+        let version = story.write(1).await?;
+        story.env.sleep(seconds(1)).await;
+        let places = [FORMAT - 1, FORMAT].map(|format| Place { format: Some(format), ..Place::of(version) });
+        let proof = story.log.prove(&name("log-va"), places.into(), story.env.now() + PATIENCE).await?;
+        ensure!(proof.standings == [Standing::Foreign, Standing::Holds], "{proof:?}");
+        Ok(())
+    });
 }
 
 /// The restarted log may well elect the same leader in the same term as it did the first time.

@@ -61,12 +61,14 @@ pub struct Place {
     pub leader: Option<LeaderId>,
     /// The last entry with data, up to this one.
     pub proposed: Option<Proposed>,
+    /// The command format in force there. It is all that a view knows of its log if an older release has written it.
+    pub format: Option<u16>,
 }
 
 impl Place {
     /// The place of a reader that knows nothing but a version.
     pub fn of(version: Version) -> Place {
-        Place { log: None, version, leader: None, proposed: None }
+        Place { log: None, version, leader: None, proposed: None, format: None }
     }
 }
 
