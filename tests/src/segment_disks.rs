@@ -44,7 +44,9 @@ impl Disks for SegmentDisks {
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut disks = self.disks.lock().expect("no holder panics");
-        let moved: Vec<_> = disks.extract_if(.., |path, _| path.starts_with(from)).collect();
+        let (moved, others): (BTreeMap<_, _>, _) =
+            std::mem::take(&mut *disks).into_iter().partition(|(path, _)| path.starts_with(from));
+        *disks = others;
         for (path, disk) in moved {
             disks.insert(to.join(path.strip_prefix(from).expect("chosen by this prefix")), disk);
         }

@@ -56,7 +56,8 @@ fn story(seed: u64, test: impl AsyncFnOnce(&mut Story) -> Result<()> + Send + 's
         SimWorld::run(seed, |world| async move {
             let mut cluster = SimCluster::start(world, 0.0, small).await?;
             let (env, home) = (cluster.env(), name("va"));
-            let client = cluster.client_within(&home, &[home.clone()], ClientRole::Writer, seconds(15)).await?;
+            let client =
+                cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Writer, seconds(15)).await?;
             let (peers, directory, log) = cluster.nodes(&home)?;
             let views = RemoteViews::start(&env, peers, directory, home);
             let mut story = Story { cluster, env, client, log, views, written: Vec::new() };
