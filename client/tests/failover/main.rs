@@ -136,9 +136,9 @@ fn slow_nodes_are_hedged() {
         let began = env.now();
         stage.client.update("INSERT DATA {}").await.unwrap();
         assert!(env.now() - began < Duration::from_millis(1500), "it took {:?}", env.now() - began);
-        assert_eq!(stage.asked(), "api-va api-or");
+        assert_eq!(stage.asked(), "api-va api-or api-or", "the last call asks which copy was the first");
         let ids = stage.ids();
-        assert_eq!((ids.len(), ids[0]), (2, ids[1]), "the same id at both nodes");
+        assert_eq!(ids, [ids[0]; 3], "the same id at both nodes");
     });
 }
 

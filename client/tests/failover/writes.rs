@@ -19,10 +19,9 @@ fn a_retried_write_keeps_its_id() {
         let (outcome, ()) = futures::join!(stage.client.update("INSERT DATA {}"), killer);
         assert_eq!(outcome.unwrap().version, AT);
         let ids = stage.ids();
-        assert_eq!(ids.len(), 2);
-        assert_eq!(ids[0], ids[1]);
+        assert_eq!(ids, [ids[0]; 3]);
         assert_eq!(ids[0].born, AT.index, "created at an index that the client has seen");
-        assert_eq!(stage.asked(), "api-va api-va api-or");
+        assert_eq!(stage.asked(), "api-va api-va api-or api-or", "the last call asks which copy was the first");
     });
 }
 
@@ -193,14 +192,12 @@ fn an_update_without_effect_claims_its_id() {
         assert!(error.may_be_known_later());
         stage.rest().await;
 
-        // Not necessary if only one node received the update, or if it had an effect.
+        // Not necessary if only one node received the update.
         stage.query().await.unwrap();
         stage.asked();
-        stage.will("api-va", &[Answers(0), Hangs]);
-        for asked in ["api-va", "api-va api-or"] {
-            stage.client.update("DELETE WHERE { ?s ?p ?o }").await.unwrap();
-            assert_eq!(stage.asked(), asked);
-        }
+        stage.will("api-va", &[Answers(0)]);
+        stage.client.update("DELETE WHERE { ?s ?p ?o }").await.unwrap();
+        assert_eq!(stage.asked(), "api-va");
     });
 }
 
