@@ -87,7 +87,7 @@ impl fmt::Display for Cause {
                 entries_text(*entries)
             ),
             Cause::NoLeader { quorum, silent } => {
-                let fail = "writes fail, and reads of the latest version";
+                let fail = "writes and reads of the latest version fail";
                 match quorum {
                     Some(quorum @ Quorum { voters, responding })
                         if quorum.spare().is_none() && responding + silent.len() < *voters =>
@@ -249,7 +249,7 @@ impl fmt::Display for Remedy {
             Remedy::StartDatacenter(nodes) => write!(
                 f,
                 "repair its network, or start {}: beam node --name NAME --data DIR\n\
-                 if it is lost for good, see \"Replace a datacenter\" in docs/log-members.md",
+                 if it is lost for good and the log has a quorum, see \"Replace a datacenter\" in docs/log-members.md",
                 list(nodes, "and")
             ),
             Remedy::PublishNodes(nodes) => write!(
