@@ -195,6 +195,8 @@ impl RemoteLog {
                 let asking = self.ask(node, call, now + share.mul_f64(0.9));
                 match self.env.timeout_at(now + share, asking).await {
                     Ok(Ok(answer)) => return Ok(answer),
+                    // The last attempts have less time than a round trip, which says nothing new.
+                    Ok(Err(e)) if e.code == Code::Deadline && !is_vague(&reason) => {}
                     Ok(Err(e)) if !e.is_retryable() => return Err(e),
                     Ok(Err(e)) => keep_better(&mut reason, e),
                     Err(_) => keep_better(&mut reason, not_responding(node)),
