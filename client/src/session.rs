@@ -13,7 +13,7 @@ use beam_wire::{CallError, Code, Position, Version};
 use std::sync::Mutex;
 use std::time::Duration;
 
-/// The log is checked beside a query, which costs no time. After a query that took longer than this it is checked again: the query
+/// The log is checked beside a query, in a request of its own. After a query that took longer than this it is checked again: the query
 /// may have waited until a new database was there.
 const CHECK_HOLDS: Duration = Duration::from_millis(250);
 

@@ -22,7 +22,7 @@
 //!   never from between two batches;
 //! - a look-up sees one version, completely, or fails;
 //! - an invalid entry gets a verdict, a failing disk stops the view from applying, and the two are never confused;
-//! - no entry and no disk ends the process: the view serves the last version that it could apply;
+//! - no error or panic, by an entry or a disk, ends the process: the view serves the last version that it could apply;
 //! - a view that was copied from replicas equals one that read the whole log;
 //! - views that hold the same data report the same checksums at every index, whatever their partitioning;
 //! - a view applies no entry on top of one that the log does not have;
