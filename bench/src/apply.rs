@@ -185,7 +185,7 @@ impl Case {
         // Wait for more at the end.
         let entries = Box::pin(entries.chain(stream::pending()));
         let env = Env::current();
-        let following = follow(env.clone(), applier, store.clone(), entries, status.clone());
+        let following = follow(env.clone(), applier, store.clone(), entries, status.clone(), Arc::default());
         let reached = status.applied(&env, last, Some(env.now() + PATIENCE));
         let ended = futures::future::select(Box::pin(following), Box::pin(reached)).await;
         match ended {

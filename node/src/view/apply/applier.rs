@@ -79,6 +79,12 @@ pub enum ApplyError {
     /// Applying has met a bug.
     #[error("applying it panicked: {0}")]
     Panicked(String),
+    /// The process has ended while it applied.
+    #[error("the process was aborted or killed while it applied ({times} in a row)")]
+    Crashed {
+        /// How often.
+        times: u64,
+    },
     /// The view has applied entries that are not in the log any more.
     #[error(
         "this view has applied entries up to {applied} of epoch {ours}, but epoch {found} began after entry {kept}: \

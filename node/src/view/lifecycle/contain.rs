@@ -3,6 +3,7 @@
 //! | what fails | what the view does |
 //! | --- | --- |
 //! | applying entries: a panic, data that looks damaged, an unknown format | applies them again one by one, and stops before the first that fails |
+//! | the last process, while it applied entries ([`super::crashes`]) | the same |
 //! | a write: the disk is full, or broken | waits, then opens its files again |
 //! | opening its files, or anything else | the same |
 //!

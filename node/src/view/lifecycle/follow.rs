@@ -5,6 +5,7 @@
 //! A large transaction is applied part by part, and entries after it wait. Rows of cleared graphs are settled in between.
 //! About once a second, all applied entries are synced to disk.
 
+use super::crashes::Crashes;
 use crate::view::apply::{Applied, Applier, ApplyError, Pace, Run, is_bulk};
 use crate::view::disk_space::Reserve;
 use crate::view::error::{FailedEntries, ViewError, panic_text};
@@ -73,7 +74,11 @@ pub async fn follow(
     store: Store,
     mut log: impl Stream<Item = Result<Entries, CallError>> + Send + Unpin,
     status: Arc<SharedStatus>,
+    crashes: Arc<Crashes>,
 ) -> Result<(), ViewError> {
+    if let Some(failed) = crashes.take_failed() {
+        return Err(ViewError::Entries(Box::new(failed)));
+    }
     let applied_at_start = applier.applied().progress.applied;
     let mut queue = Queue { next: applier.next(), entries: VecDeque::new(), bytes: 0 };
     let pace = applier.pace().clone();
@@ -153,7 +158,9 @@ pub async fn follow(
                 load_until = env.now() + if is_load { LOAD_WAIT_MAX } else { Duration::ZERO };
             }
             match work {
-                Some(work) => busy = Some(Box::pin(perform(env.clone(), applier, store.clone(), work))),
+                Some(work) => {
+                    busy = Some(Box::pin(perform(env.clone(), applier, store.clone(), crashes.clone(), work)))
+                }
                 None => idle = Some(applier),
             }
         }
@@ -243,11 +250,14 @@ async fn perform(
     env: Env,
     mut applier: Applier,
     store: Store,
+    crashes: Arc<Crashes>,
     work: Work,
 ) -> (Applier, Result<Option<Applied>, ViewError>) {
     env.blocking(move || {
         let entries = work.entries(&applier);
-        let outcome = catch_unwind(AssertUnwindSafe(|| work.run(&mut applier, &store)));
+        let applies = matches!(work, Work::Apply(_) | Work::Advance);
+        let run = || catch_unwind(AssertUnwindSafe(|| work.run(&mut applier, &store)));
+        let outcome = if applies { crashes.noted(&entries, run) } else { run() };
         let outcome = outcome.unwrap_or_else(|panic| Err(ApplyError::Panicked(panic_text(panic))));
         let outcome =
             outcome.map_err(|why| ViewError::from(FailedEntries { entries, pace: applier.pace().clone(), why }));

@@ -60,14 +60,25 @@ impl Instance {
         options.store = options.store.scattered(env.random_below(1000));
         let status = Arc::new(SharedStatus::new(options.serves.clone(), Applied::default()));
         let (service, scan_every) = (CurrentService::default(), options.scan_every);
-        let lifecycle =
-            Lifecycle { env: env.clone(), options, cluster, status: status.clone(), service: service.clone() };
+        let lifecycle = Lifecycle {
+            env: env.clone(),
+            options,
+            cluster,
+            status: status.clone(),
+            service: service.clone(),
+            crashes: Arc::default(),
+        };
         // A view that has data answers as soon as this returns.
         let data = match caught(lifecycle.open()).await {
             // The node was started with a wrong directory, or twice. Waiting would not help.
             Err(error @ ViewError::Open(OpenError::OtherView { .. } | OpenError::InUse { .. })) => return Err(error),
             data => data,
         };
+        if let Err(why) = lifecycle.crashes.open(&lifecycle.options.directory) {
+            tracing::warn!(
+                "this view cannot note what it applies, so an entry that ends its process is not found: {why}"
+            );
+        }
         let following = env.tasks().own::<ViewError>("view.follow", lifecycle.run_contained(data, log));
         let scanning = scan_every.map(|every| {
             let scanning = scan_regularly(env.clone(), every, status.clone(), service.clone());

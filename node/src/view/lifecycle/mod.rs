@@ -4,9 +4,11 @@
 //! life cycle is in [`run`]: it gets data if it has none ([`fill`]), then [`follow`]s the log. When its data is
 //! damaged, or the log was truncated beyond what it needs ([`retained`]), [`rebuild`] finds a source to rebuild it
 //! from. When the log does not have its last entry ([`standing`]), it must [`realign`], if need be by a [`rollback`].
-//! No error or panic of a view ends its process ([`contain`]), and uncommitted transactions do not fill its disk ([`parts`]).
+//! No error or panic of a view ends its process ([`contain`]), an entry that aborts it is found ([`crashes`]), and uncommitted
+//! transactions do not fill its disk ([`parts`]).
 
 mod contain;
+pub mod crashes;
 mod fill;
 pub mod follow;
 mod holdings;

@@ -8,6 +8,7 @@
 //!            └───── discard the data ◄── wait for something to rebuild from
 //! ```
 
+use super::crashes::Crashes;
 use super::follow::follow;
 use super::log_entries::Follower;
 use super::options::{ClusterContext, ViewOptions};
@@ -41,6 +42,7 @@ pub struct Lifecycle {
     pub cluster: Option<ClusterContext>,
     pub status: Arc<SharedStatus>,
     pub service: CurrentService,
+    pub crashes: Arc<Crashes>,
 }
 
 /// What a view finds in its directory.
@@ -125,7 +127,8 @@ impl Lifecycle {
             };
             let beside = (self.compare_copy(&check), self.remove_old_files());
             let entries = log(Follower { store: store.clone(), place }, applier.next(), log_node.take());
-            let ended = follow(self.env.clone(), *applier, store.clone(), entries, self.status.clone()).await;
+            let (status, crashes) = (self.status.clone(), self.crashes.clone());
+            let ended = follow(self.env.clone(), *applier, store.clone(), entries, status, crashes).await;
             drop(beside);
             match ended {
                 Err(ViewError::Log { from, why }) if why.code == Code::Discarded && self.cluster.is_some() => {

@@ -25,6 +25,8 @@ const LAST: u64 = 9;
 #[derive(Clone, Copy, Debug)]
 enum Fault {
     Panic,
+    /// The process ends with this exit code.
+    Exit(i32),
     Error(ErrorKind),
 }
 
@@ -51,6 +53,7 @@ impl Disk for FaultyDisk {
         let fault = *self.1.0.lock().unwrap();
         match fault.filter(|_| name.ends_with(".segment")) {
             Some(Fault::Panic) => panic!("a bug in segments"),
+            Some(Fault::Exit(code)) => std::process::exit(code),
             Some(Fault::Error(kind)) => Err(kind.into()),
             None => self.0.create(name),
         }
@@ -174,6 +177,35 @@ fn a_view_stops_before_the_entry_that_it_cannot_apply_also_after_a_restart() {
             assert_serves(&view, &model, LAST, ViewState::Serving);
         });
     }
+}
+
+/// The test starts its own program again and again, as systemd would. That runs the view in the directory which the variable names.
+#[test]
+fn a_view_stops_before_the_entry_that_ends_its_process() {
+    const DIRECTORY: &str = "BEAM_TEST_CRASHING_VIEW";
+    const CRASHED: i32 = 77;
+    if let Some(directory) = std::env::var_os(DIRECTORY) {
+        return SimWorld::run(3, |world| async move {
+            let (env, faults, model) = (world.env("view"), Faults::default(), log());
+            faults.set(Some(Fault::Exit(CRASHED)));
+            let view = start(&env, Path::new(&directory), &model.entries, &faults).await;
+            let problem = view.shared_status().problem();
+            assert!(matches!(problem, Some(ViewProblem::CannotApply { index: LogIndex(LARGE), .. })), "{problem:?}");
+            assert_serves(&view, &model, LARGE - 1, ViewState::Draining);
+        });
+    }
+    let directory = tempfile::tempdir().unwrap();
+    let mut program = std::process::Command::new(std::env::current_exe().unwrap());
+    program.arg("a_view_stops_before_the_entry_that_ends_its_process").env(DIRECTORY, directory.path());
+    let codes = [(); 4].map(|()| program.output().unwrap().status.code());
+    assert_eq!(codes, [CRASHED, CRASHED, CRASHED, 0].map(Some));
+
+    // A fixed program.
+    SimWorld::run(3, |world| async move {
+        let (env, model) = (world.env("view"), log());
+        let view = start(&env, directory.path(), &model.entries, &Faults::default()).await;
+        assert_serves(&view, &model, LAST, ViewState::Serving);
+    });
 }
 
 #[test]
