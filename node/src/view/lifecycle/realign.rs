@@ -7,7 +7,7 @@
 //! | is another one | keeps its files, answers nothing, and waits for an operator |
 
 use super::run::{CLOSING_MAX, CLOSING_PAUSE, Data, Lifecycle};
-use super::standing::{Way, find_way};
+use super::standing::{Refusers, Way, find_way};
 use crate::view::error::ViewError;
 use crate::view::storage::{OpenError, Progress, Rules, StorageError, Store};
 use crate::view::verdicts::checkpoint;
@@ -30,8 +30,9 @@ impl Lifecycle {
         self.status.set_resting_place(store.place()?);
         self.status.set_damaged(Arc::new(why));
         let mut report_at = self.env.now();
+        let mut refusers = Refusers::default();
         loop {
-            match self.way(&store).await? {
+            match self.way_after(&store, &mut refusers).await? {
                 Way::Rebase(base) => {
                     tracing::warn!(
                         "the log was recovered from version {} of the views: this view continues",
@@ -76,8 +77,12 @@ impl Lifecycle {
     }
 
     pub(super) async fn way(&self, store: &Store) -> Result<Way, StorageError> {
+        self.way_after(store, &mut Refusers::default()).await
+    }
+
+    async fn way_after(&self, store: &Store, refusers: &mut Refusers) -> Result<Way, StorageError> {
         let (Some(cluster), Some(place)) = (&self.cluster, store.place()?) else { return Ok(Way::None) };
-        Ok(find_way(&self.env, &cluster.log, place, &store.progress()).await)
+        Ok(find_way(&self.env, &cluster.log, place, &store.progress(), refusers).await)
     }
 
     /// Moves the view's files aside, and continues with an empty store.

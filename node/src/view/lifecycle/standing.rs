@@ -4,8 +4,9 @@ use crate::remote::log::RemoteLog;
 use crate::view::storage::Progress;
 use beam_wire::LogIndex;
 use beam_wire::env::Env;
-use beam_wire::message::log::{Base, LogProveReply, Place, Standing, shared_up_to};
+use beam_wire::message::log::{Base, LogIdentity, LogProveReply, Place, Standing, shared_up_to};
 use futures::future::join_all;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long a log node may take to answer.
@@ -24,14 +25,21 @@ pub enum Way {
     None,
 }
 
+/// The logs that have refused a view.
+#[derive(Default)]
+pub struct Refusers(BTreeSet<LogIdentity>);
+
 /// Asks all log nodes.
-pub async fn find_way(env: &Env, log: &RemoteLog, place: Place, progress: &Progress) -> Way {
+pub async fn find_way(env: &Env, log: &RemoteLog, place: Place, progress: &Progress, refusers: &mut Refusers) -> Way {
     let (nodes, deadline) = (log.nodes(), env.now() + ANSWER_WITHIN);
     let replies = join_all(nodes.iter().map(|node| log.prove(&node.node, vec![place], deadline))).await;
-    way(&place, progress, replies.into_iter().flatten().collect())
+    way(&place, progress, replies.into_iter().flatten().collect(), refusers)
 }
 
-fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>) -> Way {
+fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>, refusers: &mut Refusers) -> Way {
+    let log_of = |reply: &LogProveReply| reply.lineage.map(|lineage| lineage.log);
+    let refuses = |reply: &&LogProveReply| matches!(reply.standings[..], [Standing::Foreign | Standing::NotYet]);
+    refusers.0.extend(replies.iter().filter(refuses).filter_map(log_of));
     let is_related = |standing: &Standing| !matches!(standing, Standing::Foreign | Standing::Newer);
     replies.retain(|reply| reply.standings.first().is_some_and(is_related));
     // Nodes of an earlier epoch may not know yet that they are superseded.
@@ -60,9 +68,11 @@ fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>) -> W
         // The entry that a base stands for has no leader, and is the same wherever its epoch is.
         let mut bases = replies.iter().filter_map(|reply| reply.lineage?.base);
         let is_at_base = bases.any(|base| base.epoch == epoch && applied == base.version.index.next());
-        return Way::Follow {
-            is_proved: is_recovered || is_at_base || (said(Standing::Holds) && place.leader.is_some()),
-        };
+        // A view that an older release has written knows no leader. The log that has refused it may have grown past its index
+        // since, so only another log counts: the right disks are back.
+        let is_replaced = !refusers.0.is_empty() && log_of(any).is_some_and(|log| !refusers.0.contains(&log));
+        let is_its_entry = said(Standing::Holds) && (place.leader.is_some() || is_replaced);
+        return Way::Follow { is_proved: is_recovered || is_at_base || is_its_entry };
     }
     match shared_up_to(&any.epochs, epoch) {
         Some(kept) if applied > kept => Way::GoBack { kept, is_base: false },
@@ -73,7 +83,7 @@ fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>) -> W
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beam_wire::message::log::{EpochStart, LeaderId, Lineage, LogIdentity};
+    use beam_wire::message::log::{EpochStart, LeaderId, Lineage};
     use beam_wire::{Epoch, Version};
 
     const BASE: Base = Base { version: Version { epoch: Epoch(1), index: LogIndex(50) }, epoch: Epoch(9), format: 2 };
@@ -98,6 +108,19 @@ mod tests {
     }
 
     #[test]
+    fn a_view_without_a_leader_follows_once_the_log_that_refused_it_is_replaced() {
+        let place = Place::of(Version { epoch: Epoch(1), index: LogIndex(60) });
+        let mut refusers = Refusers::default();
+        let mut of = |log, standing| {
+            let lineage = Some(Lineage { log: LogIdentity(log), base: None });
+            way(&place, &Progress::default(), vec![LogProveReply { lineage, ..reply(1, standing) }], &mut refusers)
+        };
+        assert_eq!(of(7, Standing::NotYet), Way::None);
+        assert_eq!(of(7, Standing::Holds), Way::Follow { is_proved: false }, "it has only grown");
+        assert_eq!(of(8, Standing::Holds), Way::Follow { is_proved: true });
+    }
+
+    #[test]
     fn the_newest_epoch_of_the_views_own_log_decides() {
         use Standing::*;
         let of = |index, applying: Option<u64>, replies| {
@@ -105,7 +128,7 @@ mod tests {
             let place = Place { leader, ..Place::of(Version { epoch: Epoch(1), index: LogIndex(index) }) };
             let mut progress = Progress::default();
             progress.unsettled.applying = applying.map(LogIndex);
-            way(&place, &progress, replies)
+            way(&place, &progress, replies, &mut Refusers::default())
         };
         let go_back = |is_base| Way::GoBack { kept: LogIndex(50), is_base };
         assert_eq!(of(60, None, vec![]), Way::None);
