@@ -62,7 +62,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
     pub async fn bulk(&self) -> Result<BulkTransaction, ClientError> {
-        let (at, id) = self.new_id().await?;
+        let (at, id) = self.generate_id().await?;
         Ok(BulkTransaction { client: self.clone(), at, id, clears: Vec::new(), parts: Parts::new(self, id) })
     }
 

@@ -1,6 +1,6 @@
 //! The client: its options, and the state that all of its calls share.
 
-use crate::copies::SentIds;
+use crate::copies::UnsentIds;
 use crate::error::{ClientError, ConfigError};
 use crate::nodes::ApiNodes;
 use crate::pace::Pace;
@@ -98,7 +98,7 @@ pub(crate) struct Inner {
     pub(crate) directory: Directory,
     pub(crate) nodes: Mutex<ApiNodes>,
     pub(crate) pace: Mutex<Pace>,
-    pub(crate) sent_ids: Mutex<SentIds>,
+    pub(crate) unsent_ids: Mutex<UnsentIds>,
     requests: Arc<Requests>,
     /// The newest known version, and when it was received.
     newest: Mutex<Option<(Version, Instant)>>,
@@ -146,7 +146,7 @@ impl Client {
             directory,
             nodes,
             pace,
-            sent_ids: Mutex::default(),
+            unsent_ids: Mutex::default(),
             requests,
             newest,
             certificate: Mutex::default(),

@@ -7,7 +7,7 @@ use beam_wire::{CallError, Code, TransactionId};
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// The least number of ids that [`SentIds`] remembers. Twice as many take 2 MB.
+/// The least number of ids that [`UnsentIds`] remembers. Twice as many take 2 MB.
 const IDS_REMEMBERED: usize = 1 << 14;
 
 /// The number of requests of one call that may have reached the log.
@@ -30,19 +30,23 @@ impl Copies {
     }
 }
 
-/// The ids of the newest transactions that a program has passed to a client.
+/// The newest ids that a client has created and not yet sent. Any other id may be in the log already.
 #[derive(Default)]
-pub(crate) struct SentIds {
+pub(crate) struct UnsentIds {
     newer: HashSet<TransactionId>,
     older: HashSet<TransactionId>,
 }
 
-impl SentIds {
-    /// Notes an id, and returns whether it was sent before.
-    pub fn is_repeated(&mut self, id: TransactionId) -> bool {
+impl UnsentIds {
+    pub fn add(&mut self, id: TransactionId) {
         if self.newer.len() >= IDS_REMEMBERED {
             self.older = std::mem::take(&mut self.newer);
         }
-        !self.newer.insert(id) || self.older.contains(&id)
+        self.newer.insert(id);
+    }
+
+    /// Removes an id, and returns whether it was there.
+    pub fn take(&mut self, id: TransactionId) -> bool {
+        self.newer.remove(&id) || self.older.remove(&id)
     }
 }

@@ -62,7 +62,7 @@ impl Client {
         counted: bool,
     ) -> Result<(Outcome, Option<Effect>), ClientError> {
         let client = self.for_one_call();
-        let id = client.new_id().await?.1;
+        let id = client.generate_id().await?.1;
         client.update_with(Key::Generated(id), statement, at_least, counted).await
     }
 
@@ -224,7 +224,7 @@ impl Client {
 
     /// Encodes a write with a new idempotency key, so that it can be sent repeatedly.
     pub(crate) async fn prepare(&self, facts: Builder) -> Result<Write, ClientError> {
-        let (version, id) = self.new_id().await?;
+        let (version, id) = self.generate_id().await?;
         let command = self.command_of(facts.build(version.epoch, id, version.index, Vec::new())).await?;
         Ok(Write { key: Key::Generated(id), command, is_sent: false })
     }
@@ -251,8 +251,8 @@ impl Client {
     }
 
     /// Commits a transaction that the caller has built, with its idempotency key and read set. With `wait`, it returns after
-    /// views have applied the transaction. Set `wait` if another client or process may have sent the transaction before:
-    /// otherwise one without a read set may return a later version than the one at which it took effect.
+    /// views have applied the transaction. It also does so unless this is the first use of an id from this client's
+    /// [`Client::new_id`]: only the views know where a repeated transaction took effect. Set `wait` if you have passed such an id on.
     ///
     /// # Errors
     /// As [`Client::update`]; [`beam_wire::Code::Conflict`] if data in its read set was written since;
@@ -260,8 +260,8 @@ impl Client {
     pub async fn transact(&self, transact: Transact, wait: bool) -> Result<TransactReply, ClientError> {
         let id = transact.id;
         let command = self.command_of(transact).await?;
-        let is_repeated = lock(&self.inner().sent_ids).is_repeated(id);
-        self.for_one_call().commit_command(id, command, wait || is_repeated).await
+        let is_first_use = lock(&self.inner().unsent_ids).take(id);
+        self.for_one_call().commit_command(id, command, wait || !is_first_use).await
     }
 
     /// Commits an encoded transaction, and returns the version at which it took effect.
@@ -320,6 +320,13 @@ impl Client {
     /// # Errors
     /// [`ClientError::Unavailable`] if no api node answers within the timeout.
     pub async fn new_id(&self) -> Result<(Version, TransactionId), ClientError> {
+        let (version, id) = self.generate_id().await?;
+        lock(&self.inner().unsent_ids).add(id);
+        Ok((version, id))
+    }
+
+    /// As [`Client::new_id`], for a call that knows by itself whether it has sent the id.
+    pub(crate) async fn generate_id(&self) -> Result<(Version, TransactionId), ClientError> {
         let version = match self.recent_version() {
             Some(version) => version,
             // Not `Recent`: the views of an isolated datacenter may be so old that the key would expire soon.

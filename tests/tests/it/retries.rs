@@ -127,6 +127,9 @@ async fn retry(world: SimWorld) -> Result<()> {
     let (at, id) = client.new_id().await?;
     let transact = inserting("urn:twice")?.build(at.epoch, id, at.index, Vec::new());
     let first = client.transact(transact.clone(), false).await?.version;
-    ensure!(client.transact(transact, false).await?.version == first);
+    ensure!(client.transact(transact.clone(), false).await?.version == first);
+    // And so does another process.
+    let other = cluster.client(&home, std::slice::from_ref(&home), beam_wire::ClientRole::Writer).await?;
+    ensure!(other.transact(transact, false).await?.version == first);
     Ok(())
 }
