@@ -198,8 +198,6 @@ impl Cluster {
     }
 
     async fn is_healthy(&self, site: &Site) -> Result<()> {
-        // An api node probes ejected views only while it has queries.
-        site.client.query_all("ASK {}", beam_client::Position::Recent).await?;
         let (status, (node, load)) = tokio::try_join!(site.client.status(), site.client.api_load())?;
         let reports = Reports {
             status: &status,

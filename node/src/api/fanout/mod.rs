@@ -122,11 +122,15 @@ impl<V: Views> Fanout<V> {
         &self.views
     }
 
-    /// The ejected views, without those that DNS no longer names.
+    /// The ejected views, without those that DNS no longer names. Probes are copies of requests, so an idle node cannot tell
+    /// whether a view has recovered, and does not name it.
     pub fn ejected(&self) -> Vec<Name> {
         let ejector = &mut self.health().ejector;
         ejector.retain(|view| self.views.names(view));
-        ejector.ejected().cloned().collect()
+        let now = self.env.now() - self.started;
+        let is_probed =
+            |view: &&Name| ejector.probe_at(view).is_some_and(|due| now < due + eject::HEALTH.probe_after_max);
+        ejector.ejected().filter(is_probed).cloned().collect()
     }
 
     fn health(&self) -> MutexGuard<'_, ViewHealth> {

@@ -471,6 +471,8 @@ async fn a_view_that_lacks_what_another_has_is_ejected() {
         assert_eq!(source.terms(vec![TermId::of(&text)]).await.unwrap(), [(TermId::of(&text), text.clone())]);
     }
     assert_eq!(asker.fanout.ejected(), [Name::new("damaged").unwrap()]);
+    views.env.sleep(ms(20_000)).await;
+    assert_eq!(asker.fanout.ejected(), [], "without requests, nothing shows that it is still damaged");
 }
 
 /// A view stops. The first few requests to it are hedged; then it is ejected and costs nothing but a probe now and then. When it answers
