@@ -93,6 +93,7 @@ pub use beam_wire::ids::{Epoch, LogIndex, Position, TransactionId, Version};
 pub use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, Effect, FactChange, Outcome, Shape, TransactReply};
 pub use beam_wire::message::contain::{Incident, QueryText, Suspect};
 pub use beam_wire::message::health::ApiHealthReply;
+pub use beam_wire::message::log::Place;
 pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
 pub use beam_wire::quic::TraceContext;

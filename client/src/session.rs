@@ -7,19 +7,14 @@ use crate::reach::Changes;
 use crate::transaction::{Committed, Transaction};
 use beam_wire::command::Builder;
 use beam_wire::message::Kind;
-use beam_wire::message::api::{ApiIdentity, Outcome};
-use beam_wire::message::log::LogIdentity;
-use beam_wire::{CallError, Code, Position, Version};
+use beam_wire::message::api::{ApiPlace, Outcome};
+use beam_wire::message::log::Place;
+use beam_wire::{Code, Position, Version};
 use std::sync::Mutex;
-use std::time::Duration;
-
-/// The log is checked beside a query, in a request of its own. After a query that took longer than this it is checked again: the query
-/// may have waited until a new database was there.
-const CHECK_HOLDS: Duration = Duration::from_millis(250);
 
 /// A session guarantees that you read your writes, and that reads are monotonic: each call reads a version at least as new as
-/// those that the session has read or written, whichever api node or datacenter answers. That adds no delay to a query while the views keep
-/// up with the log, unlike [`Position::Latest`], which needs a round trip to a quorum.
+/// those that the session has read or written, whichever api node or datacenter answers. Each call is followed by a short request, in which
+/// the nearest log node confirms that it has the session's very entry. Unlike [`Position::Latest`], it needs no round trip to a quorum.
 ///
 /// ```no_run
 /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
@@ -37,12 +32,11 @@ pub struct Session {
 
 #[derive(Clone, Copy, Default)]
 struct Seen {
-    newest: Option<Version>,
+    /// The newest version, and what is proved of it or of an earlier one.
+    newest: Option<Place>,
     /// The newest version of an older epoch, if the session has written in a newer one since. It is not checked yet whether the
     /// newer epoch includes it.
     unchecked: Option<Version>,
-    /// The log that these versions are of, once an api node has named it.
-    log: Option<LogIdentity>,
 }
 
 impl Client {
@@ -52,20 +46,30 @@ impl Client {
     }
 
     /// Continues a session at the version that [`Session::seen`] has returned, possibly in another process. A version does
-    /// not name its log: the session takes it for one of the database that answers first.
+    /// not name its log: the session takes it for one of the database that answers first. [`Client::resume_session`] does not.
     pub fn session_from(&self, seen: Version) -> Session {
-        Session::new(self.clone(), Some(seen))
+        self.resume_session(Place::of(seen))
+    }
+
+    /// Continues a session at the place that [`Session::place`] has returned, possibly in another process.
+    pub fn resume_session(&self, place: Place) -> Session {
+        Session::new(self.clone(), Some(place))
     }
 }
 
 impl Session {
-    fn new(client: Client, seen: Option<Version>) -> Session {
-        Session { client, seen: Mutex::new(Seen { newest: seen, ..Seen::default() }) }
+    fn new(client: Client, newest: Option<Place>) -> Session {
+        Session { client, seen: Mutex::new(Seen { newest, unchecked: None }) }
     }
 
     /// The newest version that the session has read or written; none before the first call. Another session can continue from it:
     /// [`Client::session_from`].
     pub fn seen(&self) -> Option<Version> {
+        self.place().map(|place| place.version)
+    }
+
+    /// As [`Session::seen`], with the proof that [`Client::resume_session`] needs. It can be stored with serde.
+    pub fn place(&self) -> Option<Place> {
         lock(&self.seen).newest
     }
 
@@ -74,17 +78,39 @@ impl Session {
         *lock(&self.seen) = Seen::default();
     }
 
-    /// The session has read this version, which includes all earlier ones.
-    fn observe_read(&self, version: Version) {
+    /// The session's place if it had seen this version, too. Its last proved entry with data stays, for the log to check.
+    fn advanced_to(&self, version: Version) -> Place {
+        match self.place() {
+            Some(place) if place.version >= version => place,
+            Some(place) => Place { version, leader: None, ..place },
+            None => Place::of(version),
+        }
+    }
+
+    /// Concurrent calls end in any order, so the newest place is kept.
+    fn keep(&self, place: Place) {
         let mut seen = lock(&self.seen);
-        seen.newest = seen.newest.max(Some(version));
+        if seen.newest.is_none_or(|newest| newest.version <= place.version) {
+            seen.newest = Some(place);
+        }
+    }
+
+    /// The session has read this version, which must include all earlier ones.
+    async fn observe_read(&self, version: Version) -> Result<(), ClientError> {
+        self.prove(self.advanced_to(version)).await
     }
 
     /// The session has written this version, which may not include earlier ones of another epoch.
-    fn observe_write(&self, version: Version) {
-        let mut seen = lock(&self.seen);
-        seen.unchecked = seen.unchecked.or(seen.newest.filter(|newest| newest.epoch < version.epoch));
-        seen.newest = seen.newest.max(Some(version));
+    async fn observe_write(&self, version: Version) {
+        let earlier = self.seen().filter(|seen| seen.epoch < version.epoch);
+        {
+            let mut seen = lock(&self.seen);
+            seen.unchecked = seen.unchecked.or(earlier);
+        }
+        let place = self.advanced_to(version);
+        self.keep(place);
+        // The write has succeeded whatever this finds. The next call repeats a proof that has failed, and returns the error.
+        let _ = self.prove(place).await;
     }
 
     /// Fails if a recovery has lost a version that the session has read or written.
@@ -97,27 +123,27 @@ impl Session {
         Ok(())
     }
 
-    /// Fails if the database has another log than the one that the session has used.
-    async fn check_log(&self) -> Result<(), ClientError> {
-        let asking = self.client.anywhere(Kind::ApiIdentity, Changes::Nothing, |peer, deadline| {
+    /// Fails if the database does not have what the session has proved before.
+    async fn check_place(&self) -> Result<(), ClientError> {
+        match self.place().filter(|place| place.log.is_some()) {
+            Some(place) => self.prove(place).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Has the log check a place and complete it, and keeps the result.
+    async fn prove(&self, place: Place) -> Result<(), ClientError> {
+        let asking = self.client.anywhere(Kind::ApiPlace, Changes::Nothing, |peer, deadline| {
             Box::pin(async move {
-                let log = match peer.ask(&ApiIdentity, deadline).await {
-                    Err(error) if error.code == Code::UnknownKind => None,
-                    reply => reply?.log,
-                };
-                Ok((peer.info().hello.name.clone(), log))
+                match peer.ask(&ApiPlace { place }, deadline).await {
+                    // An api node of an older release.
+                    Err(error) if error.code == Code::UnknownKind => Ok(place),
+                    reply => reply,
+                }
             })
         });
-        let (node, Some(found)) = Box::pin(asking).await? else { return Ok(()) };
-        let known = *lock(&self.seen).log.get_or_insert(found);
-        if known == found {
-            return Ok(());
-        }
-        let message = format!(
-            "this session has used log {known}, and the database now has log {found}: what the session has read and written is not \
-             in it. Reset the session, and read the newest version"
-        );
-        Err(ClientError::EpochChanged { node, error: CallError::never(Code::WrongEpoch, message) })
+        self.keep(Box::pin(asking).await?);
+        Ok(())
     }
 
     fn position(&self) -> Position {
@@ -128,21 +154,20 @@ impl Session {
     ///
     /// # Errors
     /// As [`Client::query`]; [`ClientError::EpochChanged`] if a recovery or restore has lost such a version, or the log was
-    /// replaced by another. The error persists until [`Session::forget`].
+    /// replaced by another or by an earlier copy. The error persists until [`Session::forget`].
     pub async fn query(&self, sparql: &str) -> Result<Answer, ClientError> {
         self.query_with(&self.client, sparql).await
     }
 
     async fn query_with(&self, client: &Client, sparql: &str) -> Result<Answer, ClientError> {
         self.check().await?;
-        let began = client.env().now();
-        let (checked, answer) = futures::join!(self.check_log(), client.query(sparql, self.position()));
-        checked?;
-        if client.env().now() - began > CHECK_HOLDS {
-            self.check_log().await?;
+        let answer = client.query(sparql, self.position()).await;
+        // The version may be ahead because the database was replaced by a shorter one.
+        if matches!(&answer, Err(ClientError::Refused { error, .. }) if error.code == Code::Ahead) {
+            self.check_place().await?;
         }
         let answer = answer?;
-        self.observe_read(answer.version());
+        self.observe_read(answer.version()).await?;
         Ok(answer)
     }
 
@@ -160,10 +185,10 @@ impl Session {
     /// # Errors
     /// As [`Client::update`].
     pub async fn update(&self, sparql: &str) -> Result<Outcome, ClientError> {
-        self.check_log().await?;
+        self.check_place().await?;
         self.check().await?;
         let outcome = self.client.update_at_least(sparql, self.seen()).await?;
-        self.observe_read(outcome.version);
+        self.observe_write(outcome.version).await;
         Ok(outcome)
     }
 
@@ -177,7 +202,7 @@ impl Session {
         Fut: Future<Output = Result<T, E>>,
         E: From<ClientError>,
     {
-        self.check_log().await?;
+        self.check_place().await?;
         self.check().await?;
         let attempt = |transaction: Transaction| {
             let attempting = attempt(transaction.clone());
@@ -192,7 +217,7 @@ impl Session {
             }
         };
         let committed = self.client.transaction(attempt).await?;
-        self.observe_write(committed.version);
+        self.observe_write(committed.version).await;
         Ok(committed)
     }
 
@@ -201,12 +226,8 @@ impl Session {
     /// # Errors
     /// As [`Client::write`].
     pub async fn write(&self, facts: Builder) -> Result<Version, ClientError> {
-        // A blind write depends on nothing that the session has seen, so it only learns the log.
-        if lock(&self.seen).log.is_none() {
-            self.check_log().await?;
-        }
         let version = self.client.write(facts).await?;
-        self.observe_write(version);
+        self.observe_write(version).await;
         Ok(version)
     }
 }

@@ -24,7 +24,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// A change stream: every change of facts after a version, in commit order.
 ///
 /// If an api node fails, the stream continues on another one, without gaps or duplicates. For exactly-once processing, store
-/// [`ChangeSet::version`] atomically with the effects of the changes, and resume from the stored version after a crash.
+/// [`Watch::place`] atomically with the effects of the changes, and [resume](Client::resume_watch) from there after a crash.
 ///
 /// ```no_run
 /// use beam_client::{Client, ClientError, Position};
@@ -107,7 +107,12 @@ impl Client {
     /// Starts a change stream after a version: that of a query result ([`crate::Answer::version`]), or of the last processed
     /// change set. No request is sent before the first [`Watch::next`].
     pub fn watch(&self, after: Version) -> Watch {
-        let after = Place::of(after);
+        self.resume_watch(Place::of(after))
+    }
+
+    /// Continues a change stream after the place that [`Watch::place`] has returned, possibly in another process. Unlike a version, a
+    /// place names its very entry, so the stream does not continue in a database that has replaced the first one.
+    pub fn resume_watch(&self, after: Place) -> Watch {
         Watch { client: self.clone(), after, open: None, partial: Vec::new(), reconnect: None, opening: None }
     }
 }
@@ -166,6 +171,11 @@ impl Watch {
     /// The version up to which all changes were returned. It also advances while there are no changes.
     pub fn reached(&self) -> Version {
         self.after.version
+    }
+
+    /// As [`Watch::reached`], with the proof that [`Client::resume_watch`] needs. It can be stored with serde.
+    pub fn place(&self) -> Place {
+        self.after
     }
 
     /// The change sets as a [`Stream`], which ends after an error.

@@ -95,9 +95,9 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
     survey
 }
 
-fn view_data(node: &Name, ViewPlace { status, place, format, .. }: ViewPlace) -> Option<ViewData> {
+fn view_data(node: &Name, ViewPlace { status, place, .. }: ViewPlace) -> Option<ViewData> {
     let (oldest, checkpoint) = (status.oldest, status.checkpoint);
-    Some(ViewData { node: node.clone(), serves: status.serves, place: place?, oldest, checkpoint, format })
+    Some(ViewData { node: node.clone(), serves: status.serves, place: place?, oldest, checkpoint })
 }
 
 /// Carries out the orders of a plan: first the new epoch begins, then the other logs are archived. `report` gets each step when

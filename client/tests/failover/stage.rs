@@ -183,7 +183,7 @@ impl Service for Script {
             Kind::ApiUpdate => Box::pin(script.update(call)),
             Kind::ApiTransact => Box::pin(script.transact(call)),
             Kind::ApiCommitted => Box::pin(script.committed(call)),
-            Kind::ApiRetry | Kind::ApiProgress | Kind::ApiIdentity => {
+            Kind::ApiRetry | Kind::ApiProgress | Kind::ApiPlace => {
                 Box::pin(std::future::ready(Err(fault(Code::UnknownKind))))
             }
             other => panic!("unexpected call {other:?}"),

@@ -7,8 +7,8 @@ use crate::api::watch::WatchCall;
 use crate::query::Control;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{
-    ApiCommitted, ApiIdentity, ApiIdentityReply, ApiLoad, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate,
-    ApiUpdateCounted, CountedOutcome,
+    ApiCommitted, ApiLoad, ApiPlace, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate, ApiUpdateCounted,
+    CountedOutcome,
 };
 use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
 use beam_wire::message::health::ApiHealth;
@@ -56,9 +56,11 @@ impl ApiRole {
                 Kind::ApiGraph => Box::pin(api.graph(call.open()?, deadline)).await,
                 Kind::ApiWatch => Box::pin(api.watch(WatchCall::Plain(call.open()?))).await,
                 Kind::ApiWatchFrom => Box::pin(api.watch(WatchCall::Proving(call.open()?))).await,
-                Kind::ApiIdentity => {
-                    let mut call = call.open::<ApiIdentity>()?;
-                    call.reply(&ApiIdentityReply { log: Box::pin(api.identity()).await }).await
+                Kind::ApiPlace => {
+                    let _waiting = api.admission.version()?;
+                    let mut call = call.open::<ApiPlace>()?;
+                    let place = Box::pin(api.complete(call.request.place)).await?;
+                    call.reply(&place).await
                 }
                 Kind::ApiCommitted => {
                     let _admitted = api.admission.write()?;

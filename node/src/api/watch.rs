@@ -49,18 +49,10 @@ impl ApiRole {
     pub(super) async fn watch(&self, call: WatchCall) -> Result<(), CallError> {
         let _admitted = self.watchers.enter()?;
         let deadline = self.env.now() + STEP_TIMEOUT;
-        let place = call.place();
-        let log = self.identity().await;
-        if let Some((theirs, ours)) = place.log.zip(log).filter(|(theirs, ours)| theirs != ours) {
-            let message = format!(
-                "version {} is of log {theirs}, and this database has log {ours}. Read the newest version and watch from there",
-                place.version
-            );
-            return Err(CallError::never(Code::WrongEpoch, message));
-        }
+        let place = self.in_this_log(call.place()).await?;
         let after = self.current(place.version, deadline).await?;
         let after = self.existing(after, deadline).await?;
-        let place = Place { version: after, log: place.log.or(log), ..place };
+        let place = Place { version: after, ..place };
         let mut reader = self.log.resume(place, after.index.next(), true);
         let mut watcher = Watcher::new(&self.env, call, place);
         watcher.send_reached().await?;

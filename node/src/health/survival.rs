@@ -2,9 +2,8 @@
 
 use super::finding::{Cause, Finding, Remedy};
 use super::log::Log;
+use beam_wire::Name;
 use beam_wire::message::view::Served;
-use beam_wire::space::overlay;
-use beam_wire::{Name, Range, Space};
 use std::collections::BTreeSet;
 
 /// A datacenter that the cluster cannot do without.
@@ -43,7 +42,7 @@ impl Nodes<'_> {
     /// Whether the views outside a datacenter together hold every range.
     fn has_views(&self, without: Option<&Name>) -> bool {
         let outside = self.views.iter().filter(|(datacenter, _)| Some(*datacenter) != without);
-        hold_everything(outside.flat_map(|(_, serves)| *serves))
+        Served::are_everything(outside.flat_map(|(_, serves)| *serves))
     }
 
     /// Those of these datacenters without which something is missing, even if it is missing already.
@@ -67,15 +66,6 @@ impl Nodes<'_> {
         };
         self.losses(&self.datacenters()).into_iter().map(new).filter(Loss::stops_anything).collect()
     }
-}
-
-/// Whether these ranges together are all of every space.
-pub(super) fn hold_everything<'a>(held: impl Iterator<Item = &'a Served>) -> bool {
-    let held: Vec<&Served> = held.collect();
-    Space::ALL.into_iter().all(|space| {
-        let ranges: Vec<(Range, ())> = held.iter().filter(|s| s.space == space).map(|s| (s.range, ())).collect();
-        overlay(&ranges).iter().all(|(_, holders)| !holders.is_empty())
-    })
 }
 
 impl Loss {

@@ -83,7 +83,7 @@ impl<'a> Views<'a> {
     /// Whether every range is served somewhere, if only by views that lag.
     pub fn serve_everything(&self) -> bool {
         let serving = self.usable.iter().filter(|view| view.status.state == ViewState::Serving);
-        super::survival::hold_everything(serving.flat_map(|view| &view.status.serves))
+        Served::are_everything(serving.flat_map(|view| &view.status.serves))
     }
 
     pub fn replicas(&self) -> Vec<(Name, Vec<RangeReplicas>)> {

@@ -99,7 +99,7 @@ impl LogRole {
     pub fn answers(kind: Kind) -> bool {
         use Kind::*;
         let raft = matches!(kind, LogWitness | RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat);
-        let proves = matches!(kind, LogFollow | LogProve);
+        let proves = matches!(kind, LogFollow | LogProve | LogPlace);
         raft || proves
             || matches!(kind, LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover)
     }

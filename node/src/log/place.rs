@@ -27,6 +27,9 @@ const TAIL_WITHIN: Duration = Duration::from_secs(2);
 /// A reader is usually ahead of a node by entries that are on their way. A quorum is asked only if they take longer than this.
 const ARRIVES_WITHIN: Duration = Duration::from_millis(100);
 
+/// How far back a place's last entry with data is looked for. Entries without data are those of elections and of changes of members.
+const SKIPPED_MAX: u64 = 64;
+
 /// The dependencies of a proof.
 pub(super) struct Places {
     pub group: Group,
@@ -83,6 +86,22 @@ impl Places {
                 }),
             }
         }
+    }
+
+    /// Checks a place, and returns it with all that the log knows of its entry.
+    pub async fn complete(&self, mut place: Place) -> Result<Place, CallError> {
+        self.check(place).await?;
+        place.log = self.identity.get().map(|lineage| lineage.log).or(place.log);
+        let newest = place.version.index;
+        for index in (newest.0.saturating_sub(SKIPPED_MAX)..=newest.0).rev().map(LogIndex) {
+            let Some(entry) = self.entry(index).await? else { break };
+            place.leader.get_or_insert(leader_of(entry.log_id));
+            if let Some(proposed) = Proposed::of(index, &content(&entry)) {
+                place.proposed = Some(proposed);
+                break;
+            }
+        }
+        Ok(place)
     }
 
     /// Answers [`LogProve`].

@@ -29,6 +29,11 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             let reply = log.places().prove(&call.request).await?;
             call.reply(&reply).await
         }
+        Kind::LogPlace => {
+            let mut call: Handle<message::LogPlace> = call.open()?;
+            let place = Box::pin(log.places().complete(call.request.place)).await?;
+            call.reply(&place).await
+        }
         Kind::LogTail => {
             let mut call: Handle<message::LogTail> = call.open()?;
             let version = log.tail().get(&call.request, call.deadline).await?;

@@ -176,7 +176,7 @@ impl Service for Roles {
                 return async move { call.open::<self::NodeMetrics>()?.reply(&metrics.await?).await }.boxed();
             }
             LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover | RaftPipe
-            | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve | LogWitness => {
+            | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve | LogPlace | LogWitness => {
                 let running = self.running();
                 let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
                 running.log.as_ref().map(|log| log.serve(call)).or_else(refusal)
@@ -190,7 +190,7 @@ impl Service for Roles {
             }
             ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus
             | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics | ApiExplain | ApiQueries
-            | ApiIdentity | ApiWatchFrom | ApiRetry | ApiProgress | ApiQuarantine | ApiHealth => {
+            | ApiPlace | ApiWatchFrom | ApiRetry | ApiProgress | ApiQuarantine | ApiHealth => {
                 self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call)))
             }
         };

@@ -15,6 +15,7 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // Views follow; api nodes read for watchers and for the outcome of transactions.
         LogRead | LogFollow => (&[View, Api], Some(ClientRole::Admin)),
         LogTail | LogInfo | LogProve => (&[Log, View, Api], Some(ClientRole::Admin)),
+        LogPlace => (&[Api], Some(ClientRole::Admin)),
         // Appenders and readers leave a log node that is cut off.
         LogContact => (&[View, Api], Some(ClientRole::Admin)),
         // Operators change members. A log node that lost its disk requests its own replacement.
@@ -37,7 +38,7 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         NodeSuspects => (&[Log, View, Api], Some(ClientRole::Admin)),
         // Log nodes begin no new log while a view has data.
         ViewPlaces => (&[Log, View, Api], Some(ClientRole::Admin)),
-        ApiIdentity | ApiWatchFrom => (&[], Some(ClientRole::Reader)),
+        ApiPlace | ApiWatchFrom => (&[], Some(ClientRole::Reader)),
         // The only call that clients serve.
         ClientClaim => (&[Api], None),
         ApiRetry | ApiProgress | ApiQuarantine => (&[], Some(ClientRole::Reader)),
@@ -88,6 +89,7 @@ mod tests {
         LogRecover     - - -  - - a
         LogFollow      - V A  - - a
         LogProve       L V A  - - a
+        LogPlace       - - A  - - a
         LogWitness     L - -  - - -
         ApiHealth      - - -  r w a
         RaftPipe       L - -  - - -
@@ -134,7 +136,7 @@ mod tests {
         ApiRetry       - - -  r w a
         ApiProgress    - - -  r w a
         ApiQuarantine  - - -  r w a
-        ApiIdentity    - - -  r w a
+        ApiPlace       - - -  r w a
         ApiWatchFrom   - - -  r w a
         ViewQuery      - - A  - - a
         ViewNext       - - A  - - a

@@ -1,6 +1,6 @@
 //! Calls that api nodes answer: queries, updates, transactions and change streams.
 
-use super::log::{LogIdentity, Place};
+use super::log::Place;
 use super::{Call, Kind, log::LogInfoReply, view::ViewLoadReply, view::ViewStatusReply};
 use crate::command::Verdict;
 use crate::ids::{LogIndex, Name, Position, TransactionId, Version};
@@ -165,21 +165,17 @@ impl Call for ApiWatchFrom {
     type Reply = Watched;
 }
 
-/// Returns the log whose versions the api node answers with. Sessions compare it from call to call.
+/// As [`LogPlace`](super::log::LogPlace), for clients. While no log node answers, only the identity of the log is checked and added.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiIdentity;
-
-/// The log whose versions an api node answers with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiIdentityReply {
-    /// None if no serving view knows it.
-    pub log: Option<LogIdentity>,
+pub struct ApiPlace {
+    /// The newest version of a session, and what it has proved before.
+    pub place: Place,
 }
 
-impl Call for ApiIdentity {
-    const KIND: Kind = Kind::ApiIdentity;
+impl Call for ApiPlace {
+    const KIND: Kind = Kind::ApiPlace;
     type Item = ();
-    type Reply = ApiIdentityReply;
+    type Reply = Place;
 }
 
 /// Returns whether a transaction was committed: for a client that lost the response and is about to retry.

@@ -35,6 +35,7 @@ pub enum Kind {
     LogRecover = 23,
     LogFollow = 24,
     LogProve = 25,
+    LogPlace = 26,
     LogWitness = 28,
     ApiHealth = 29,
     RaftPipe = 32,
@@ -81,7 +82,7 @@ pub enum Kind {
     ApiRetry = 105,
     ApiProgress = 106,
     ApiQuarantine = 107,
-    ApiIdentity = 108,
+    ApiPlace = 108,
     ApiWatchFrom = 109,
     ViewQuery = 112,
     ViewNext = 113,
@@ -98,7 +99,7 @@ pub enum Kind {
 
 impl Kind {
     /// All kinds.
-    pub const ALL: [Kind; 70] = [
+    pub const ALL: [Kind; 71] = [
         Kind::Hello,
         Kind::LogAppend,
         Kind::LogRead,
@@ -110,6 +111,7 @@ impl Kind {
         Kind::LogRecover,
         Kind::LogFollow,
         Kind::LogProve,
+        Kind::LogPlace,
         Kind::LogWitness,
         Kind::ApiHealth,
         Kind::RaftPipe,
@@ -156,7 +158,7 @@ impl Kind {
         Kind::ApiRetry,
         Kind::ApiProgress,
         Kind::ApiQuarantine,
-        Kind::ApiIdentity,
+        Kind::ApiPlace,
         Kind::ApiWatchFrom,
         Kind::ViewQuery,
         Kind::ViewNext,

@@ -22,7 +22,7 @@ use super::{Call, Kind};
 use crate::command::Verdict;
 use crate::fact::{Fact, Pattern};
 use crate::ids::{Epoch, LogIndex, Version};
-use crate::space::{Range, Space};
+use crate::space::{Range, Space, overlay};
 use crate::term::{Term, TermId};
 use serde::{Deserialize, Serialize};
 
@@ -36,6 +36,17 @@ pub struct Served {
     pub space: Space,
     /// The range of points.
     pub range: Range,
+}
+
+impl Served {
+    /// Whether these ranges together are all of every space.
+    pub fn are_everything<'a>(held: impl Iterator<Item = &'a Served>) -> bool {
+        let held: Vec<&Served> = held.collect();
+        Space::ALL.into_iter().all(|space| {
+            let ranges: Vec<(Range, ())> = held.iter().filter(|s| s.space == space).map(|s| (s.range, ())).collect();
+            overlay(&ranges).iter().all(|(_, holders)| !holders.is_empty())
+        })
+    }
 }
 
 /// Returns the status of a view.

@@ -235,18 +235,21 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::ViewPlaces => {
             samples.add("one", ViewPlaces);
-            let view =
-                ViewPlace { status: view_status(), place: Some(place()), format: Some(2), rollback: Rollback::No };
+            let view = ViewPlace { status: view_status(), place: Some(place()), rollback: Rollback::No };
             samples.add("serving", view);
             samples.add("no", Rollback::No);
             samples.add("able", Rollback::Able);
             samples.add("begun", Rollback::Begun);
             names::<ViewPlaces>(kind)
         }
-        Kind::ApiIdentity => {
-            samples.add("one", ApiIdentity);
-            samples.add("known", ApiIdentityReply { log: place().log });
-            names::<ApiIdentity>(kind)
+        Kind::LogPlace => {
+            samples.add("one", LogPlace { place: place() });
+            samples.add("complete", place());
+            names::<LogPlace>(kind)
+        }
+        Kind::ApiPlace => {
+            samples.add("one", ApiPlace { place: place() });
+            names::<ApiPlace>(kind)
         }
         Kind::ApiWatchFrom => {
             samples.add("one", ApiWatchFrom { place: place() });

@@ -2,8 +2,9 @@
 
 use crate::api::ApiRole;
 use crate::remote::view::{Asking, View, Views};
-use beam_wire::message::log::LogIdentity;
+use beam_wire::message::log::{LogIdentity, Place};
 use beam_wire::message::view::ViewPlaces;
+use beam_wire::{CallError, Code};
 use futures::StreamExt;
 use std::time::Duration;
 
@@ -11,9 +12,27 @@ use std::time::Duration;
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
 impl ApiRole {
+    /// Proves the place of a session, and returns it with the parts that it lacks.
+    pub(in crate::api) async fn complete(&self, place: Place) -> Result<Place, CallError> {
+        self.log.complete(self.in_this_log(place).await?).await
+    }
+
+    /// The place with the identity of this database's log. Refused if it is of another one.
+    pub(in crate::api) async fn in_this_log(&self, place: Place) -> Result<Place, CallError> {
+        let log = self.identity().await;
+        if let Some((theirs, ours)) = place.log.zip(log).filter(|(theirs, ours)| theirs != ours) {
+            let message = format!(
+                "what was read or written before is of log {theirs}, and this database has log {ours}. Read the newest version \
+                 and continue from there"
+            );
+            return Err(CallError::never(Code::WrongEpoch, message));
+        }
+        Ok(Place { log: place.log.or(log), ..place })
+    }
+
     /// The log that the serving views follow; none if no view serves, or knows it. A view is asked once for each connection, since
     /// it changes to another log only when it is started with an empty directory.
-    pub(in crate::api) async fn identity(&self) -> Option<LogIdentity> {
+    async fn identity(&self) -> Option<LogIdentity> {
         let table = self.views.table();
         let serving = || table.iter().filter(|view| view.status.state.answers());
         if let Some(known) = serving().find_map(|view| view.record.log()) {

@@ -7,7 +7,7 @@
 use super::survey::{LogNodeState, Survey, ViewData};
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::log::{LogIdentity, Standing, shared_up_to};
-use beam_wire::space::{Space, overlay};
+use beam_wire::message::view::Served;
 use std::collections::BTreeSet;
 
 /// How the entries of a view relate to a log.
@@ -113,7 +113,7 @@ impl<'a> Copies<'a> {
             Relation::Apart => return None,
         };
         let has_checkpoint = view.checkpoint <= kept && view.checkpoint.next() >= log.reply.status.info.first;
-        (view.format.is_some() && view.has(kept) && has_checkpoint).then_some((kept, view.checkpoint))
+        (view.place.format.is_some() && view.has(kept) && has_checkpoint).then_some((kept, view.checkpoint))
     }
 
     /// Whether views that follow the log hold all ranges.
@@ -140,8 +140,8 @@ impl<'a> Copies<'a> {
         let having = |index: LogIndex| views.iter().copied().filter(move |view| view.has(index));
         let applied = views.iter().map(|view| view.place.version.index);
         let index = applied.filter(|index| cover_everything(having(*index))).max()?;
-        let format = having(index).find(|view| view.place.version.index == index)?.format;
-        let format = format.filter(|_| having(index).all(|view| view.format.is_some()));
+        let format = having(index).find(|view| view.place.version.index == index)?.place.format;
+        let format = format.filter(|_| having(index).all(|view| view.place.format.is_some()));
         let nodes: BTreeSet<Name> = having(index).map(|view| view.node.clone()).collect();
         Some(Whole { version: Version { epoch, index }, log, format, views: nodes.into_iter().collect(), is_apart })
     }
@@ -162,10 +162,5 @@ fn standing(log: &LogNodeState, number: usize, view: &ViewData, committed: LogIn
 }
 
 fn cover_everything<'a>(views: impl Iterator<Item = &'a ViewData>) -> bool {
-    let held: Vec<_> = views.flat_map(|view| &view.serves).collect();
-    Space::ALL.into_iter().all(|space| {
-        let ranges: Vec<_> =
-            held.iter().filter(|served| served.space == space).map(|served| (served.range, ())).collect();
-        overlay(&ranges).into_iter().all(|(_, holders)| !holders.is_empty())
-    })
+    Served::are_everything(views.flat_map(|view| &view.serves))
 }

@@ -31,14 +31,13 @@ pub struct LogNodeState {
 pub struct ViewData {
     pub node: Name,
     pub serves: Vec<Served>,
-    /// The last entry that it has applied.
+    /// The last entry that it has applied. It has no format if the node is of an older release, which cannot go back or continue
+    /// without its log.
     pub place: Place,
     /// The oldest index that it can read.
     pub oldest: LogIndex,
     /// The index of its verdict checkpoint.
     pub checkpoint: LogIndex,
-    /// The command format in force. None from a node of an older release, which cannot go back or continue without its log.
-    pub format: Option<u16>,
 }
 
 impl ViewData {

@@ -6,7 +6,7 @@ use super::{BETWEEN_ROUNDS, DIAL_TIMEOUT, RemoteLog, no_log_node, not_responding
 use beam_wire::error::{CallError, Code, Retry};
 use beam_wire::ids::{Name, Version};
 use beam_wire::message::Call;
-use beam_wire::message::log::{LogInfo, LogTail};
+use beam_wire::message::log::{LogInfo, LogPlace, LogTail, Place};
 use beam_wire::quic::directory::NodeAddress;
 use beam_wire::quic::{Lane, Peer};
 use futures::StreamExt;
@@ -15,7 +15,26 @@ use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// How long one log node may take to prove a place: it may have to ask a quorum.
+const PLACE_WITHIN: Duration = Duration::from_millis(500);
+
 impl RemoteLog {
+    /// Proves a place, and returns it with the parts that it lacks. If no healthy log node can tell, it is returned as it is, so that
+    /// readers outlast the log.
+    pub async fn complete(&self, place: Place) -> Result<Place, CallError> {
+        let (nodes, healthy) = self.in_order();
+        for node in &nodes[..healthy] {
+            let until = self.env.now() + PLACE_WITHIN;
+            match self.env.timeout_at(until, self.ask(node, &LogPlace { place }, until)).await {
+                Ok(Ok(place)) => return Ok(place),
+                Ok(Err(e)) if e.code == Code::WrongEpoch && !e.is_retryable() => return Err(e),
+                Ok(Err(e)) if e.code != Code::Deadline => {}
+                Ok(Err(_)) | Err(_) => self.eject(&node.node),
+            }
+        }
+        Ok(place)
+    }
+
     fn known(&self) -> MutexGuard<'_, LogNodes> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }

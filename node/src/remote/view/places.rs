@@ -44,5 +44,5 @@ async fn of_node(peers: &Peers, node: &NodeAddress, deadline: Instant) -> Result
 fn of_older_release(status: ViewStatusReply) -> ViewPlace {
     let epoch = status.epoch.filter(|_| status.state != ViewState::Damaged);
     let place = epoch.map(|epoch| Place::of(Version { epoch, index: status.applied }));
-    ViewPlace { status, place, format: None, rollback: Rollback::No }
+    ViewPlace { status, place, rollback: Rollback::No }
 }

@@ -224,8 +224,7 @@ async fn report_places(instances: Vec<Arc<Instance>>, mut call: Handle<ViewPlace
             }
             None => shared.resting_place(),
         };
-        let (status, format, rollback) = (shared.reply(), shared.rules().format, shared.rollback());
-        call.reply(&ViewPlace { status, place, format, rollback }).await?;
+        call.reply(&ViewPlace { status: shared.reply(), place, rollback: shared.rollback() }).await?;
     }
     Ok(())
 }

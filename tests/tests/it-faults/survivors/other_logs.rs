@@ -175,3 +175,58 @@ fn sessions_watchers_and_backups_do_not_continue_in_a_new_database() {
         Ok(())
     });
 }
+
+/// The database has the same identity and epoch, and soon the same versions again.
+#[test]
+fn sessions_and_watchers_do_not_continue_in_a_database_whose_disks_were_all_put_back() {
+    story(20, async |story| {
+        story.write(2).await?;
+        story.kill(&LOGS).await;
+        let copy = |node| story.cluster.disk(&name(node)).map(|disk| disk.boot().copy());
+        let copies: Vec<SimDisk> = LOGS.into_iter().filter_map(copy).collect();
+        story.start(&LOGS).await?;
+        story.env.sleep(seconds(10)).await;
+        let mut watch = story.client.watch(story.written[1]);
+        let (writer, reader) = (story.client.session(), story.client.session());
+        writer.update(&update(2)).await?;
+        watch.next().await?;
+        story.env.sleep(seconds(1)).await;
+        reader.query_all("ASK {}").await?;
+        let resumed = story.client.resume_session(writer.place().context("it has written")?);
+        resumed.query_all("ASK {}").await?;
+        let watched = watch.place();
+
+        let all = [&LOGS[..], &VIEWS].concat();
+        story.kill(&all).await;
+        LOGS.into_iter().zip(copies).for_each(|(node, copy)| story.cluster.set_disk(&name(node), copy));
+        VIEWS.iter().try_for_each(|view| story.cluster.wipe_view(&name(view)))?;
+        story.start(&all).await?;
+        story.env.sleep(seconds(10)).await;
+        for more in [0, 10] {
+            story.write(more).await?;
+            for session in [&writer, &reader, &resumed] {
+                let read = session.query_all("ASK {}").await;
+                ensure!(matches!(read, Err(ClientError::EpochChanged { .. })), "after {more} writes: {read:?}");
+            }
+        }
+        ensure!(matches!(writer.update(&update(0)).await, Err(ClientError::EpochChanged { .. })));
+        let changed = story.client.resume_watch(watched).next().await;
+        ensure!(matches!(changed, Err(ClientError::EpochChanged { .. })), "{changed:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn a_session_reads_without_delay_while_the_log_is_down() {
+    story(21, async |story| {
+        let session = story.client.session();
+        session.update(&update(0)).await?;
+        story.env.sleep(seconds(1)).await;
+        story.kill(&LOGS).await;
+        session.query_all("ASK {}").await?;
+        let began = story.env.now();
+        session.query_all("ASK {}").await?;
+        ensure!(story.env.now() - began < seconds(1) / 20, "it took {:?}", story.env.now() - began);
+        Ok(())
+    });
+}

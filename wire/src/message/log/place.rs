@@ -98,6 +98,20 @@ impl Call for LogFollow {
     type Reply = Followed;
 }
 
+/// Proves a place, and returns it with the parts that it lacks: for a session, which learns only versions from its calls. Refused
+/// as [`LogFollow`] is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogPlace {
+    /// The newest version of the reader, and what it has proved before.
+    pub place: Place,
+}
+
+impl Call for LogPlace {
+    const KIND: Kind = Kind::LogPlace;
+    type Item = ();
+    type Reply = Place;
+}
+
 /// The maximum number of places in one [`LogProve`].
 pub const PLACES_MAX: usize = 4096;
 

@@ -16,8 +16,6 @@ pub struct ViewPlace {
     pub status: ViewStatusReply,
     /// The last entry that it has applied; none unless it has intact data.
     pub place: Option<Place>,
-    /// The command format in force there.
-    pub format: Option<u16>,
     /// Whether it goes back to an earlier version after a recovery.
     pub rollback: Rollback,
 }

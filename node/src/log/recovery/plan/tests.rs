@@ -181,10 +181,9 @@ impl goldenscript::Runner for Survey {
                 let view = ViewData {
                     node: node.parse()?,
                     serves: Space::ALL.map(|space| Served { space, range: Range::partition(half - 1, 2) }).into(),
-                    place: Place { leader, ..Place::of(version) },
+                    place: Place { leader, format: (*old != Some(true)).then_some(2), ..Place::of(version) },
                     oldest: LogIndex(oldest.unwrap_or(0)),
                     checkpoint: LogIndex(*checkpoint),
-                    format: (*old != Some(true)).then_some(2),
                 };
                 self.silent_views.retain(|silent| *silent != view.node);
                 self.views.insert(view.node.clone(), view);
