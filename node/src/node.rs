@@ -99,7 +99,7 @@ impl NodeOptions {
             listen: node.bind(),
             log_disk,
             view_directory: directory.join("view"),
-            view_store: StoreOptions::default(),
+            view_store: StoreOptions { sizes: env.sizes().clone(), ..StoreOptions::default() },
             reset_key: reset_key(env, &directory.join("reset.key"))?,
             credentials,
             certs: Some(certs.to_owned()),

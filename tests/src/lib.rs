@@ -21,6 +21,7 @@ use beam_node::view::storage::StoreOptions;
 use beam_wire::command::FORMAT;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
+use beam_wire::env::{Size, Sizes};
 use beam_wire::message::hello::Hello;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, Peers, Service};
 use beam_wire::topology::{self, Topology};
@@ -89,6 +90,12 @@ impl SimCluster {
             node.address = address(place(&node.datacenter), 0, number as u8 + 1);
             node.bind = None;
         }
+        // Stories have few facts, and should write segments all the same.
+        let (sizes, direct_rows) = (world.sizes(), Sizes::tiny().get(Size::DirectRows));
+        let world = match sizes.get(Size::DirectRows) > direct_rows {
+            true => world.with_sizes(sizes.with(Size::DirectRows, direct_rows)),
+            false => world,
+        };
         let env = world.env("authority");
         let authority = Authority::create(&env, &topology.cluster, days(3650))?;
         let mut cluster = SimCluster {
@@ -216,7 +223,7 @@ impl SimCluster {
         let tiny = StoreOptions::tiny();
         let budget = self.room.map_or(tiny.budget.clone(), Budget::new);
         // With tiny blocks, some megabytes would take minutes between datacenters.
-        StoreOptions { disks: self.segments.clone(), block_bytes: 16 << 10, budget, ..tiny }
+        StoreOptions { disks: self.segments.clone(), block_bytes: 16 << 10, budget, sizes: self.world.sizes(), ..tiny }
     }
 
     /// The disks with the segments of a node's views.

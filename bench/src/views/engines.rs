@@ -42,8 +42,11 @@ pub fn open(engine: super::Name, directory: &Path, cache_bytes: u64) -> Result<B
     Ok(match engine {
         super::Name::Fjall => {
             // Without segments, and with all of the cache for the engine.
-            let options =
-                StoreOptions { cache_bytes: 8 * cache_bytes, direct_rows: u64::MAX, ..StoreOptions::default() };
+            let options = StoreOptions {
+                cache_bytes: 8 * cache_bytes,
+                sizes: beam_wire::env::Sizes::default().with(beam_wire::env::Size::DirectRows, usize::MAX),
+                ..StoreOptions::default()
+            };
             let serves = [Space::Subject, Space::Object].map(|space| Served { space, range: Range::ALL });
             let store = Store::open(directory, &"bench".parse()?, &serves, &options)?;
             Box::new(View { store, deletions: Mutex::new(DeletionCounter::new()) })
@@ -88,7 +91,7 @@ impl Engine for View {
         let mut deletions = self.deletions.lock().expect("not poisoned");
         let heat = match self.store.snapshot().find(Order::Spog, fact)?.hot {
             true => Heat::Hot,
-            false if past.is_some() && deletions.count(1) => Heat::Rising,
+            false if past.is_some() && deletions.count(1, self.store.sizes()) => Heat::Rising,
             false => Heat::Cold,
         };
         let mut batch = self.store.batch();

@@ -113,7 +113,7 @@ fn options(args: &Args) -> Result<Options> {
     if let Some(graph) = &graph {
         graph.check().context("--graph")?;
     }
-    Ok(Options { format, encoding: encoding.transpose()?, base: args.base.clone(), graph })
+    Ok(Options { format, encoding: encoding.transpose()?, base: args.base.clone(), graph, ..Options::default() })
 }
 
 /// Names files in directories that are no RDF.

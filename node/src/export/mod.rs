@@ -28,7 +28,7 @@ mod tests;
 
 use crate::rdf::quads::{Quads, QuadsError};
 use crate::remote::view::Views;
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Size};
 use beam_wire::fact::GraphPattern;
 use beam_wire::{CallError, Fact, Term, TermId, Version};
 use futures::TryFutureExt;
@@ -37,9 +37,6 @@ use std::io::Write;
 use std::time::Duration;
 use terms::Terms;
 use tokio::sync::mpsc;
-
-/// Facts whose terms are looked up together: enough to keep several views busy, although the next look-up only begins afterwards.
-pub const FACTS_MAX: usize = if cfg!(test) { 16 } else { 16 << 10 };
 
 /// What to export.
 #[derive(Clone, Copy, Debug)]
@@ -74,7 +71,7 @@ pub struct Progress {
 
 /// Facts and all of their terms.
 pub struct Batch {
-    /// At most [`FACTS_MAX`].
+    /// At most [`Size::ExportFacts`].
     pub facts: Vec<Fact>,
     /// By id.
     pub terms: HashMap<TermId, Term>,
@@ -113,8 +110,9 @@ pub async fn read<V: Views + Clone>(
     let terms = Terms::new(env, views, wanted);
     // One batch waits while another is written, and the terms of the next are looked up.
     let (sender, batches) = mpsc::channel(1);
+    let sizes = env.sizes().clone();
     let joining = async move {
-        let mut at_once = FACTS_MAX;
+        let mut at_once = sizes.get(Size::ExportFacts);
         while let Some(facts) = facts.next().await {
             let mut left = &facts[..];
             while !left.is_empty() {
@@ -122,7 +120,10 @@ pub async fn read<V: Views + Clone>(
                 match terms.of(now).await? {
                     Some(found) => {
                         if found.is_small {
-                            at_once = (at_once * 2).min(FACTS_MAX);
+                            at_once = (at_once * 2).min(sizes.get(Size::ExportFacts));
+                        }
+                        if !later.is_empty() {
+                            sizes.note_reached(Size::ExportFacts);
                         }
                         left = later;
                         // Without a receiver, the writer has failed, and its error is returned.

@@ -3,7 +3,6 @@
 //! Facts come from the subject space and their terms from the term space, so the views together must hold all of both. The terms of one
 //! partition's facts lie in all partitions: a part of the views is not enough for a part of the facts.
 
-use super::FACTS_MAX;
 use crate::api::lookup::text_bytes;
 use crate::rdf::quads::{Quads, QuadsError};
 use crate::view::stopped::StoppedView;
@@ -15,7 +14,8 @@ use std::collections::HashMap;
 use std::io::Write;
 use std::path::PathBuf;
 
-/// A batch is written when its terms have this size, in bytes.
+/// A batch is written when it has this many facts, or its terms have this many bytes.
+const FACTS_MAX: usize = 16 << 10;
 const TERMS_BYTES_MAX: usize = 32 << 20;
 
 /// The spaces that an export reads.

@@ -4,7 +4,7 @@ use super::Wanted;
 use crate::api::fanout::{Fanout, Question, Tally, ranges_of};
 use crate::api::lookup::{TermCache, text_bytes};
 use crate::remote::view::{Asking, Views};
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Size};
 use beam_wire::message::view::{KEYS_MAX, TermsChunk, ViewTerms};
 use beam_wire::term::Term;
 use beam_wire::{CallError, Code, Fact, Point, Range, Space, TermId, Version};
@@ -15,8 +15,6 @@ use std::time::Duration;
 
 /// Predicates, classes, and what else is repeated.
 const CACHE_BYTES: usize = 64 << 20;
-/// The size of the terms that are looked up together. A few such batches are in memory at a time.
-const TERMS_BYTES_MAX: usize = if cfg!(test) { 4 << 10 } else { 32 << 20 };
 /// The pause before all views are asked again.
 const PAUSE: Duration = Duration::from_millis(250);
 
@@ -50,12 +48,16 @@ impl<V: Views> Terms<V> {
         let ids: BTreeSet<TermId> = ids.filter(|id| *id != TermId::DEFAULT_GRAPH).collect();
         let (known, unknown) = self.cache.find(ids.iter().copied().collect());
         let bytes = AtomicUsize::new(0);
-        let bytes_max = if facts.len() > 1 { TERMS_BYTES_MAX } else { usize::MAX };
+        let usual_bytes = self.env.sizes().get(Size::ExportTermBytes);
+        let bytes_max = if facts.len() > 1 { usual_bytes } else { usize::MAX };
         let questions: Vec<_> =
             unknown.chunks(KEYS_MAX).map(|ids| ById::new(self.at, ids, &bytes, bytes_max)).collect();
         let found = match try_join_all(questions.iter().map(|question| self.ask(question))).await {
             Ok(found) => found.into_iter().flatten().collect::<Vec<_>>(),
-            Err(_) if bytes.load(Ordering::Relaxed) > bytes_max => return Ok(None),
+            Err(_) if bytes.load(Ordering::Relaxed) > bytes_max => {
+                self.env.sizes().note_reached(Size::ExportTermBytes);
+                return Ok(None);
+            }
             Err(error) => return Err(error),
         };
         self.cache.keep(&found);
@@ -65,7 +67,7 @@ impl<V: Views> Terms<V> {
                 format!("no view has the term {missing} of a fact: compare the views with `beam verify --scan`");
             return Err(CallError::never(Code::Internal, message));
         }
-        Ok(Some(Found { terms, is_small: bytes.into_inner() < TERMS_BYTES_MAX / 4 }))
+        Ok(Some(Found { terms, is_small: bytes.into_inner() < usual_bytes / 4 }))
     }
 
     /// Asks again while no view can answer, until time is up.

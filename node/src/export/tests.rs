@@ -6,6 +6,7 @@ use crate::remote::view::tests::view;
 use crate::remote::view::{Asking, View};
 use crate::view::bootstrap::intervals::contains;
 use crate::view::storage::keys::{Key, Order};
+use beam_wire::env::Sizes;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::Call;
 use beam_wire::message::view::{CopiedFact, CopyChunk, KeyInterval, TermsChunk, ViewCopy, ViewTerms};
@@ -171,6 +172,7 @@ fn every_fact_is_written_once_although_views_fail() {
     for (seed, partitions, fails_one_in) in [(1, 1, u32::MAX), (2, 2, 9), (3, 3, 5), (4, 5, 7)] {
         let (views, facts) = (Fakes::new(seed, partitions, fails_one_in).with_facts(&facts), facts.clone());
         SimWorld::run(seed, |world| async move {
+            let world = world.with_sizes(Sizes::tiny());
             let env = world.env("export");
             let all = lines(&env, views.clone(), AT, GraphPattern::Any).await.unwrap();
             assert_eq!(all, expected(facts.iter()), "seed {seed}");
@@ -185,6 +187,7 @@ fn every_fact_is_written_once_although_views_fail() {
 #[test]
 fn a_version_that_views_cannot_read_is_refused() {
     SimWorld::run(1, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("export");
         let views = Fakes::new(1, 2, u32::MAX).with_facts(&facts(10));
         let refused = async |views: &Fakes, at| match lines(&env, views.clone(), at, GraphPattern::Any).await {
@@ -223,6 +226,7 @@ impl Write for Full {
 #[test]
 fn a_full_disk_ends_the_export() {
     SimWorld::run(1, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let views = Fakes::new(1, 2, u32::MAX).with_facts(&facts(300));
         let wanted = Wanted { at: AT, graphs: GraphPattern::Any, idle: Duration::from_secs(30) };
         let quads = Quads::new(QuadFormat::TriG, false, Full);

@@ -225,7 +225,7 @@ impl Reader<'_> {
             Destination::Graph(Some(graph @ Term::Iri(iri))) => (Some(graph.clone()), iri.clone()),
             _ => (None, self.exchange.url("store")),
         };
-        let options = Options { format: None, encoding: syntax.encoding, base: Some(base), graph };
+        let options = Options { encoding: syntax.encoding, base: Some(base), graph, ..Options::default() };
         let (load, allowance) = (self.exchange.env().random_u64(), self.allowance.clone());
         let (fact_bytes, fact_bytes_max) = (self.fact_bytes.clone(), self.limit.bytes.saturating_mul(EXPANSION_MAX));
         let parse = move || {

@@ -12,6 +12,7 @@ use crate::node::{Ending, Node, NodeOptions};
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions};
+use beam_wire::env::Sizes;
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::wan::EmulatedWan;
 use beam_wire::env::{Env, UdpSockets};
@@ -35,6 +36,7 @@ pub struct Local {
     /// None if datacenters have no distance.
     wan: Option<EmulatedWan<Name>>,
     resolver: Arc<Resolver>,
+    sizes: Sizes,
     running: BTreeMap<Name, Node>,
     _dns: DnsServer,
 }
@@ -43,6 +45,17 @@ impl Local {
     /// Starts the DNS server at `dns` (any free port for 0), then every node of the topology.
     /// `directory` keeps certificates and data between runs.
     pub async fn start(topology: Topology, directory: &Path, dns: SocketAddr, wan: Wan) -> Result<Local> {
+        Local::start_with_sizes(topology, directory, dns, wan, Sizes::default()).await
+    }
+
+    /// As [`Local::start`], with other sizes in all nodes.
+    pub async fn start_with_sizes(
+        topology: Topology,
+        directory: &Path,
+        dns: SocketAddr,
+        wan: Wan,
+        sizes: Sizes,
+    ) -> Result<Local> {
         let topology = Arc::new(topology);
         let bare = Env::real(Arc::new(Resolver::new(&[])?));
         let dns = DnsServer::start(&bare, &topology, dns).await.context("cannot start the DNS server")?;
@@ -52,6 +65,7 @@ impl Local {
             directory: directory.to_owned(),
             wan: wan.start().context("cannot emulate a WAN")?,
             resolver,
+            sizes,
             running: BTreeMap::new(),
             _dns: dns,
         };
@@ -87,7 +101,7 @@ impl Local {
     /// An environment in a datacenter, at the distances of the emulated WAN.
     pub fn env(&self, datacenter: &Name) -> Env {
         let sockets = self.wan.as_ref().map(|wan| wan.sockets(datacenter.clone()));
-        Env::with_sockets(self.resolver.clone(), sockets.unwrap_or_else(|| Arc::new(UdpSockets)))
+        Env::with_sizes(self.resolver.clone(), sockets.unwrap_or_else(|| Arc::new(UdpSockets)), self.sizes.clone())
     }
 
     /// The certificate of one of [`CLIENTS`], or of a node.

@@ -17,7 +17,8 @@ pub struct Answer {
 
 /// Runs a query to its end. The result counts towards the limit of memory by itself.
 pub async fn evaluate(query: &Query, source: &dyn Source, options: Options) -> Result<Answer, QueryError> {
-    let (data, bytes_max) = (Remote { source, facts_max: options.limits.facts_max }, options.limits.memory_bytes_max);
+    let data = Remote { source, facts_max: options.limits.facts_max, sizes: options.env.sizes().clone() };
+    let bytes_max = options.limits.memory_bytes_max;
     let (mut answer, mut bytes) = (Answer { shape: Shape::Graph, rows: Vec::new(), reads: Reads::default() }, 0);
     let mut events = execute(query, &data, options);
     while let Some(event) = events.try_next().await? {

@@ -7,6 +7,7 @@ use crate::local::ports::free_address;
 use crate::local::wan::{Lab, Wan};
 use crate::rdf::convert::from_quad;
 use beam_client::{Builder, Client, Position, Statement};
+use beam_wire::env::Sizes;
 use beam_wire::topology::Topology;
 use oxrdf::{Dataset, GraphName, NamedOrBlankNode, Triple};
 use std::time::Duration;
@@ -40,7 +41,10 @@ impl Cluster {
             tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build().unwrap();
         let (local, client) = runtime.block_on(async {
             let (wan, datacenters) = (Wan::new(Lab::None, &topology), topology.datacenters.clone());
-            let local = Local::start(topology, directory.path(), "127.0.0.1:0".parse().unwrap(), wan).await.unwrap();
+            let local =
+                Local::start_with_sizes(topology, directory.path(), "127.0.0.1:0".parse().unwrap(), wan, Sizes::tiny())
+                    .await
+                    .unwrap();
             let client = local.connect(&datacenters[0], &datacenters[..1]).await.unwrap();
             (local, client.within(Duration::from_secs(120)))
         });

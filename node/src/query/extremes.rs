@@ -117,7 +117,9 @@ fn the_deepest_texts_are_answered_explained_and_dropped() {
             assert!(found.starts_with(expected), "{text:.120}: {found}");
             let (query, source) = (parse_query(&text, None).unwrap(), facts());
             let options = Options { wanted: Wanted::Analysis, ..Options::new(&env(), Limits::default()) };
-            run(execute(&query, &Remote { source: &source, facts_max: 100 }, options).try_collect::<Vec<_>>()).unwrap();
+            run(execute(&query, &Remote { source: &source, facts_max: 100, sizes: env().sizes().clone() }, options)
+                .try_collect::<Vec<_>>())
+            .unwrap();
         }
     });
 }

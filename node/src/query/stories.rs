@@ -166,7 +166,7 @@ fn streamed(
 ) -> Result<Vec<Vec<Option<Term>>>, QueryError> {
     let (query, limits) =
         (parse_query(&format!("{PREFIX}{query}"), None)?, Limits { memory_bytes_max, ..Limits::default() });
-    let data = Remote { source, facts_max: limits.facts_max };
+    let data = Remote { source, facts_max: limits.facts_max, sizes: env().sizes().clone() };
     let spill = room.map(|room| (std::env::temp_dir(), crate::disk::budget::Budget::new(room)));
     let options = Options { spill, ..Options::new(&env(), limits) };
     let mut all = Vec::new();

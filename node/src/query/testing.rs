@@ -5,7 +5,7 @@ use super::engine::Options;
 use super::source::{BATCH_MAX, Found, Source};
 use super::{Limits, Query, QueryError, Reads, STACK_BYTES, Text, Update, plan_update};
 use crate::rdf::convert::{from_quad, to_oxrdf, to_quad};
-use beam_wire::env::{Dns, DnsError, Env, SrvAnswer};
+use beam_wire::env::{Dns, DnsError, Env, Sizes, SrvAnswer, UdpSockets};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::message::api::Shape;
@@ -119,9 +119,9 @@ impl Dns for NoDns {
 
 static ENV: LazyLock<Env> = LazyLock::new(env);
 
-/// A real `Env` without a network.
+/// A real `Env` with tiny sizes, and without a network.
 pub fn env() -> Env {
-    Env::real(Arc::new(NoDns))
+    Env::with_sizes(Arc::new(NoDns), Arc::new(UdpSockets), Sizes::tiny())
 }
 
 /// Runs in a runtime of its own.

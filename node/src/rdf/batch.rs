@@ -1,7 +1,8 @@
 //! Splits a stream of facts into transactions, and recognises the facts of an earlier load.
 
-use super::read::{FACT_BYTES_MAX, Quad, Quads, ReadError, fact_too_large};
+use super::read::{Quad, Quads, ReadError, fact_too_large};
 use beam_wire::command::Builder;
+use beam_wire::env::Size;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use std::hash::{Hash, Hasher};
 use std::io;
@@ -148,7 +149,10 @@ impl Batches {
                 Some(Err(error)) => error,
                 Some(Ok(quad)) => match Builder::bytes_of(&quad.fact, quad.graph.as_ref()) {
                     // The reader has checked that, but the new labels of blank nodes are longer.
-                    bytes if bytes > FACT_BYTES_MAX => self.quads.refuse(fact_too_large(&quad, bytes)),
+                    bytes if self.quads.sizes.is_exceeded(Size::FileFactBytes, bytes) => {
+                        let message = fact_too_large(&quad, bytes, &self.quads.sizes);
+                        self.quads.refuse(message)
+                    }
                     _ => return Ok(Some(quad)),
                 },
             };
@@ -202,13 +206,14 @@ impl Hasher for FactsHash {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rdf::read::{Format, read};
+    use crate::rdf::read::Format;
+    use crate::rdf::read::tests::{read_tiny, tiny};
     use beam_wire::command::{Command, Transact};
     use beam_wire::{Epoch, LogIndex, Term, TransactionId};
     use std::io::Cursor;
 
     fn of(text: impl Into<Vec<u8>>, facts_max: usize) -> Batches {
-        batches(read(Cursor::new(text.into()), "data.nt", Format::NTriples, 1).unwrap(), facts_max)
+        batches(read_tiny(Cursor::new(text.into()), "data.nt", Format::NTriples, 1).unwrap(), facts_max)
     }
 
     fn line(n: usize) -> String {
@@ -303,10 +308,11 @@ mod tests {
 
     #[test]
     fn a_fact_above_the_limit_is_invalid_like_other_lines() {
-        let text = format!("{}<http://a/s> <http://a/p> \"{}\" .\n{}", line(1), "x".repeat(FACT_BYTES_MAX), line(2));
+        let fact_bytes_max = tiny(Size::FileFactBytes);
+        let text = format!("{}<http://a/s> <http://a/p> \"{}\" .\n{}", line(1), "x".repeat(fact_bytes_max), line(2));
         let error = of(text.clone(), 1000).next().unwrap().unwrap_err();
         assert_eq!((error.taken, error.cause.line), (0, Some(2)));
-        let expected = format!("the limit is {FACT_BYTES_MAX}");
+        let expected = format!("the limit is {fact_bytes_max}");
         assert!(error.cause.message.starts_with("a fact about <http://a/s> has "), "{error}");
         assert!(error.cause.message.ends_with(&expected), "{error}");
         let batches: Vec<_> = of(text, 1000).skip_invalid(|_| Ok(())).map(|batch| batch.unwrap().read).collect();

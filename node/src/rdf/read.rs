@@ -7,7 +7,8 @@
 use super::convert;
 pub use super::format::Format;
 pub use allowance::Allowance;
-use beam_wire::command::{self, Builder};
+use beam_wire::command::Builder;
+use beam_wire::env::{Size, Sizes};
 use beam_wire::term::{Term, TermError};
 use budget::Budget;
 pub use encoding::Encoding;
@@ -39,16 +40,11 @@ mod turtle;
 mod unnamed;
 mod xml;
 
-/// The terms of one fact. (Tests need not read 16 MiB.)
-pub(super) const FACT_BYTES_MAX: usize = if cfg!(test) { 768 << 10 } else { command::FACT_BYTES_MAX };
-
 /// Size of reads from a file: large ones keep the decompressor busy.
 const BUFFER_BYTES: usize = 256 * 1024;
 /// Text that is parsed at a time: enough to make the cost of a new parser irrelevant.
 const PART_BYTES: usize = 256 * 1024;
-/// The maximum size of a line, statement, description or JSON-LD document, which must fit into memory.
-const PART_BYTES_MAX: usize = if cfg!(test) { 2 * FACT_BYTES_MAX } else { 256 << 20 };
-/// How much of a part above that size is reported.
+/// How much of a part above [`Size::FilePartBytes`] is reported.
 const EXCERPT_BYTES: usize = 100;
 
 /// A fact as text: subject, predicate, object, and a graph unless it is in the default one.
@@ -102,6 +98,8 @@ pub struct Options {
     pub base: Option<String>,
     /// The graph of triples without one.
     pub graph: Option<Term>,
+    /// The limits of a fact and of a part of the text.
+    pub sizes: Sizes,
 }
 
 /// The facts of one file, in its order, and the errors in between. After an error without [`ReadError::skipped`] it ends.
@@ -120,6 +118,7 @@ pub struct Quads {
     labels: Labels,
     size: Option<u64>,
     progress: Progress,
+    pub(super) sizes: Sizes,
 }
 
 /// Opens a file, or stdin for `-`, with default [`Options`] except for the format. `load` distinguishes the blank nodes of this file from all
@@ -227,10 +226,10 @@ impl Options {
         let base = self.base.clone().or_else(|| path.as_deref().and_then(url));
         let may_be_relative = !matches!(format, Format::NTriples | Format::NQuads);
         let lacks_base = base.is_none() && may_be_relative;
-        let budget = Budget::new(allowance);
+        let budget = Budget::new(allowance, self.sizes.clone());
         let parser: Box<dyn Parser> = match format {
-            Format::NTriples => Box::new(lines::Lines::new(RdfFormat::NTriples, text)),
-            Format::NQuads => Box::new(lines::Lines::new(RdfFormat::NQuads, text)),
+            Format::NTriples => Box::new(lines::Lines::new(RdfFormat::NTriples, text, self.sizes.clone())),
+            Format::NQuads => Box::new(lines::Lines::new(RdfFormat::NQuads, text, self.sizes.clone())),
             Format::Turtle => Box::new(turtle::Turtle::new(false, base, text, budget)),
             Format::TriG => Box::new(turtle::Turtle::new(true, base, text, budget)),
             Format::RdfXml => Box::new(xml::Xml::new(base, text, budget)),
@@ -250,6 +249,7 @@ impl Options {
             labels,
             size: None,
             progress,
+            sizes: self.sizes.clone(),
         })
     }
 }
@@ -316,11 +316,11 @@ impl Invalid {
 }
 
 /// Converts a fact, and checks all that views require, except for labels of blank nodes.
-fn check(quad: oxrdf::Quad) -> Result<Quad, String> {
+fn check(quad: oxrdf::Quad, sizes: &Sizes) -> Result<Quad, String> {
     let quad = convert::from_quad(quad).map_err(|error| error.to_string())?;
     quad.fact.iter().chain(&quad.graph).try_for_each(check_term).map_err(|error| error.to_string())?;
     match Builder::bytes_of(&quad.fact, quad.graph.as_ref()) {
-        bytes if bytes > FACT_BYTES_MAX => Err(fact_too_large(&quad, bytes)),
+        bytes if sizes.is_exceeded(Size::FileFactBytes, bytes) => Err(fact_too_large(&quad, bytes, sizes)),
         _ => Ok(quad),
     }
 }
@@ -334,15 +334,16 @@ fn check_term(term: &Term) -> Result<(), TermError> {
 }
 
 /// The message for a fact above the limit.
-pub(super) fn fact_too_large(quad: &Quad, bytes: usize) -> String {
+pub(super) fn fact_too_large(quad: &Quad, bytes: usize, sizes: &Sizes) -> String {
     let subject = convert::to_oxrdf(&quad.fact[0]).map_or_else(|_| "a subject".into(), |term| term.to_string());
     let subject: String = subject.chars().take(EXCERPT_BYTES).collect();
-    format!("a fact about {subject} has {bytes} bytes; the limit is {FACT_BYTES_MAX}")
+    format!("a fact about {subject} has {bytes} bytes; the limit is {}", sizes.get(Size::FileFactBytes))
 }
 
 /// The message for a part above the limit.
-fn too_large(part: &str) -> String {
-    format!("this {part} has more than {} MiB", PART_BYTES_MAX >> 20)
+fn too_large(part: &str, sizes: &Sizes) -> String {
+    sizes.note_reached(Size::FilePartBytes);
+    format!("this {part} has more than {} MiB", sizes.get(Size::FilePartBytes) >> 20)
 }
 
 /// The beginning of a part that is too large to be reported whole.
@@ -441,4 +442,4 @@ impl Iterator for Quads {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

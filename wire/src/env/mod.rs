@@ -1,4 +1,4 @@
-//! The environment of a node or client: clock, random numbers, sockets, DNS and tasks.
+//! The environment of a node or client: clock, random numbers, sockets, DNS, tasks, and the [`Sizes`] of its batches.
 //!
 //! Programs use [`Env::real`]. Tests use [`sim::SimWorld`], with virtual time, seeded random numbers and an in-memory network: a
 //! whole cluster of real QUIC endpoints runs in one thread, and the same seed gives the same packets at the same times.
@@ -15,11 +15,13 @@ mod polling;
 mod random;
 mod runtime;
 pub mod sim;
+mod sizes;
 pub mod sockets;
 pub mod tasks;
 pub mod wan;
 
 pub use dns::{Dns, DnsError, SrvAnswer, SrvTarget};
+pub use sizes::{Size, Sizes};
 pub use sockets::{Sockets, UdpSockets};
 #[allow(deprecated, reason = "released programs use the old name")]
 pub use tasks::Ended;
@@ -56,6 +58,7 @@ struct Inner {
     crypto: Arc<CryptoProvider>,
     tasks: Tasks,
     polling: polling::Polling,
+    sizes: Sizes,
 }
 
 /// The source of the wall clock time. Instants always come from the clock of tokio, which a simulation pauses.
@@ -78,8 +81,13 @@ impl Env {
 
     /// As [`Env::real`], with other sockets: see [`wan`].
     pub fn with_sockets(dns: Arc<dyn Dns>, sockets: Arc<dyn Sockets>) -> Env {
+        Env::with_sizes(dns, sockets, Sizes::default())
+    }
+
+    /// As [`Env::real`], with other sockets and sizes.
+    pub fn with_sizes(dns: Arc<dyn Dns>, sockets: Arc<dyn Sockets>, sizes: Sizes) -> Env {
         let crypto = Arc::new(rustls::crypto::ring::default_provider());
-        Env::build("", Clock::System, RandomSource::from_os(), sockets, dns, crypto)
+        Env::build("", Clock::System, RandomSource::from_os(), sockets, dns, crypto, sizes)
     }
 
     fn build(
@@ -89,6 +97,7 @@ impl Env {
         sockets: Arc<dyn Sockets>,
         dns: Arc<dyn Dns>,
         crypto: Arc<CryptoProvider>,
+        sizes: Sizes,
     ) -> Env {
         let inner = Arc::new_cyclic(|inner| Inner {
             name: name.to_owned(),
@@ -99,6 +108,7 @@ impl Env {
             crypto,
             tasks: Tasks::new(inner.clone()),
             polling: Default::default(),
+            sizes,
         });
         Env { inner }
     }
@@ -116,7 +126,7 @@ impl Env {
             (RandomSource::from_os(), i.crypto.clone())
         };
         let name = if i.name.is_empty() { name.to_owned() } else { format!("{}/{name}", i.name) };
-        let child = Env::build(&name, i.clock, random, i.sockets.clone(), i.dns.clone(), crypto);
+        let child = Env::build(&name, i.clock, random, i.sockets.clone(), i.dns.clone(), crypto, i.sizes.clone());
         i.tasks.adopt(&child.inner);
         child
     }
@@ -124,6 +134,11 @@ impl Env {
     /// The path of names from the root, for logs; empty for a real root.
     pub fn name(&self) -> &str {
         &self.inner.name
+    }
+
+    /// The sizes of batches, pages, slices and chunks.
+    pub fn sizes(&self) -> &Sizes {
+        &self.inner.sizes
     }
 
     /// The current time of the monotonic clock.

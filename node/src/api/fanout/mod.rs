@@ -22,7 +22,7 @@ pub use tally::Tally;
 
 use crate::api::exposure::Exposure;
 use crate::remote::view::{Asking, View, Views};
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Sizes};
 use beam_wire::message::Call;
 use beam_wire::resilience::{Budget, Ejector};
 use beam_wire::{CallError, Name, Range, Space, Version};
@@ -115,6 +115,11 @@ impl<V: Views> Fanout<V> {
     /// It runs on this node.
     pub fn on(self, node: Name) -> Fanout<V> {
         Fanout { node: Some(node), ..self }
+    }
+
+    /// The sizes of its node.
+    pub fn sizes(&self) -> &Sizes {
+        self.env.sizes()
     }
 
     /// The views that it asks.

@@ -5,6 +5,7 @@ use crate::api::lookup::{Estimates, HarmlessPieces, Lookups, TermCache};
 use crate::query::Source;
 use crate::remote::view::tests::view;
 use crate::remote::view::{Record, View, Waiting};
+use beam_wire::env::UdpSockets;
 use beam_wire::env::{Dns, DnsError, SrvAnswer};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::Kind;
@@ -55,7 +56,10 @@ impl FakeViews {
     fn new(facts: Vec<Fact>, terms: BTreeMap<TermId, Term>) -> FakeViews {
         let (fakes, asked, dropped) = (Mutex::default(), Mutex::default(), Mutex::default());
         let shared = Shared { fakes, facts, terms, asked, dropped };
-        FakeViews { env: Env::real(Arc::new(NoDns)), shared: Arc::new(shared) }
+        FakeViews {
+            env: Env::with_sizes(Arc::new(NoDns), Arc::new(UdpSockets), Sizes::tiny()),
+            shared: Arc::new(shared),
+        }
     }
 
     /// A view of partition `i` of `n`, in all spaces.

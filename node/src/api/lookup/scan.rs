@@ -6,29 +6,31 @@ use crate::query::FactPages;
 use crate::remote::view::{Asking, Views};
 use async_fn_stream::try_fn_stream;
 use beam_segments::Order;
+use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::ViewScan;
 use beam_wire::message::view::LookupChunk;
 use beam_wire::{CallError, Code, Fact, Range, Space, Version};
 
-const PAGE_FACTS: usize = if cfg!(test) { 3 } else { 65_536 };
-
 pub fn scan<'a, V: Views>(source: &'a Lookups<'_, V>, pattern: Pattern) -> FactPages<'a> {
     Box::pin(try_fn_stream(move |out| async move {
         let space = if pattern.subject.is_none() && pattern.object.is_some() { Space::Object } else { Space::Subject };
         let range = pattern.subject.or(pattern.object).map_or(Range::ALL, |key| ranges_of([key.point()])[0]);
-        let mut page = ViewScan { at: source.at, space, range, pattern, from: None, limit: PAGE_FACTS as u32 + 1 };
+        let sizes = source.fanout.sizes();
+        let page_facts = sizes.get(Size::PageFacts);
+        let mut page = ViewScan { at: source.at, space, range, pattern, from: None, limit: page_facts as u32 + 1 };
         let order = Order::of(&pattern, space);
         loop {
             // Each partition sends its first facts, so the first of all are among them.
             let mut facts = source.fanout.ask(&page, source.deadline, &source.tally).await?.found;
             facts.sort_by_key(|fact| order.arrange(fact));
-            page.from = facts.get(PAGE_FACTS).copied();
-            facts.truncate(PAGE_FACTS);
+            page.from = facts.get(page_facts).copied();
+            facts.truncate(page_facts);
             out.emit(facts).await;
             if page.from.is_none() {
                 return Ok(());
             }
+            sizes.note_reached(Size::PageFacts);
         }
     }))
 }

@@ -194,7 +194,7 @@ impl ApiRole {
             let tally = if wanted == Wanted::Analysis { Tally::detailed() } else { Tally::default() };
             let memory_bytes_max = limits.memory_bytes_max;
             let source = Lookups { tally, memory_bytes_max, exposure: Some(exposure), ..self.source(at, deadline) };
-            let data = Remote { source: &source, facts_max: limits.facts_max };
+            let data = Remote { source: &source, facts_max: limits.facts_max, sizes: source.fanout.sizes().clone() };
             let mut events = match &parsed {
                 Some(query) => {
                     let (version, reads) = (Some(at), reads.then(Reads::default));

@@ -8,9 +8,10 @@ use super::{STEP_TIMEOUT, Watcher};
 use crate::api::ApiRole;
 use crate::api::fanout::Tally;
 use crate::api::transact::VerdictAt;
+use crate::export::Wanted;
 use crate::export::facts::{FactVersion, copy_versions};
 use crate::export::terms::Terms;
-use crate::export::{FACTS_MAX, Wanted};
+use beam_wire::env::Size;
 
 use beam_wire::command::{Builder, Verdict};
 use beam_wire::fact::GraphPattern;
@@ -62,7 +63,7 @@ impl ApiRole {
         let (copying, mut facts) = copy_versions(&self.env, self.views.clone(), wanted, select, drop).await?;
         let terms = Terms::new(&self.env, self.views.clone(), wanted);
         let joining = async {
-            let mut at_once = FACTS_MAX;
+            let mut at_once = self.env.sizes().get(Size::ExportFacts);
             while let Some(facts) = facts.next().await {
                 let mut left = &facts[..];
                 while !left.is_empty() {

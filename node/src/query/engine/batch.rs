@@ -2,8 +2,10 @@
 
 use super::Result;
 use super::bits::Bits;
+use super::context::Cx;
 use super::ids::{Id, UNBOUND};
 use async_fn_stream::try_fn_stream;
+use beam_wire::env::Size;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
@@ -17,9 +19,6 @@ pub const WEIGHT: Var = 0;
 /// Not a term, but the number of the key of a piece.
 pub const KEY: Var = 1;
 
-/// The size to which batches grow. Tests cross it with few facts.
-pub const BATCH_ROWS: usize = if cfg!(test) { 16 } else { 16_384 };
-
 /// A batch of very many columns has fewer rows, so that it stays within 16 MiB.
 const CELLS_MAX: usize = 256 * 16_384;
 
@@ -27,8 +26,8 @@ const CELLS_MAX: usize = 256 * 16_384;
 const FEW_COLUMNS: usize = 8;
 
 /// The rows to which a batch of so many columns grows.
-pub fn rows_for(columns: usize) -> usize {
-    (CELLS_MAX / columns.max(1)).clamp(1, BATCH_ROWS)
+pub fn rows_for(cx: Cx<'_>, columns: usize) -> usize {
+    (CELLS_MAX / columns.max(1)).clamp(1, cx.full_rows())
 }
 
 /// Batches, none of them empty.
@@ -197,8 +196,11 @@ impl Batch {
     }
 
     /// Its rows, in batches of the usual size at most.
-    pub fn into_rows<'a>(self) -> Rows<'a> {
-        self.into_rows_of(BATCH_ROWS)
+    pub fn into_rows<'a>(self, cx: Cx<'_>) -> Rows<'a> {
+        if self.len > cx.full_rows() {
+            cx.sizes().note_reached(Size::BatchRows);
+        }
+        self.into_rows_of(cx.full_rows())
     }
 
     /// Its rows, in batches of this size at most.
@@ -212,7 +214,7 @@ impl Batch {
 }
 
 /// Unites small batches, and drops empty ones. The first has `least` rows and later ones more, so that first rows come soon.
-pub fn coalesce(mut rows: Rows<'_>, mut least: usize) -> Rows<'_> {
+pub fn coalesce<'a>(cx: Cx<'a>, mut rows: Rows<'a>, mut least: usize) -> Rows<'a> {
     Box::pin(try_fn_stream(move |out| async move {
         let mut united = Batch::default();
         while let Some(batch) = rows.try_next().await? {
@@ -222,7 +224,7 @@ pub fn coalesce(mut rows: Rows<'_>, mut least: usize) -> Rows<'_> {
                 out.emit(std::mem::take(&mut united)).await;
             }
             united.append(batch);
-            if united.len >= least.clamp(1, rows_for(united.columns.len()).div_ceil(2)) {
+            if united.len >= least.clamp(1, rows_for(cx, united.columns.len()).div_ceil(2)) {
                 least = 4 * united.len;
                 out.emit(std::mem::take(&mut united)).await;
             }

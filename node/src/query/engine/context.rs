@@ -1,7 +1,7 @@
 //! What all operators of a running query share.
 
 use super::Result;
-use super::batch::{BATCH_ROWS, Batch, Var};
+use super::batch::{Batch, Var};
 use super::cost::{Effort, Statistics};
 use super::data::{Data, Graphs};
 use super::explain::Measurements;
@@ -12,7 +12,7 @@ use super::traversal::Traversed;
 use crate::disk::budget::Budget;
 use crate::query::meter::Meter;
 use crate::query::{Limits, Reads};
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::message::query::Wanted;
 use beam_wire::{TermId, Version, codec};
 use oxiri::Iri;
@@ -122,11 +122,11 @@ impl<'a> Context<'a> {
             now: options.env.unix_time(),
             base: None,
             effort: Effort::default(),
-            batch_rows: BATCH_ROWS,
+            batch_rows: options.env.sizes().get(Size::BatchRows),
             batches: Mutex::new((0, memory.hold("the rows between its steps"))),
-            options,
             ids: Ids::new(data.dictionary(), memory.hold("its terms")),
-            traversed: Traversed::new(memory.hold("its adjacency lists")),
+            traversed: Traversed::new(options.env.sizes(), memory.hold("its adjacency lists")),
+            options,
             memory,
             default_graphs,
             named_graphs,
@@ -144,6 +144,16 @@ impl<'a> Context<'a> {
             spilled: AtomicUsize::new(0),
             worked: AtomicUsize::new(0),
         }
+    }
+
+    /// The sizes of its node.
+    pub fn sizes(&self) -> &Sizes {
+        self.options.env.sizes()
+    }
+
+    /// The rows to which a batch of few columns grows.
+    pub fn full_rows(&self) -> usize {
+        self.sizes().get(Size::BatchRows)
     }
 
     /// Counts work, and pauses if that is due.

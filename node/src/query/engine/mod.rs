@@ -40,6 +40,6 @@ pub use output::{CHUNK_BYTES, Event, Summary, execute};
 pub use piece::{ALL_SHARES, execute_piece, share_of};
 pub use remote::Remote;
 pub use texts::Texts;
-pub use traversal::{NEXT_STEP_WITHIN, NODES_MAX, TRANSITIONS_MAX, execute_traversal};
+pub use traversal::{NEXT_STEP_WITHIN, TRANSITIONS_MAX, execute_traversal};
 
 type Result<T> = std::result::Result<T, super::QueryError>;

@@ -1,13 +1,13 @@
 //! Data on other nodes, read by look-ups.
 
 use super::Result;
-use super::batch::BATCH_ROWS;
 use super::data::{Data, Facts, Read};
 use super::ids::{Id, Ids, UNBOUND};
 use super::texts::Texts;
 use crate::query::QueryError;
 use crate::query::source::{BATCH_MAX, Pieces, Source};
 use async_fn_stream::try_fn_stream;
+use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
 use beam_wire::{TermId, codec};
@@ -16,15 +16,14 @@ use foldhash::{HashMap, HashSet};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, TryStreamExt};
 
-/// A single pattern is first asked for this many facts, in case that the query wants only a few.
-const FIRST_FACTS: usize = if cfg!(test) { 8 } else { 4096 };
-
 /// The data of a source.
 pub struct Remote<'a> {
     /// The source.
     pub source: &'a dyn Source,
     /// The most facts of one look-up.
     pub facts_max: usize,
+    /// The sizes of its node.
+    pub sizes: Sizes,
 }
 
 impl Remote<'_> {
@@ -47,23 +46,28 @@ impl Data for Remote<'_> {
             let pattern = |i: usize| read.pattern(ids, &read.keys[i / graphs.len()], graphs[i % graphs.len()]);
             let (mut rest, mut together, mut returned) =
                 (0..read.keys.len() * graphs.len(), BATCH_MAX, HashSet::default());
-            let mut limit = if rest.len() == 1 { FIRST_FACTS.min(self.facts_max) } else { self.facts_max };
+            let first_facts = self.sizes.get(Size::FirstFacts);
+            let batch_rows = self.sizes.get(Size::BatchRows);
+            let mut limit = if rest.len() == 1 { first_facts.min(self.facts_max) } else { self.facts_max };
             while !rest.is_empty() {
                 together = together.min(rest.len());
                 let patterns = rest.clone().take(together).map(pattern).collect::<Result<_>>()?;
                 let mut found = self.source.lookup(patterns, limit).await?;
                 found.facts.retain(|fact| !returned.contains(fact));
+                if !found.complete && limit == first_facts {
+                    self.sizes.note_reached(Size::FirstFacts);
+                }
                 if found.complete {
                     rest.start += together;
                 } else if together == 1
                     && let Some(mut pages) = self.source.scan(pattern(rest.start)?)
                 {
-                    found.facts.truncate(FIRST_FACTS);
+                    found.facts.truncate(first_facts);
                     let first: HashSet<_> = found.facts.iter().copied().collect();
                     out.emit(ids.facts(&std::mem::take(&mut found.facts))?).await;
                     while let Some(mut page) = pages.try_next().await? {
                         page.retain(|fact| !first.contains(fact));
-                        for facts in page.chunks(BATCH_ROWS) {
+                        for facts in page.chunks(batch_rows) {
                             out.emit(ids.facts(facts)?).await;
                         }
                     }
@@ -76,7 +80,7 @@ impl Data for Remote<'_> {
                 } else {
                     return Err(self.too_many());
                 }
-                for facts in found.facts.chunks(BATCH_ROWS) {
+                for facts in found.facts.chunks(batch_rows) {
                     out.emit(ids.facts(facts)?).await;
                 }
             }

@@ -2,6 +2,7 @@
 
 use super::batch::{Batch, rows_for};
 use super::bits::Bits;
+use super::context::Cx;
 use super::hash::Numbering;
 use super::ids::Id;
 use beam_segments::{Lists, Ranks};
@@ -116,20 +117,26 @@ impl Table {
     }
 
     /// Each row of `other` with each own row of the same key.
-    pub fn join<'a>(&'a self, other: &'a Batch, needed: &Bits) -> impl Iterator<Item = Batch> + Send + use<'a> {
+    pub fn join<'a>(
+        &'a self,
+        cx: Cx<'_>,
+        other: &'a Batch,
+        needed: &Bits,
+    ) -> impl Iterator<Item = Batch> + Send + use<'a> {
         let ranked = self.ranks.as_ref().zip(only_column(other, self.on())).map(|(ranks, ids)| ranks.find(ids));
-        self.expand(other, &ranked.unwrap_or_else(|| self.keys.find(other)), needed)
+        self.expand(cx, other, &ranked.unwrap_or_else(|| self.keys.find(other)), needed)
     }
 
     /// As [`Table::join`], if the number of each row's key is known.
     pub fn expand<'a>(
         &'a self,
+        cx: Cx<'_>,
         other: &'a Batch,
         keys: &[u32],
         needed: &Bits,
     ) -> impl Iterator<Item = Batch> + Send + use<'a> {
         let (needed, own_needed) = (needed.clone(), needed - &other.vars());
-        let rows = rows_for(self.rows.columns.len() + other.columns.len());
+        let rows = rows_for(cx, self.rows.columns.len() + other.columns.len());
         let joined = move |[theirs, own]: [Vec<u32>; 2]| {
             other.gather_only(&theirs, &needed).beside(self.rows.gather_only(&own, &own_needed))
         };

@@ -8,13 +8,11 @@ use super::ids::{Id, UNBOUND};
 use crate::query::QueryError;
 use crate::rdf::convert::to_oxrdf;
 use beam_wire::codec;
+use beam_wire::env::Size;
 use foldhash::HashMap;
 use oxrdf::vocab::xsd;
 use oxrdf::{BlankNodeRef, LiteralRef, NamedNodeRef, Term, TermRef};
 use std::ops::Range;
-
-/// The texts that are held at a time, unless a single row has more.
-const BYTES_MAX: usize = if cfg!(test) { 1 << 10 } else { 8 << 20 };
 
 /// Reading so many bytes of terms counts as the work of one row.
 const BYTES_PER_ROW: usize = 128;
@@ -109,7 +107,7 @@ pub struct Slices<'a> {
 
 impl<'a> Slices<'a> {
     pub fn new(batch: &'a Batch, vars: Bits) -> Slices<'a> {
-        Slices { batch, vars, values: Bits::default(), next: 0, rows: super::batch::BATCH_ROWS }
+        Slices { batch, vars, values: Bits::default(), next: 0, rows: batch.len }
     }
 
     /// Also the literals and triple terms of these variables.
@@ -119,8 +117,9 @@ impl<'a> Slices<'a> {
 
     pub async fn next(&mut self, cx: &Context<'_>) -> Result<Option<(Range<usize>, Texts)>> {
         while self.next < self.batch.len {
-            let rows = self.next..self.batch.len.min(self.next + self.rows);
-            let bytes_max = if rows.len() == 1 { cx.memory.max.min(1 << 30) } else { BYTES_MAX };
+            let rows = self.next..self.batch.len.min(self.next + self.rows.min(cx.full_rows()));
+            let bytes_max =
+                if rows.len() == 1 { cx.memory.max.min(1 << 30) } else { cx.sizes().get(Size::QueryTermBytes) };
             let texts = load(cx, self.ids(cx, rows.clone())?, bytes_max).await?;
             cx.work(8 * rows.len() + texts.bytes.len() / BYTES_PER_ROW).await;
             if !texts.is_full() {
@@ -130,6 +129,7 @@ impl<'a> Slices<'a> {
             if rows.len() == 1 {
                 return Err(cx.memory.exceeded("the terms of one row"));
             }
+            cx.sizes().note_reached(Size::QueryTermBytes);
             self.rows = rows.len().div_ceil(8);
         }
         Ok(None)

@@ -6,6 +6,7 @@
 
 use super::{Allowance, Quad};
 use beam_wire::Term;
+use beam_wire::env::Sizes;
 use std::cell::Cell;
 
 /// The memory for one part of a file: this much, and more for a long part. A dense statement needs about 50 times its size.
@@ -54,11 +55,12 @@ pub(super) struct Budget {
     steps_spent: Cell<usize>,
     /// Text that counts in addition to the document's own.
     included_bytes: Cell<usize>,
+    pub(super) sizes: Sizes,
 }
 
 impl Budget {
-    pub(super) fn new(allowance: Allowance) -> Budget {
-        Budget { allowance, steps_spent: Cell::new(0), included_bytes: Cell::new(0) }
+    pub(super) fn new(allowance: Allowance, sizes: Sizes) -> Budget {
+        Budget { allowance, steps_spent: Cell::new(0), included_bytes: Cell::new(0), sizes }
     }
 
     pub(super) fn allowance(&self) -> &Allowance {

@@ -10,7 +10,8 @@ mod json;
 use super::budget::{Budget, Cost, Excess, Facts, PART_MEMORY_BYTES};
 use super::text::Text;
 use super::unnamed::Unnamed;
-use super::{Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, check, too_large, without_place};
+use super::{Found, Invalid, PART_BYTES, Parser, check, too_large, without_place};
+use beam_wire::env::Size;
 use contexts::Contexts;
 use estimate::Estimate;
 use json::{Fault, Json, Nodes};
@@ -47,13 +48,16 @@ pub(super) struct JsonLd {
 impl Parser for JsonLd {
     fn next(&mut self) -> Result<Option<Vec<Found>>, Invalid> {
         if self.nodes.is_none() {
-            self.text.fill(PART_BYTES_MAX + 1);
+            self.text.fill(self.budget.sizes.get(Size::FilePartBytes) + 1);
             let count = self.text.bytes().len();
             if self.text.has_failed() || count == 0 {
                 return self.text.end();
             }
-            if count > PART_BYTES_MAX {
-                return Err(Invalid::fatal(None, format!("{}: convert it to N-Quads", too_large("JSON-LD document"))));
+            if count > self.budget.sizes.get(Size::FilePartBytes) {
+                return Err(Invalid::fatal(
+                    None,
+                    format!("{}: convert it to N-Quads", too_large("JSON-LD document", &self.budget.sizes)),
+                ));
             }
         }
         self.next_part().map_err(|fault| match fault {
@@ -132,13 +136,20 @@ impl JsonLd {
         if let Some(base) = &self.base {
             parser = parser.with_base_iri(base.as_str()).expect("it was parsed as an IRI");
         }
-        let directory = self.directory.clone();
+        let (directory, sizes) = (self.directory.clone(), self.budget.sizes.clone());
         let mut parser = parser.for_slice(document).with_document_loader(move |url| {
-            Ok(LoadedDocument { url: url.into(), content: contexts::read_file(url, directory.as_deref())?, format })
+            Ok(LoadedDocument {
+                url: url.into(),
+                content: contexts::read_file(url, directory.as_deref(), &sizes)?,
+                format,
+            })
         });
         let mut invalid = Vec::new();
         while let Some(quad) = catch_unwind(AssertUnwindSafe(|| parser.next())).map_err(misplaced)? {
-            match quad.map_err(|error| without_place(&error.to_string()).to_owned()).and_then(check) {
+            match quad
+                .map_err(|error| without_place(&error.to_string()).to_owned())
+                .and_then(|quad| check(quad, &self.budget.sizes))
+            {
                 Ok(quad) => facts.push(quad)?,
                 Err(message) => invalid.push(message),
             }

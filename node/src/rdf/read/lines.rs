@@ -1,7 +1,8 @@
 //! N-Triples and N-Quads: one fact per line, so an invalid line never affects others.
 
 use super::text::{Place, Text};
-use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, check, nesting, plain, too_large};
+use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, Parser, check, nesting, plain, too_large};
+use beam_wire::env::{Size, Sizes};
 use oxrdfio::{RdfFormat, RdfParser};
 use std::io::Read;
 
@@ -9,6 +10,7 @@ use std::io::Read;
 const LINES_MAX: usize = 4096;
 
 pub(super) struct Lines {
+    sizes: Sizes,
     text: Text,
     /// How much of the text consists of complete lines.
     complete_bytes: usize,
@@ -16,8 +18,8 @@ pub(super) struct Lines {
 }
 
 impl Lines {
-    pub(super) fn new(format: RdfFormat, text: Box<dyn Read + Send>) -> Lines {
-        Lines { text: Text::new(text), complete_bytes: 0, parser: RdfParser::from_format(format) }
+    pub(super) fn new(format: RdfFormat, text: Box<dyn Read + Send>, sizes: Sizes) -> Lines {
+        Lines { sizes, text: Text::new(text), complete_bytes: 0, parser: RdfParser::from_format(format) }
     }
 
     /// Parses some of the complete lines, and passes them.
@@ -53,7 +55,7 @@ impl Lines {
         let mut quads = Vec::new();
         for quad in self.parser.clone().for_slice(line) {
             match quad {
-                Ok(quad) => quads.push(Ok(check(quad).map_err(|message| (1, message))?)),
+                Ok(quad) => quads.push(Ok(check(quad, &self.sizes).map_err(|message| (1, message))?)),
                 Err(error) => {
                     let column = error.location().map_or(1, |at| at.start.column + 1);
                     return Err((column, message(&error.to_string())));
@@ -102,12 +104,12 @@ impl Parser for Lines {
             if self.text.has_ended() {
                 return self.text.end();
             }
-            if bytes.len() >= PART_BYTES_MAX {
-                let error = Invalid::part(self.text.place(), too_large("line"), &bytes[..EXCERPT_BYTES]);
+            if bytes.len() >= self.sizes.get(Size::FilePartBytes) {
+                let error = Invalid::part(self.text.place(), too_large("line", &self.sizes), &bytes[..EXCERPT_BYTES]);
                 self.text.skip_until(|bytes, _| bytes.iter().position(|c| *c == b'\n').map(|at| at + 1));
                 return Ok(Some(vec![Err(error)]));
             }
-            wanted = (2 * wanted).min(PART_BYTES_MAX);
+            wanted = (2 * wanted).min(self.sizes.get(Size::FilePartBytes));
         }
         Ok(Some(self.parse()))
     }

@@ -107,7 +107,7 @@ mod tests {
                         let Some(ours) = parse(&line, format.supports_datasets()) else { continue };
                         let theirs = RdfParser::from_format(format)
                             .for_slice(&line)
-                            .map(|quad| super::super::check(quad.ok()?).ok());
+                            .map(|quad| super::super::check(quad.ok()?, &Default::default()).ok());
                         assert_eq!(theirs.collect::<Vec<_>>(), [Some(ours)], "{line:?}");
                     }
                 }

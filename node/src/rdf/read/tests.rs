@@ -5,8 +5,23 @@ mod invalid;
 mod limits;
 mod xml;
 
+/// As [`read`], with tiny limits.
+pub(crate) fn read_tiny(
+    input: impl Read + Send + 'static,
+    file: &str,
+    format: Format,
+    load: u64,
+) -> Result<Quads, ReadError> {
+    let options = Options { sizes: Sizes::tiny(), ..Options::default() };
+    options.read(input, file, format, Origin::Stream, Labels::new(load.into()))
+}
+
+pub(crate) fn tiny(size: Size) -> usize {
+    Sizes::tiny().get(size)
+}
+
 fn quads(text: impl Into<Vec<u8>>, format: Format) -> Result<Vec<Quad>, ReadError> {
-    read(io::Cursor::new(text.into()), "data", format, 0xabc)?.collect()
+    read_tiny(io::Cursor::new(text.into()), "data", format, 0xabc)?.collect()
 }
 
 /// As text, sorted, without labels of blank nodes.

@@ -8,7 +8,8 @@ use super::shape::{Declared, PREFIX_BYTES, Shape};
 use super::statements::{Graph, Statements};
 use super::text::{Place, Text};
 use super::unnamed::Unnamed;
-use super::{Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, check, excerpt, nesting, too_large};
+use super::{Found, Invalid, PART_BYTES, Parser, check, excerpt, nesting, too_large};
+use beam_wire::env::Size;
 use beam_wire::term::DEPTH_MAX;
 use oxttl::TriGParser;
 use oxttl::trig::SliceTriGParser;
@@ -79,10 +80,10 @@ impl Parser for Turtle {
                 return self.end();
             }
             let bytes = self.text.bytes().len();
-            if bytes >= PART_BYTES_MAX {
+            if bytes >= self.budget.sizes.get(Size::FilePartBytes) {
                 return Ok(Some(vec![Err(self.skip_statement(statements))]));
             }
-            self.text.fill((bytes + PART_BYTES).min(PART_BYTES_MAX));
+            self.text.fill((bytes + PART_BYTES).min(self.budget.sizes.get(Size::FilePartBytes)));
         }
     }
 }
@@ -191,7 +192,7 @@ impl Turtle {
             Facts::begin(&self.budget, part.shape.cost(text.len(), self.context.sizes), self.memory_max(part))?;
         let mut parser = self.context.parser(&self.budget, invalid)?.for_slice(text.as_ref());
         let parsed = parser.try_for_each(|quad| match quad {
-            Ok(quad) => match check(quad).map_err(invalid)? {
+            Ok(quad) => match check(quad, &self.budget.sizes).map_err(invalid)? {
                 quad if quad.graph.is_some() && !self.has_graphs => {
                     Err(invalid("Turtle has no graphs: use --format trig".into()))
                 }
@@ -222,7 +223,7 @@ impl Turtle {
         let bytes = self.text.bytes();
         let statement = bytes.trim_ascii_start();
         let place = self.text.place().after(&bytes[..bytes.len() - statement.len()]);
-        let error = Invalid::part(place, too_large("statement"), excerpt(statement));
+        let error = Invalid::part(place, too_large("statement", &self.budget.sizes), excerpt(statement));
         self.text.skip_until(|bytes, is_all| {
             let end = statements.next(bytes, is_all);
             statements.removed(end.unwrap_or(bytes.len()));

@@ -14,7 +14,8 @@ mod scope;
 use super::budget::{Budget, Cost, Excess, Facts, PART_MEMORY_BYTES};
 use super::text::Place;
 use super::unnamed::Unnamed;
-use super::{Found, Invalid, PART_BYTES, PART_BYTES_MAX, Parser, Quad, check, nesting, too_large};
+use super::{Found, Invalid, PART_BYTES, Parser, Quad, check, nesting, too_large};
+use beam_wire::env::{Size, Sizes};
 use beam_wire::term::{DEPTH_MAX, Term};
 use description::{Description, Elements};
 use entities::{ENTITIES_BYTES_MAX, Entities};
@@ -89,7 +90,12 @@ impl Xml {
     pub(super) fn new(base: Option<String>, text: Box<dyn Read + Send>, budget: Budget) -> Xml {
         let input = BufReader::with_capacity(super::BUFFER_BYTES, text);
         Xml {
-            reader: Reader::from_reader(Placed { input, place: Place::START, event_bytes: 0 }),
+            reader: Reader::from_reader(Placed {
+                input,
+                place: Place::START,
+                event_bytes: 0,
+                sizes: budget.sizes.clone(),
+            }),
             before: Vec::new(),
             after: Vec::new(),
             entities: Entities::default(),
@@ -187,8 +193,8 @@ impl Xml {
             if description.cost.memory > memory_max {
                 return Err(self.refuse(Excess::Memory(memory_max), description.place()));
             }
-            if description.text.len() > PART_BYTES_MAX {
-                return Err(Invalid::fatal(Some(description.place()), too_large("description")));
+            if description.text.len() > self.budget.sizes.get(Size::FilePartBytes) {
+                return Err(Invalid::fatal(Some(description.place()), too_large("description", &self.budget.sizes)));
             }
             if self.elements.is_empty() && !description.text.is_empty() {
                 return Ok(Some(description));
@@ -257,8 +263,8 @@ impl Xml {
     /// The facts of a text, if all are valid. It costs as much as these descriptions.
     fn parse_text(&self, text: &[u8], descriptions: &[Description]) -> Result<Vec<Quad>, Fault> {
         let document = [&self.before, text, &self.after].concat();
-        if self.entities.expanded(&document) - document.len() > PART_BYTES_MAX {
-            return Err(Fault::Invalid(None, too_large("description, with its entities,")));
+        if self.entities.expanded(&document) - document.len() > self.budget.sizes.get(Size::FilePartBytes) {
+            return Err(Fault::Invalid(None, too_large("description, with its entities,", &self.budget.sizes)));
         }
         let mut cost = self.cost_before;
         descriptions.iter().for_each(|description| cost += description.cost);
@@ -276,7 +282,7 @@ impl Xml {
         let mut parser = parser.for_reader(self.budget.allowance().until_cancelled(portions));
         while let Some(triple) = parser.next() {
             let triple = triple.map_err(|error| error.to_string());
-            match triple.and_then(|triple| check(triple.in_graph(GraphName::DefaultGraph))) {
+            match triple.and_then(|triple| check(triple.in_graph(GraphName::DefaultGraph), &self.budget.sizes)) {
                 Ok(mut quad) => {
                     without_language(&mut quad.fact[2]);
                     facts.push(quad)?;
@@ -382,6 +388,7 @@ struct Placed {
     input: BufReader<Box<dyn Read + Send>>,
     place: Place,
     event_bytes: usize,
+    sizes: Sizes,
 }
 
 impl Read for Placed {
@@ -394,8 +401,8 @@ impl Read for Placed {
 
 impl BufRead for Placed {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        if self.event_bytes > PART_BYTES_MAX {
-            return Err(io::Error::other(too_large("tag, text or comment")));
+        if self.event_bytes > self.sizes.get(Size::FilePartBytes) {
+            return Err(io::Error::other(too_large("tag, text or comment", &self.sizes)));
         }
         self.input.fill_buf()
     }

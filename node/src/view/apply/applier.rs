@@ -17,6 +17,7 @@ use crate::view::verdicts::{
     CommittedBulk, JudgeError, Judged, StoredParts, UnknownFormat, VerdictState, WrittenFacts, checkpoint,
 };
 use beam_wire::command::{BULK_FORMAT, Command, FORMAT, NewEpoch, Verdict};
+use beam_wire::env::Size;
 use beam_wire::message::log::Entry;
 use beam_wire::message::view::Served;
 use beam_wire::{Epoch, LogIndex, Name, Space, TransactionId};
@@ -57,12 +58,6 @@ const COPIED_HISTORIES: u64 = 32;
 /// The default interval between verdict checkpoints. A restart judges at most this many entries again, which takes
 /// seconds.
 pub const CHECKPOINT_INDEXES: u64 = 65_536;
-
-/// Checksums are written in one row if more than this fraction of them has changed.
-const TOGETHER_ONE_IN: usize = if cfg!(test) { 64 } else { 2 };
-
-/// While no entries arrive, a verdict checkpoint is written after this many bytes of them.
-const RESTING_CHECKPOINT_BYTES: u64 = if cfg!(test) { 64 << 10 } else { 2 << 20 };
 
 /// Why a view cannot continue.
 #[derive(Debug, thiserror::Error)]
@@ -175,7 +170,14 @@ impl Applier {
         }
         verdicts.set_newest_format(options.format);
         let newest = ChecksumsAt { ranges: checksums, verdicts: verdicts.hash() };
-        let checksums = Checksums::new(ranges.clone(), newest, applied, judged, progress.unsettled.is_empty());
+        let checksums = Checksums::new(
+            ranges.clone(),
+            newest,
+            applied,
+            judged,
+            progress.unsettled.is_empty(),
+            store.sizes().clone(),
+        );
         let mut parts_share = store.budget().share(store.directory());
         parts_share.set(verdicts.staged().stored_bytes());
         let applier = Applier {
@@ -340,7 +342,7 @@ impl Applier {
 
     /// Whether a checkpoint would save a restart, or a replica that copies this view, much judging.
     pub fn wants_checkpoint(&self) -> bool {
-        self.bulk.is_none() && self.unsaved_bytes >= RESTING_CHECKPOINT_BYTES
+        self.bulk.is_none() && self.store.sizes().is_reached(Size::RestingCheckpointBytes, self.unsaved_bytes as usize)
     }
 
     /// Whether a checkpoint would be of the newest version.
@@ -457,7 +459,8 @@ impl Applier {
         let checksums = self.shared.checksums();
         let (changed, served) = (std::mem::take(&mut self.unsaved_checksums), self.ranges.served());
         // Each batch of a load changes all of them, and a restart replays each row of the engine's journal.
-        if changed.len() > served.len() / TOGETHER_ONE_IN {
+        if changed.len() > served.len() / self.store.sizes().get(Size::ChecksumsTogetherOneIn) {
+            self.store.sizes().note_reached(Size::ChecksumsTogetherOneIn);
             let single = std::mem::take(&mut self.single_checksums);
             batch.put_checksums(checksums.newest(), single.into_iter().map(|range| &served[range]));
         } else {

@@ -9,11 +9,9 @@ use crate::view::storage::{
 };
 use crate::view::verdicts::WrittenFacts;
 use beam_wire::command::AccessPath;
+use beam_wire::env::Size;
 use beam_wire::{Fact, LogIndex, Space, TermId};
 use std::collections::BTreeMap;
-
-/// The number of hot facts that [`FactWriter::cool`] checks per call, which takes about a millisecond.
-const COOLED: usize = if cfg!(test) { 2 } else { 256 };
 
 /// Writes facts, and decides which of them are hot.
 pub(super) struct FactWriter {
@@ -219,7 +217,7 @@ impl FactWriter {
                         let hash = hash_fact(&fact, inserted);
                         ranges.clone().for_each(|range| checksums.remove(index, range, hash));
                         changes.past.push(Past { version: Deletion { fact, deleted: index, inserted }, by_object });
-                        rises |= self.deletions.count(hash_path(&fact));
+                        rises |= self.deletions.count(hash_path(&fact), self.store.sizes());
                         (live, since) = (None, index);
                     }
                     // Inserting a live fact, or deleting an absent one, changes nothing.
@@ -264,12 +262,13 @@ impl FactWriter {
     /// Turns hot facts that have not changed since `oldest` back into ordinary ones. Does nothing until enough facts
     /// were written since the last time.
     pub fn cool(&mut self, oldest: LogIndex) -> Result<(), StorageError> {
-        if self.writes < COOLED {
+        if !self.store.sizes().is_reached(Size::CooledFacts, self.writes) {
             return Ok(());
         }
         self.writes = 0;
         let from = self.next_hot.take();
-        let (cooled, next) = self.store.cooled(oldest, from.as_deref().unwrap_or(&[]), COOLED)?;
+        let (cooled, next) =
+            self.store.cooled(oldest, from.as_deref().unwrap_or(&[]), self.store.sizes().get(Size::CooledFacts))?;
         self.next_hot = next;
         let mut batch = self.store.batch();
         for (fact, live) in cooled {

@@ -7,14 +7,10 @@ use super::applier::{Applied, Applier, ApplyError};
 use crate::view::storage::HeldRanges;
 use crate::view::storage::keys::{Key, Order};
 use beam_wire::command::CLEARS_MAX;
+use beam_wire::env::Size;
 use beam_wire::message::view::KeyInterval;
 use beam_wire::{LogIndex, Range, Space};
 use bytes::Bytes;
-
-/// Rows that one call reads, which takes a few milliseconds.
-const ROWS: usize = if cfg!(test) { 3 } else { 8192 };
-/// Facts that one call settles: each takes several rows.
-const FACTS: usize = if cfg!(test) { 2 } else { 1024 };
 
 /// With more clears than this, entries wait for the pass: each clear is written with every batch, and is compared with every row that
 /// is read.
@@ -51,7 +47,8 @@ impl Applier {
             let rows = self.store.snapshot().live_range(sweep.order, &KeyInterval { from: sweep.from, to: None })?;
             for (number, row) in rows.enumerate() {
                 let (fact, inserted) = row?;
-                if number == ROWS || facts.len() == FACTS {
+                let sizes = self.store.sizes();
+                if sizes.is_reached(Size::SettleRows, number) || sizes.is_reached(Size::SettleFacts, facts.len()) {
                     next = Some(Bytes::copy_from_slice(Key::live(sweep.order, &fact).as_ref()));
                     break;
                 }

@@ -210,7 +210,7 @@ impl<V: Views, T: Target> Bootstrap<V, T> {
             if let Err(invalid) = received.add(chunk, at.index, served) {
                 return Ok(Err(invalid.into()));
             }
-            if received.is_enough() {
+            if received.is_enough(self.env.sizes()) {
                 self.write(unit, served, received.take_complete()).await?;
             }
         }

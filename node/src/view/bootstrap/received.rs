@@ -2,13 +2,12 @@
 
 use super::target::FactVersion;
 use crate::view::storage::keys::{ID_BYTES, Order, read_live};
+use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::{CopyChunk, KeyInterval, Served};
 use beam_wire::{CallError, Code, LogIndex, Space, Term, TermId, codec};
 use bytes::Bytes;
 
-/// A copy writes after this many records, some 10 MB per order. Smaller writes would create more tables to merge later.
-const RECORDS_MAX: usize = if cfg!(test) { 12 } else { 128 << 10 };
-/// A copy also writes after this many bytes of keys and terms.
+/// A copy writes after [`Size::CopyWriteRecords`], or after this many bytes of keys and terms.
 const BYTES_MAX: usize = 16 << 20;
 
 /// Received data that is not written yet.
@@ -113,8 +112,9 @@ impl Received {
     }
 
     /// Whether it is time to write the complete intervals.
-    pub fn is_enough(&self) -> bool {
-        self.complete.facts + self.complete.terms >= RECORDS_MAX || self.complete.bytes >= BYTES_MAX
+    pub fn is_enough(&self, sizes: &Sizes) -> bool {
+        sizes.is_reached(Size::CopyWriteRecords, self.complete.facts + self.complete.terms)
+            || self.complete.bytes >= BYTES_MAX
     }
 
     /// Takes the complete intervals. If the source fails before the last one is complete, another source sends all of

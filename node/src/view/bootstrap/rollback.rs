@@ -74,9 +74,9 @@ fn copy_some(
 ) -> Result<(u64, Option<Bytes>), StorageError> {
     let wanted = Wanted { at, range: served.range, keys: Intervals::all() };
     let (mut received, mut next) = (Received::default(), Some(from));
-    while let Some(from) = next.clone().filter(|_| !received.is_enough()) {
+    while let Some(from) = next.clone().filter(|_| !received.is_enough(new.sizes())) {
         let slice = Slice::read(&old.snapshot(), served.space, from, None)?;
-        for chunk in slice.chunks(&wanted) {
+        for chunk in slice.chunks(&wanted, old.sizes()) {
             received.add(chunk, at, served).map_err(|invalid| StorageError::Damaged(invalid.to_string()))?;
         }
         next = slice.of.to;

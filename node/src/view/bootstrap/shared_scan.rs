@@ -289,7 +289,7 @@ fn read(
         if space != Space::Term && slice.oldest > wanted.at {
             return (id, Err(Refusal::TooOld { at: wanted.at, oldest: slice.oldest }));
         }
-        let chunks = slice.chunks(&wanted);
+        let chunks = slice.chunks(&wanted, store.sizes());
         sent += chunks.iter().map(wire_bytes).sum::<u64>();
         (id, Ok(chunks))
     });

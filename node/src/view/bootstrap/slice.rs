@@ -9,18 +9,14 @@
 use super::intervals::{Intervals, contains};
 use crate::view::storage::keys::{ID_BYTES, Key, Order, read_past_key};
 use crate::view::storage::{Scan, Snapshot, StorageError, StoredBytes};
+use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::{CopiedFact, CopiedTerm, CopyChunk, KeyInterval};
 use beam_wire::{LogIndex, Point, Range, Space, TermId};
 use bytes::Bytes;
 use std::iter::Peekable;
 
-/// The number of facts or terms in a slice, which take a few milliseconds to read. A slice also has all other versions
-/// of its last fact. (Tests have few facts, and want many slices.)
-const SLICE_RECORDS: usize = if cfg!(test) { 5 } else { 4096 };
 /// The size limit of a slice, in bytes, so that long terms take no longer to read than facts.
 const SLICE_BYTES: usize = 512 << 10;
-/// The size of a chunk without its last record.
-const CHUNK_BYTES: usize = if cfg!(test) { 250 } else { 200 << 10 };
 /// What a record takes in memory besides its key or term.
 const RECORD_BYTES: usize = 24;
 /// Overhead on the wire, in bytes: of a fact besides the part of its key that is sent, and of a term besides its text.
@@ -62,7 +58,7 @@ impl Slice {
         let oldest = snapshot.progress().oldest;
         let window = KeyInterval { from: from.clone(), to: end.clone() };
         let (records, next) = match space {
-            Space::Term => terms(snapshot.terms_range(&window)?)?,
+            Space::Term => terms(snapshot.terms_range(&window)?, snapshot.sizes())?,
             Space::Subject => versions(snapshot, Order::Spog, &window)?,
             Space::Object => versions(snapshot, Order::Opsg, &window)?,
         };
@@ -72,7 +68,7 @@ impl Slice {
     }
 
     /// The requested records. The last chunk of each interval marks the interval as complete.
-    pub fn chunks(&self, wanted: &Wanted) -> Vec<CopyChunk> {
+    pub fn chunks(&self, wanted: &Wanted, sizes: &Sizes) -> Vec<CopyChunk> {
         let mut chunks = Vec::new();
         for interval in wanted.keys.within(&self.of) {
             let mut chunk = self.empty();
@@ -83,7 +79,7 @@ impl Slice {
                 if record.inserted > wanted.at || !points.contain(&record.key) {
                     continue;
                 }
-                if bytes >= CHUNK_BYTES {
+                if sizes.is_reached(Size::CopyChunkBytes, bytes) {
                     chunks.push(std::mem::replace(&mut chunk, self.empty()));
                     (bytes, previous) = (0, &[]);
                 }
@@ -167,14 +163,14 @@ impl PointFilter {
 /// Records, and the first key after them if there may be more.
 type Read = (Vec<Record>, Option<Bytes>);
 
-fn terms(scan: Scan) -> Result<Read, StorageError> {
+fn terms(scan: Scan, sizes: &Sizes) -> Result<Read, StorageError> {
     let (mut records, mut bytes) = (Vec::new(), 0);
     for row in scan {
         let (key, text) = row?;
         if key.len() != ID_BYTES {
             return Err(StorageError::Damaged(format!("a key of {} bytes is no id of a term", key.len())));
         }
-        if records.len() >= SLICE_RECORDS || bytes >= SLICE_BYTES {
+        if sizes.is_reached(Size::CopySliceRecords, records.len()) || bytes >= SLICE_BYTES {
             return Ok((records, Some(Bytes::copy_from_slice(&key))));
         }
         bytes += text.len();
@@ -204,7 +200,10 @@ fn versions(snapshot: &Snapshot, order: Order, window: &KeyInterval) -> Result<R
             (_, Some(_)) => &mut past,
         };
         let Some(record) = next.take()? else { return Ok((records, None)) };
-        if records.len() >= SLICE_RECORDS && records.last().is_some_and(|last| last.key != record.key) {
+        // A slice has all versions of its last fact.
+        if snapshot.sizes().is_reached(Size::CopySliceRecords, records.len())
+            && records.last().is_some_and(|last| last.key != record.key)
+        {
             return Ok((records, Some(Bytes::copy_from_slice(&record.key))));
         }
         records.push(record);

@@ -17,6 +17,7 @@ use crate::view::tests::model::{self, Model};
 use crate::view::tests::{all, check_checksums, compare, open_with, run, settle};
 use crate::view::verdicts::checkpoint;
 use beam_wire::env::Env;
+use beam_wire::env::Sizes;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Entry;
 use beam_wire::message::view::{
@@ -288,6 +289,7 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
     let model = Model::random_with_bulks(seed, length);
     let Some(genesis) = model.genesis_at().filter(|genesis| *genesis < 20) else { return false };
     SimWorld::run(seed, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("views");
         let mut chance = StdRng::seed_from_u64(seed ^ 3);
         let least = chance.random_range(20..length as u64);
@@ -345,6 +347,7 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
 fn few_units_are_copied_at_once() {
     let model = Model::random(5, 150);
     SimWorld::run(5, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("views");
         let of = |part| {
             Source::new(&env, format!("v{part}"), all(Range::partition(part, 12)), &model.entries, 150, u32::MAX)
@@ -364,6 +367,7 @@ fn few_units_are_copied_at_once() {
 fn a_view_that_cannot_follow_the_log_is_not_copied_from() {
     let model = Model::random(5, 150);
     SimWorld::run(5, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("views");
         let source =
             |name: &str, applied| Source::new(&env, name.into(), all(Range::ALL), &model.entries, applied, u32::MAX);
@@ -395,6 +399,7 @@ fn a_view_that_cannot_follow_the_log_is_not_copied_from() {
 fn replicas_that_are_far_ahead_are_worth_copying() {
     let model = Model::random(5, 150);
     SimWorld::run(5, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("views");
         let half = all(Range::partition(0, 2));
         let one =
@@ -411,6 +416,7 @@ fn replicas_that_are_far_ahead_are_worth_copying() {
 fn a_copy_does_not_wait_for_ever_for_removed_replicas() {
     let model = Model::random(5, 150);
     SimWorld::run(5, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("views");
         let source = Source::new(&env, "one".into(), all(Range::ALL), &model.entries, 100, u32::MAX);
         let (present, removed) = (Cluster::new(&env, vec![source]), Cluster::new(&env, vec![]));
@@ -452,6 +458,7 @@ async fn receive_all(mut subscription: Subscription) -> usize {
 fn one_scan_serves_subscribers_that_come_at_different_times() {
     let model = Model::random(5, 900);
     SimWorld::run(5, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("view");
         let source = Source::new(&env, "v".into(), all(Range::ALL), &model.entries, 900, u32::MAX);
         let alone = receive_all(subscribe(&source, 900)).await;
@@ -484,6 +491,7 @@ fn one_scan_serves_subscribers_that_come_at_different_times() {
 fn reading_is_rate_limited_however_little_is_sent() {
     let model = Model::random(5, 900);
     SimWorld::run(5, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("view");
         let source = Source::new(&env, "v".into(), all(Range::ALL), &model.entries, 900, u32::MAX);
         let status = Arc::new(SharedStatus::new(all(Range::ALL), Applied::default()));
@@ -505,6 +513,7 @@ fn reading_is_rate_limited_however_little_is_sent() {
 fn a_slow_subscriber_delays_no_other() {
     let model = Model::random(5, 150);
     SimWorld::run(5, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("view");
         let source = Source::new(&env, "v".into(), all(Range::ALL), &model.entries, 150, u32::MAX);
         let slow = subscribe(&source, 150);
@@ -522,6 +531,7 @@ fn a_slow_subscriber_delays_no_other() {
 fn a_scan_that_panicked_starts_again() {
     let model = Model::random(5, 150);
     SimWorld::run(5, |world| async move {
+        let world = world.with_sizes(Sizes::tiny());
         let env = world.env("view");
         let source = Source::new(&env, "v".into(), all(Range::ALL), &model.entries, 150, u32::MAX);
         let mut first = subscribe(&source, 150);

@@ -8,14 +8,12 @@ use crate::view::storage::checksums::{Checksum, ChecksumRanges, hash_fact, hash_
 use crate::view::storage::keys::{self, Order};
 use crate::view::storage::{self, LiveScan, Snapshot, StorageError, Store, StoredFile, orders, read_counter};
 use crate::view::verdicts::checkpoint;
+use beam_wire::env::Size;
 use beam_wire::message::view::{KeyInterval, RangeChecksum, ScanReport, Served};
 use beam_wire::{Fact, LogIndex, SetHash, Space, TermId};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-
-/// Rows in a slice, which take a few milliseconds to read.
-const SLICE_ROWS: usize = if cfg!(test) { 7 } else { 4096 };
 
 /// A scan of a snapshot.
 pub struct Scan {
@@ -144,8 +142,8 @@ impl Scan {
                 (part, self.open(part)?)
             }
         };
-        let mut bytes = 0;
-        for _ in 0..SLICE_ROWS {
+        let (mut bytes, sizes) = (0, self.snapshot.sizes().clone());
+        for _ in (0..).take_while(|rows| !sizes.is_reached(Size::ScanRows, *rows)) {
             let Some(read) = self.read(part, &mut rows)? else {
                 self.end(part, &rows)?;
                 return Ok(Some(bytes));

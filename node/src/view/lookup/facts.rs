@@ -2,12 +2,13 @@
 
 use super::plan::Plan;
 use super::recent_deletions::Deletion;
-use super::row_cache::{CachedFacts, FACTS_MAX, RowCache};
+use super::row_cache::{CachedFacts, RowCache};
 use super::shared::SharedState;
 use super::version::{At, LookupError, check_version};
 use crate::view::storage::keys::{self, Key, Order};
 use crate::view::storage::{HeldRanges, LiveScan, Scan, Snapshot, StorageError, Store, Unsettled};
 use crate::view::verdicts::WriteHistory;
+use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::message::view::KeyInterval;
 use beam_wire::{CallError, Code, Fact, LogIndex, Point, Range, Space, TermId};
@@ -317,7 +318,9 @@ impl Lookup {
                 let cached = self.unsettled.is_live(&fact, inserted, self.applied);
                 match &mut self.to_cache {
                     _ if !cached => {}
-                    Some(facts) if facts.len() < FACTS_MAX => facts.push(fact),
+                    Some(facts) if !self.snapshot.sizes().is_reached(Size::CachedFacts, facts.len()) => {
+                        facts.push(fact)
+                    }
                     _ => self.to_cache = None,
                 }
                 Ok((found && self.in_range(&fact)).then_some(fact))

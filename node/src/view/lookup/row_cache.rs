@@ -16,9 +16,6 @@ use quick_cache::{OptionsBuilder, Weighter};
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
-/// The most facts in an entry: what a subject, or a subject and a predicate, usually have.
-pub const FACTS_MAX: usize = if cfg!(test) { 4 } else { 64 };
-
 /// The size of the whole cache.
 const BYTES_MAX: u64 = 16 << 20;
 
@@ -62,7 +59,7 @@ impl RowCache {
         self.0.get(cache_key(order, prefix, &mut key))
     }
 
-    /// Replaces the entry for a prefix. It has at most [`FACTS_MAX`] facts.
+    /// Replaces the entry for a prefix. It has at most [`beam_wire::env::Size::CachedFacts`] facts.
     pub fn put(&self, order: Order, prefix: &Key, entry: CachedFacts) {
         let mut key = [0; 1 + LIVE_BYTES_MAX];
         self.0.insert(cache_key(order, prefix, &mut key).into(), Arc::new(entry));
@@ -100,7 +97,7 @@ mod tests {
             Key::prefix(&[id])
         };
         for number in 0..100_000 {
-            cache.put(Order::Spog, &prefix(number), CachedFacts { at: LogIndex(1), facts: [fact; FACTS_MAX].into() });
+            cache.put(Order::Spog, &prefix(number), CachedFacts { at: LogIndex(1), facts: [fact; 4].into() });
         }
         assert!(cache.0.weight() <= BYTES_MAX);
         let found = |order| (0..100_000).filter(|number| cache.get(order, &prefix(*number)).is_some()).count();

@@ -8,13 +8,12 @@ use crate::view::serve::service::CurrentService;
 use crate::view::storage::{StorageError, Store};
 use beam_wire::LogIndex;
 use beam_wire::env::Env;
+use beam_wire::env::Size;
 use bytes::Bytes;
 use std::time::Duration;
 
 /// The time between two passes. Old versions that compaction does not drop take up disk space for that long.
 const PRUNE_EVERY: Duration = Duration::from_secs(600);
-/// Versions in a slice.
-const SLICE_ROWS: usize = if cfg!(test) { 7 } else { 512 };
 /// The rate at which a pass reads: a gigabyte takes a minute.
 const BYTES_PER_SECOND: u64 = 16 << 20;
 /// Removing a version counts as reading this many bytes, which limits removals to 20,000 per second. Without this, they
@@ -57,7 +56,12 @@ pub async fn pass(env: &Env, store: impl Fn() -> Option<Store>) -> Result<u64, S
         let mut next = Some(Bytes::new());
         while let Some(from) = next {
             let Some(store) = store() else { return Ok(removed) };
-            let pruned = env.blocking(move || store.prune(order, from, SLICE_ROWS)).await?;
+            let sizes = store.sizes().clone();
+            let rows = sizes.get(Size::PruneRows);
+            let pruned = env.blocking(move || store.prune(order, from, rows)).await?;
+            if pruned.next.is_some() {
+                sizes.note_reached(Size::PruneRows);
+            }
             removed += pruned.removed;
             next = pruned.next;
             let cost = pruned.bytes + pruned.removed * REMOVED_BYTES;

@@ -7,18 +7,15 @@ use crate::view::storage::Row;
 use crate::view::storage::keys::{Key, Order};
 use async_fn_stream::try_fn_stream;
 use beam_segments::{Block, Blocks};
+use beam_wire::env::Size;
 use beam_wire::fact::GraphPattern;
 use beam_wire::{Fact, Space, TermId};
 use futures::stream::BoxStream;
 use std::collections::VecDeque;
 
-/// Rows that are read for the first item, and for later ones at most. A key counts as `KEY_ROWS`.
+/// Rows that are read for the first item. Later ones grow up to [`Size::ReadRows`]. A key counts as `KEY_ROWS`.
 const FIRST_ROWS: usize = 256;
-const ROWS_MAX: usize = if cfg!(test) { 8 } else { 16_384 };
 const KEY_ROWS: usize = 8;
-
-/// More keys are those of a large query, and would push all others out of the segments' cache of rows.
-const CACHED_KEYS_MAX: usize = if cfg!(test) { 4 } else { 2048 };
 
 pub fn read<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
     Box::pin(try_fn_stream(move |out| async move {
@@ -119,7 +116,7 @@ impl<'a> Reader<'a> {
             columns: Facts::default(),
             translated: Vec::new(),
             rows: 0,
-            rows_max: (FIRST_ROWS * read.keys.len()).min(ROWS_MAX),
+            rows_max: (FIRST_ROWS * read.keys.len()).min(data.snapshot.sizes().get(Size::ReadRows)),
         })
     }
 
@@ -153,9 +150,9 @@ impl<'a> Reader<'a> {
         if prefix.iter().any(|id| *id >= self.data.ids()) {
             return Ok(None);
         }
-        match self.read.keys.len() {
-            ..=CACHED_KEYS_MAX => self.data.checked(blocks.seek_cached(prefix))?,
-            _ => blocks.seek(prefix),
+        match self.data.snapshot.sizes().is_exceeded(Size::CachedKeys, self.read.keys.len()) {
+            false => self.data.checked(blocks.seek_cached(prefix))?,
+            true => blocks.seek(prefix),
         }
         if self.is_by_subject() && self.subjects.start > 0 {
             let mut row = [0; 4];
@@ -284,7 +281,12 @@ impl<'a> Reader<'a> {
         if self.is_full() {
             self.columns.iter_mut().for_each(|column| column.reserve(facts[0].len()));
         }
-        (self.rows, self.rows_max) = (0, ROWS_MAX.min(8 * self.rows_max));
+        let sizes = self.data.snapshot.sizes();
+        if self.rows >= sizes.get(Size::ReadRows) {
+            sizes.note_reached(Size::ReadRows);
+        }
+        self.rows = 0;
+        self.rows_max = sizes.get(Size::ReadRows).min(8 * self.rows_max);
         Ok(facts)
     }
 }

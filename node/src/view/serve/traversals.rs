@@ -4,9 +4,10 @@ use super::inline;
 use super::queries::{Item, Slices};
 use super::service::ViewService;
 use crate::query::Limits;
-use crate::query::engine::{NEXT_STEP_WITHIN, NODES_MAX, TRANSITIONS_MAX, execute_traversal};
+use crate::query::engine::{NEXT_STEP_WITHIN, TRANSITIONS_MAX, execute_traversal};
 use crate::view::query::ViewData;
 use crate::view::refusal::Refusal;
+use beam_wire::env::Size;
 use beam_wire::message::query::{AdjacencyLists, ViewTraverse};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Space, TermId};
@@ -18,7 +19,7 @@ impl ViewService {
     pub(super) async fn traverse(self, mut call: Handle<ViewTraverse>) -> Result<(), CallError> {
         let ViewTraverse { at, range, traversal } = call.request.clone();
         let counts = [
-            ("nodes", traversal.nodes.len(), NODES_MAX),
+            ("nodes", traversal.nodes.len(), self.env.sizes().get(Size::TraversalNodes)),
             ("transitions", traversal.transitions.len(), TRANSITIONS_MAX),
         ];
         if let Some((of, count, max)) = counts.into_iter().find(|(_, count, max)| count > max) {

@@ -14,6 +14,7 @@ use super::store::{
     CHECKSUM_FORMAT, META_PROGRESS, META_SUMMED, META_SUMS, META_UNFINISHED, Store, checksum_key, write_checksum,
 };
 use beam_segments::Builder;
+use beam_wire::env::Size;
 use beam_wire::message::view::Served;
 use beam_wire::{Fact, LogIndex, TermId, codec};
 use std::sync::atomic::Ordering;
@@ -140,7 +141,7 @@ impl Batch<'_> {
             return Ok(());
         }
         let (store, mut writer, mut layers) = (self.store, self.store.writer(), None);
-        let (snapshot, is_direct) = (store.snapshot(), rows >= store.options.direct_rows);
+        let (snapshot, is_direct) = (store.snapshot(), store.sizes().is_reached(Size::DirectRows, rows as usize));
         if is_direct {
             layers.insert(writer.layers()).segments.extend(store.write_segment(self.take_segment(&snapshot)?)?);
             writer.state.loaded_rows += rows;

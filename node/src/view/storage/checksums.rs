@@ -10,14 +10,13 @@
 //! which all replicas have applied.
 
 use super::held::HeldRanges;
+use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::{RangeChecksum, Served};
 use beam_wire::{Fact, LogIndex, Point, Range, SetHash, Space, TermId};
 use std::collections::{BTreeSet, VecDeque};
 
 /// Views that are partitioned into more parts, or at other boundaries, have shorter ranges of their own at their ends.
 pub const PARTITIONS_MAX: u32 = 32;
-/// Changes that are kept, 56 bytes each. They cover some seconds while files are loaded, and hours otherwise.
-const CHANGES_MAX: usize = if cfg!(test) { 300 } else { 64 << 10 };
 
 /// The hash of a live fact.
 pub fn hash_fact(fact: &Fact, inserted: LogIndex) -> SetHash {
@@ -206,6 +205,7 @@ pub struct Checksums {
     complete_after: LogIndex,
     /// Whether the rows show everything up to `applied`, and nothing later.
     settled: bool,
+    sizes: Sizes,
 }
 
 /// The checksums as of one index.
@@ -236,9 +236,10 @@ impl Checksums {
         applied: LogIndex,
         judged: LogIndex,
         settled: bool,
+        sizes: Sizes,
     ) -> Checksums {
         let complete_after = applied.max(judged);
-        Checksums { ranges, newest, applied, judged, changes: VecDeque::new(), complete_after, settled }
+        Checksums { ranges, newest, applied, judged, changes: VecDeque::new(), complete_after, settled, sizes }
     }
 
     /// The ranges that have checksums.
@@ -274,7 +275,7 @@ impl Checksums {
                 self.changes.push_back(change);
             }
         }
-        while self.changes.len() > CHANGES_MAX {
+        while self.sizes.is_exceeded(Size::ChecksumChanges, self.changes.len()) {
             let oldest = self.changes.pop_front().expect("there are more than the limit");
             self.complete_after = oldest.index;
         }
@@ -356,7 +357,8 @@ mod tests {
         let hash = |i: u64| SetHash::of_pair(i, i);
         let at = |ranges: &[Checksum], verdicts| ChecksumsAt { ranges: ranges.to_vec(), verdicts };
         let start = at(&ranges.empty(), hash(10));
-        let mut checksums = Checksums::new(ranges.clone(), start, LogIndex(10), LogIndex(7), true);
+        let changes_max = Sizes::tiny().get(Size::ChecksumChanges);
+        let mut checksums = Checksums::new(ranges.clone(), start, LogIndex(10), LogIndex(7), true, Sizes::tiny());
         // A restarted view first judges entries again that it has applied.
         let judged = |index: LogIndex, before: u64, after: u64| {
             let mut changes = ChecksumChanges::default();
@@ -366,7 +368,7 @@ mod tests {
         assert_eq!(checksums.as_of(LogIndex(10)), Err(Unavailable::NotApplied));
         assert!(checksums.add(judged(LogIndex(9), 10, 12), LogIndex(10), LogIndex(10), true).is_empty());
         let mut expected = vec![(LogIndex(10), at(&ranges.empty(), hash(12)))];
-        for index in (11..11 + 2 * CHANGES_MAX as u64).map(LogIndex) {
+        for index in (11..11 + 2 * changes_max as u64).map(LogIndex) {
             let mut changes = judged(index, index.0 + 1, index.0 + 2);
             changes.add(index, index.0 as usize % count, hash(index.0));
             if index.0 % 3 == 0 {
@@ -379,7 +381,7 @@ mod tests {
         let oldest = checksums.complete_after;
         assert_eq!(checksums.as_of(last.next()), Err(Unavailable::NotApplied));
         assert_eq!(checksums.as_of(LogIndex(10)), Err(Unavailable::TooOld(oldest)));
-        assert!(oldest.0 > 10 && last.0 - oldest.0 > CHANGES_MAX as u64 / 3);
+        assert!(oldest.0 > 10 && last.0 - oldest.0 > changes_max as u64 / 3);
         for (index, expected) in expected {
             match checksums.as_of(index) {
                 Ok(found) => assert_eq!(found, expected, "at {index}"),

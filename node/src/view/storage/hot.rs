@@ -2,7 +2,7 @@
 //!
 //! The engine keeps every version of a row in memory until it writes a table, and a scan across such a row walks all of
 //! them: 36 ms after 100,000 changes of one fact. A look-up of a single key finds the newest version at once. So a fact
-//! that was deleted [`HOT_AT`] times recently becomes *hot*: its rows in all orders contain only a mark and stay
+//! that was deleted [`Size::HotDeletions`] times recently becomes *hot*: its rows in all orders contain only a mark and stay
 //! unchanged. Whether it is live, and since when, is stored in one separate row, which is only ever read by its whole
 //! key.
 //!
@@ -16,11 +16,9 @@
 
 use super::error::StorageError;
 use super::keys::{self, Key, Order};
+use beam_wire::env::{Size, Sizes};
 use beam_wire::{Fact, LogIndex};
 
-/// A fact becomes hot after this many deletions, minus those of other facts in the same slot. A scan then walks at most
-/// twice as many versions: about 20 µs.
-const HOT_AT: u32 = if cfg!(test) { 3 } else { 32 };
 /// Facts that are counted at the same time: 64 KiB.
 const SLOTS: usize = 4096;
 
@@ -82,7 +80,7 @@ impl DeletionCounter {
     }
 
     /// Counts a deletion of the fact with this hash. Returns whether the fact becomes hot.
-    pub fn count(&mut self, hash: u64) -> bool {
+    pub fn count(&mut self, hash: u64, sizes: &Sizes) -> bool {
         let (fact, count) = &mut self.slots[hash as usize % SLOTS];
         if *count == 0 {
             *fact = hash;
@@ -92,7 +90,7 @@ impl DeletionCounter {
             return false;
         }
         *count += 1;
-        let rises = *count >= HOT_AT;
+        let rises = sizes.is_reached(Size::HotDeletions, *count as usize);
         if rises {
             *count = 0;
         }
@@ -115,11 +113,13 @@ mod tests {
 
     #[test]
     fn only_facts_deleted_often_become_hot() {
+        const HOT_AT: u32 = 3;
+        let sizes = Sizes::tiny().with(Size::HotDeletions, HOT_AT as usize);
         let mut deletions = DeletionCounter::new();
-        let rises: Vec<u32> = (1..=2 * HOT_AT).filter(|_| deletions.count(7)).collect();
+        let rises: Vec<u32> = (1..=2 * HOT_AT).filter(|_| deletions.count(7, &sizes)).collect();
         assert_eq!(rises, [HOT_AT, 2 * HOT_AT]);
         // Five facts with the same slot, in turn.
         let mut deletions = DeletionCounter::new();
-        assert!((0..100 * u64::from(HOT_AT)).all(|i| !deletions.count(i % 5 * SLOTS as u64)));
+        assert!((0..100 * u64::from(HOT_AT)).all(|i| !deletions.count(i % 5 * SLOTS as u64, &sizes)));
     }
 }

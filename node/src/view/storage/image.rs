@@ -10,13 +10,11 @@ use super::layers::Opened;
 use super::progress::{Progress, read_progress, write_progress};
 use super::snapshot::{Scan, Snapshot};
 use super::store::{META_IMAGE, META_PROGRESS, META_UNCOMPARED, Store};
+use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::ImageChunk;
 use bytes::Bytes;
 use fjall::Keyspace;
 use std::collections::VecDeque;
-
-/// The size of a chunk of rows without its last one.
-const CHUNK_BYTES: usize = if cfg!(test) { 500 } else { 200 << 10 };
 
 /// The number of `meta` in an image. Lower ones are the [`Table`]s of generations; [`Store::image_keyspace`] has the others.
 const META: u8 = 4;
@@ -30,6 +28,7 @@ pub struct ImageReader {
     tables: VecDeque<(u8, Scan)>,
     /// None after the last chunk.
     snapshot: Option<Snapshot>,
+    sizes: Sizes,
 }
 
 impl Snapshot {
@@ -50,7 +49,12 @@ impl Snapshot {
         tables.extend(others.map(|(table, keyspace)| (table, self.range(keyspace, &[], None))));
         let segments = layers.segments.iter().map(|segment| ImageChunk::Segment(segment.file.hashes().clone()));
         let history = layers.history.iter().map(|history| ImageChunk::History(history.file.hashes().clone()));
-        Some(ImageReader { files: segments.chain(history).collect(), tables, snapshot: Some(self.clone()) })
+        Some(ImageReader {
+            files: segments.chain(history).collect(),
+            tables,
+            snapshot: Some(self.clone()),
+            sizes: self.sizes().clone(),
+        })
     }
 }
 
@@ -61,7 +65,11 @@ impl ImageReader {
             return Ok(Some(file));
         }
         while let Some((table, scan)) = self.tables.front_mut() {
-            let rows = scan.chunk(CHUNK_BYTES)?;
+            let rows = scan.chunk(self.sizes.get(Size::ImageChunkBytes))?;
+            let bytes: usize = rows.iter().map(|(key, value)| key.len() + value.len()).sum();
+            if bytes >= self.sizes.get(Size::ImageChunkBytes) {
+                self.sizes.note_reached(Size::ImageChunkBytes);
+            }
             if !rows.is_empty() {
                 return Ok(Some(ImageChunk::Rows { table: *table, rows }));
             }

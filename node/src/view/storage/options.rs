@@ -3,6 +3,7 @@
 use crate::disk::budget::Budget;
 use crate::disk::{Directory, Disk};
 use crate::view::disk_space::room;
+use beam_wire::env::Sizes;
 use std::fmt::Debug;
 use std::io;
 use std::path::Path;
@@ -20,8 +21,8 @@ pub struct StoreOptions {
     pub write_bytes: u64,
     /// A generation is folded when it has this many rows. A fact has up to three, a term one.
     pub fold_rows: u64,
-    /// A batch with this many rows is written as a segment. For fewer, the engine is faster than the two syncs of a file.
-    pub direct_rows: u64,
+    /// The sizes of its batches, slices and chunks.
+    pub sizes: Sizes,
     /// The size of the blocks in which files are hashed and sent.
     pub block_bytes: u32,
     /// Where segments are kept.
@@ -38,7 +39,7 @@ impl Default for StoreOptions {
             memtable_bytes: 16 << 20,
             write_bytes: 96 << 20,
             fold_rows: 400_000,
-            direct_rows: if cfg!(test) { 48 } else { 6_000 },
+            sizes: Sizes::default(),
             block_bytes: 512 << 10,
             disks: Arc::new(FileSystem),
             budget: Budget::new(room),
@@ -56,7 +57,7 @@ impl StoreOptions {
             memtable_bytes,
             write_bytes,
             fold_rows: 48,
-            direct_rows: 16,
+            sizes: Sizes::tiny(),
             block_bytes: 512,
             disks,
             budget: Budget::new(room),

@@ -10,6 +10,7 @@ use super::progress::{Progress, count_key, read_count, read_progress};
 use super::row::Row;
 use super::store::{META_PROGRESS, Store};
 use beam_segments::Holders;
+use beam_wire::env::Sizes;
 use beam_wire::message::view::KeyInterval;
 use beam_wire::{Fact, LogIndex, TermId};
 use bytes::Bytes;
@@ -47,6 +48,11 @@ impl Store {
 }
 
 impl Snapshot {
+    /// The sizes of its store.
+    pub fn sizes(&self) -> &Sizes {
+        self.store.sizes()
+    }
+
     /// How far the log was applied.
     pub fn progress(&self) -> &Progress {
         &self.committed.progress

@@ -14,6 +14,7 @@ use super::writer::WriterState;
 use crate::disk::budget::Budget;
 use crate::view::disk_space::Reserve;
 use beam_segments::{Memory, Segment};
+use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::Served;
 use beam_wire::{Fact, LogIndex, TermId, codec};
 use fjall::{AbstractTree, Keyspace, PersistMode, Slice};
@@ -106,7 +107,7 @@ impl Store {
 
     /// Whether so little was written since the last call that the view rests.
     pub fn has_rested(&self) -> bool {
-        self.written_rows.swap(0, Ordering::Relaxed) < self.options.direct_rows
+        self.written_rows.swap(0, Ordering::Relaxed) < self.sizes().get(Size::DirectRows) as u64
     }
 
     /// Reads `count` hot facts, starting at a key. Returns those that have not changed since `oldest`, each with the
@@ -178,6 +179,11 @@ impl Store {
     /// See [`StoreOptions::budget`].
     pub fn budget(&self) -> &Budget {
         &self.options.budget
+    }
+
+    /// The sizes of its batches, slices and chunks.
+    pub fn sizes(&self) -> &Sizes {
+        &self.options.sizes
     }
 
     /// Whether its disk has more free space than the reserve.

@@ -12,6 +12,7 @@ mod seeds;
 pub use net::{Link, SimNet, Trace};
 pub use seeds::{Seeds, seeds};
 
+use super::Sizes;
 use super::random::{RandomSource, seeded_crypto};
 use super::{Clock, Dns, DnsError, Env, SrvAnswer, Task, now};
 use futures::future::BoxFuture;
@@ -38,6 +39,7 @@ struct World {
     net: SimNet,
     dns: Arc<SimDns>,
     hosts: Mutex<BTreeMap<String, Host>>,
+    sizes: Mutex<Sizes>,
     _driver: Task,
 }
 
@@ -74,15 +76,27 @@ impl SimWorld {
         let start = now();
         let dns = Arc::new(SimDns::default());
         let net = SimNet::new(seed, start);
-        let network = host_env(seed, (start, rate), "network", 0, &net, &dns);
+        let network = host_env(seed, (start, rate), "network", 0, &net, &dns, Sizes::default());
         let driver = network.tasks().serve("sim.net", net.clone().drive());
-        let inner = World { seed, start, rate, net, dns, hosts: Mutex::default(), _driver: driver };
+        let inner =
+            World { seed, start, rate, net, dns, hosts: Mutex::default(), sizes: Mutex::default(), _driver: driver };
         SimWorld { inner: Arc::new(inner) }
     }
 
     /// The seed, for the message of a failed test.
     pub fn seed(&self) -> u64 {
         self.inner.seed
+    }
+
+    /// The sizes of hosts that start now.
+    pub fn sizes(&self) -> Sizes {
+        self.inner.sizes.lock().expect("no panic while it is locked").clone()
+    }
+
+    /// Hosts that start from now on have these sizes.
+    pub fn with_sizes(self, sizes: Sizes) -> SimWorld {
+        *self.inner.sizes.lock().expect("no panic while it is locked") = sizes;
+        self
     }
 
     /// The environment of a host, which is started if it does not run. After each restart, it has other random numbers.
@@ -94,7 +108,7 @@ impl SimWorld {
             Some(found) => return found.env.clone(),
             None => 0,
         };
-        let env = host_env(i.seed, (i.start, i.rate), host, starts, &i.net, &i.dns);
+        let env = host_env(i.seed, (i.start, i.rate), host, starts, &i.net, &i.dns, self.sizes());
         hosts.insert(host.to_owned(), Host { env: env.clone(), starts });
         env
     }
@@ -130,13 +144,21 @@ impl World {
     }
 }
 
-fn host_env(seed: u64, (start, rate): (Instant, u32), host: &str, starts: u64, net: &SimNet, dns: &Arc<SimDns>) -> Env {
+fn host_env(
+    seed: u64,
+    (start, rate): (Instant, u32),
+    host: &str,
+    starts: u64,
+    net: &SimNet,
+    dns: &Arc<SimDns>,
+    sizes: Sizes,
+) -> Env {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&seed.to_le_bytes()).update(&starts.to_le_bytes()).update(host.as_bytes());
     let random = RandomSource::seeded(*hasher.finalize().as_bytes());
     let crypto = seeded_crypto(&random);
     let sockets = Arc::new(HostSockets::new(net, host));
-    Env::build(host, Clock::Virtual { start, unix: BEGINNING, rate }, random, sockets, dns.clone(), crypto)
+    Env::build(host, Clock::Virtual { start, unix: BEGINNING, rate }, random, sockets, dns.clone(), crypto, sizes)
 }
 
 /// DNS with answers from a table, without delay.

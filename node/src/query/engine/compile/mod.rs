@@ -59,7 +59,7 @@ pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
     let (mut compiled, triples) = meter.run(|meter| Compiler::new(cx, query, meter).compile()).await?;
     cx.work_steps(meter.take_steps()).await;
     compiled._held = Some(meter.into_held());
-    cx.batch_rows = rows_for(compiled.names.len());
+    cx.batch_rows = rows_for(cx, compiled.names.len());
     cx.reads_all = cx.is_piece || is_ordered(&compiled.root);
     cx.statistics = Statistics::of(cx, &triples).await?;
     Ok(compiled)

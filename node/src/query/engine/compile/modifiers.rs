@@ -4,7 +4,6 @@ use super::block::{Block, Outer};
 use super::{Compiler, is_ordered};
 use crate::query::QueryError;
 use crate::query::engine::Result;
-use crate::query::engine::batch::BATCH_ROWS;
 use crate::query::engine::bits::Bits;
 use crate::query::engine::plan::{Aggregation, Function, Group, Modifier, Node, Sort};
 use beam_functions::Aggregate;
@@ -71,7 +70,7 @@ impl Compiler<'_> {
             if let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input {
                 sort.limit = skip.saturating_add(take);
                 if let Node::Join(join) = &mut **input
-                    && sort.limit <= BATCH_ROWS
+                    && sort.limit <= this.cx.full_rows()
                     && !this.cx.options.repeatable
                 {
                     join.top = Some(sort.clone());

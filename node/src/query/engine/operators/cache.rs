@@ -99,10 +99,10 @@ async fn build(cx: Cx<'_>, key: &Key, mut rows: Rows<'_>, is_optional: bool) -> 
 }
 
 impl Cached {
-    pub fn join<'a>(self: Arc<Self>, batch: Batch, needed: Bits) -> Rows<'a> {
+    pub fn join<'a>(self: Arc<Self>, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             for table in &self.tables {
-                for joined in table.join(&batch, &needed) {
+                for joined in table.join(cx, &batch, &needed) {
                     out.emit(joined).await;
                 }
             }

@@ -1,7 +1,7 @@
 //! Joins rows with the adjacency lists that a view keeps for all queries.
 
 use crate::query::engine::Result;
-use crate::query::engine::batch::{BATCH_ROWS, Batch, KEY, Rows};
+use crate::query::engine::batch::{Batch, KEY, Rows};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::{Cx, lock};
 use crate::query::engine::data::Indexed;
@@ -14,8 +14,10 @@ use foldhash::HashMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
-/// Fewer keys are found faster in pages than the lists are checked.
-const KEYS_MIN: usize = BATCH_ROWS.div_ceil(2048);
+/// Fewer keys are found faster in pages than the lists are checked: 8, with the usual size of batches.
+fn keys_min(cx: Cx<'_>) -> usize {
+    cx.full_rows().div_ceil(2048)
+}
 
 /// By pattern and by the position of its key.
 #[derive(Default)]
@@ -48,7 +50,7 @@ impl Indexes {
         let mut entries = lock(&self.0);
         let entry = entries.entry((triple.number, from)).or_default();
         entry.keys += batch.len;
-        if entry.index.is_none() && entry.keys >= KEYS_MIN.max(2 * entry.asked) {
+        if entry.index.is_none() && entry.keys >= keys_min(cx).max(2 * entry.asked) {
             entry.asked = entry.keys;
             let facts = cx.data.indexed(predicate, &graph, from == 2, entry.keys)?;
             let bytes = |facts: &Indexed| facts.adjacency.bytes() + 64 * facts.changed.len();
@@ -96,7 +98,7 @@ impl Index {
                 .await;
                 return Ok(());
             };
-            for [rows, values] in adjacency.lists.expand(&numbers, BATCH_ROWS) {
+            for [rows, values] in adjacency.lists.expand(&numbers, cx.full_rows()) {
                 out.emit(finish(batch.gather(&rows).with(var, values))).await;
             }
             Ok(())

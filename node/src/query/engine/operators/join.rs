@@ -2,7 +2,7 @@
 
 use super::nested::{correlate, join_with, part};
 use crate::query::engine::Result;
-use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, Var, WEIGHT, coalesce, later};
+use crate::query::engine::batch::{Batch, Rows, Var, WEIGHT, coalesce, later};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::{Cx, HeldBatch};
 use crate::query::engine::ids::UNBOUND;
@@ -115,14 +115,15 @@ impl Join {
             }
             None => (step.run(cx, batch, needed), Some((chosen, bound, len))),
         };
-        let rows = cx.measure(step.number, narrowed(cx, coalesce(rows, if cx.reads_all { usize::MAX } else { len })));
+        let rows =
+            cx.measure(step.number, narrowed(cx, coalesce(cx, rows, if cx.reads_all { usize::MAX } else { len })));
         Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_scan, _held: Some(held) })
     }
 }
 
 /// In a query of very many variables, batches have fewer rows, since any step may give them all those columns.
 fn narrowed<'a>(cx: Cx<'a>, rows: Rows<'a>) -> Rows<'a> {
-    if cx.batch_rows == BATCH_ROWS {
+    if cx.batch_rows == cx.full_rows() {
         return rows;
     }
     rows.map_ok(|batch| batch.into_rows_of(cx.batch_rows)).try_flatten().boxed()
@@ -156,7 +157,7 @@ impl Step {
                 let values = expression.values(cx, &batch).await?;
                 Ok(batch.bind(*var, values))
             })),
-            Action::Copy { to, .. } if on.contains(*to) => batch.into_rows(),
+            Action::Copy { to, .. } if on.contains(*to) => batch.into_rows(cx),
             Action::Copy { from, to } => {
                 let node = |id: &_| Ok(if cx.is_node(*id)? { *id } else { UNBOUND });
                 let nodes: Result<_> = batch.column(*from).iter().map(node).collect();

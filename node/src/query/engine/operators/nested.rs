@@ -23,7 +23,7 @@ pub fn join_with<'a>(cx: Cx<'a>, mut rows: Rows<'a>, table: Table, needed: Bits)
                 let on = table.on() & &part.vars();
                 let by_fewer = (on != *table.on()).then(|| Table::new(table.rows.clone(), &on));
                 cx.work(part.len / 4 + by_fewer.as_ref().map_or(0, |table| table.rows.len)).await;
-                for joined in by_fewer.as_ref().unwrap_or(&table).join(&part, &needed) {
+                for joined in by_fewer.as_ref().unwrap_or(&table).join(cx, &part, &needed) {
                     out.emit(joined).await;
                 }
             }
@@ -45,7 +45,7 @@ pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode
             let keys = batch.column(tag).into_owned();
             missing -= keys.iter().filter(|key| !std::mem::replace(&mut matched[**key as usize], true)).count();
             if is_optional {
-                for joined in table.expand(&batch, &keys, &needed) {
+                for joined in table.expand(cx, &batch, &keys, &needed) {
                     out.emit(joined).await;
                 }
             }
@@ -96,7 +96,7 @@ impl Subquery {
         // Without pushed variables all are kept, so that a LIMIT chooses its rows once, whatever is needed of them.
         let vars = if self.pushable.is_empty() { step.mentions.clone() } else { &(&needed & &step.mentions) | &on };
         if matches!(self.role, Role::Graphs) && !on.is_empty() {
-            return Ok(batch.into_rows());
+            return Ok(batch.into_rows(cx));
         }
         // In a transaction, keys make a smaller read set.
         let by_keys = on.meets(&self.forced) || cx.reads.is_some() && !pushed.is_empty();
@@ -106,7 +106,7 @@ impl Subquery {
                 (!self.pushable.is_empty()).then(|| self.costs(cx, &on, batch.len as f64).map(|cost| cost.work));
             let key = Key { of: Of::Subquery(step.number), on: on.clone(), vars: vars.clone() };
             if let Some(cached) = cx.caches.get(cx, key, costs, || self.run(cx, Batch::of(1), &on, &vars)).await? {
-                return Ok(cached.join(batch, needed));
+                return Ok(cached.join(cx, batch, needed));
             }
         }
         let rows = self.run(cx, KeySet::new(&pushed).unseen(&batch), &on, &vars);

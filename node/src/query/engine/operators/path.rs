@@ -61,7 +61,7 @@ impl Path {
     fn origins<'a>(&'a self, cx: Cx<'a>, keys: Batch, given: Option<usize>) -> Rows<'a> {
         if let Some(end) = given {
             let origins = self.ends[end].column(&keys);
-            return keys.with(self.origin, origins).into_rows();
+            return keys.with(self.origin, origins).into_rows(cx);
         }
         let first: Vec<(&Triple, bool)> = match self.may_be_empty {
             true => vec![(&self.any, false), (&self.any, true)],
@@ -134,7 +134,7 @@ impl Path {
             walk.arrive(cx, &mut held, from, &origins.with(self.node, nodes)).await?;
             while !walk.frontiers.is_empty() {
                 for (state, frontier) in std::mem::take(&mut walk.frontiers) {
-                    let mut batches = frontier.into_rows();
+                    let mut batches = frontier.into_rows(cx);
                     while let Some(batch) = batches.try_next().await? {
                         cx.work(batch.len).await;
                         for edge in leaving(edges, from, state) {

@@ -1,7 +1,7 @@
 //! ORDER BY. The terms of a key are read only for the rows that the keys before it leave tied, and that are within the limit.
 
 use crate::query::engine::Result;
-use crate::query::engine::batch::{BATCH_ROWS, Batch, KEY, Rows, Var};
+use crate::query::engine::batch::{Batch, KEY, Rows, Var};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::Cx;
 use crate::query::engine::ids::UNBOUND;
@@ -46,7 +46,7 @@ impl Sort {
                     held.resize(2 * (rows.bytes() + new_columns * rows.len * size_of::<u32>()) + rows.len * ROW_BYTES)?;
                 }
                 rows.append(batch);
-                if rows.len / 2 > self.limit.max(2 * BATCH_ROWS) {
+                if rows.len / 2 > self.limit.max(2 * cx.full_rows()) {
                     rows = self.sorted(cx, &rows, self.limit).await?;
                 }
                 let bytes = 2 * rows.bytes() + rows.len * ROW_BYTES;
@@ -56,7 +56,7 @@ impl Sort {
                 }
             }
             let mut sorted = if runs.is_empty() {
-                self.sorted(cx, &rows, self.limit).await?.into_rows()
+                self.sorted(cx, &rows, self.limit).await?.into_rows(cx)
             } else {
                 runs.push(self.spill(cx, rows).await?);
                 self.merge(cx, runs)

@@ -3,7 +3,7 @@
 use super::cache::{Key, Of};
 use super::nested::join_with;
 use crate::query::engine::Result;
-use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, WEIGHT, coalesce, later};
+use crate::query::engine::batch::{Batch, Rows, WEIGHT, coalesce, later};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::{Cx, lock};
 use crate::query::engine::cost::key_work;
@@ -23,12 +23,12 @@ const GRAPHS_MAX: usize = 8;
 impl Triple {
     pub fn join<'a>(&'a self, cx: Cx<'a>, mut batch: Batch, needed: Bits) -> Rows<'a> {
         if let Some(joined) = cx.traversed.join(self, &batch) {
-            return joined.keep(&needed).into_rows();
+            return joined.keep(&needed).into_rows(cx);
         }
         later(async move {
             let Some(index) = cx.indexes.get(cx, self, &batch)? else { return Ok(self.join_read(cx, batch, needed)) };
             let changed = index.take_changed(self, &mut batch);
-            let joined = coalesce(index.join(cx, self, batch, needed.clone()), 1);
+            let joined = coalesce(cx, index.join(cx, self, batch, needed.clone()), 1);
             Ok(if changed.len == 0 { joined } else { joined.chain(self.join_read(cx, changed, needed)).boxed() })
         })
     }
@@ -49,7 +49,7 @@ impl Triple {
                 let call = if cx.data.dictionary().is_some() { 0.0 } else { CALL_WORK };
                 // A large batch is most likely one of many from the largest scan.
                 let has_most_keys =
-                    batch.len >= BATCH_ROWS / 4 && 2.0 * cx.expected.load(Relaxed) as f64 >= self.facts(cx);
+                    batch.len >= cx.full_rows() / 4 && 2.0 * cx.expected.load(Relaxed) as f64 >= self.facts(cx);
                 let by_keys = call
                     + if on.is_empty() || has_most_keys {
                         call + self.facts(cx)
@@ -62,7 +62,7 @@ impl Triple {
                     later(async move { self.matches(cx, Batch::of(1), vars) })
                 };
                 if let Some(cached) = cx.caches.get(cx, key, Some([by_keys, 2.0 * call + self.facts(cx)]), all).await? {
-                    return Ok(cached.join(batch, needed));
+                    return Ok(cached.join(cx, batch, needed));
                 }
             }
             let table = Table::new(batch, &on);
@@ -110,7 +110,7 @@ impl Triple {
         }
         let read = self.read(cx, &keys)?;
         if let Some(count) = self.count(cx, &read, &vars)? {
-            return Ok(super::weights(Batch::of(1), &[count]).into_rows());
+            return Ok(super::weights(Batch::of(1), &[count]).into_rows(cx));
         }
         Ok(Box::pin(try_fn_stream(move |out| async move {
             let mut seen = self.is_merged().then(|| (KeySet::new(&self.vars()), cx.memory.hold("the merged graphs")));

@@ -13,7 +13,7 @@ use futures::stream::{StreamExt, TryStreamExt};
 pub fn construct<'a>(cx: Cx<'a>, mut input: Rows<'a>, templates: &'a [[Slot; 3]], triple: [Var; 3]) -> Rows<'a> {
     let filled = try_fn_stream(move |out| async move {
         while let Some(batch) = input.try_next().await? {
-            let together = (batch.len / templates.len().max(1)).max(rows_for(3 * templates.len()).min(64));
+            let together = (batch.len / templates.len().max(1)).max(rows_for(cx, 3 * templates.len()).min(64));
             for first in (0..batch.len).step_by(together) {
                 let mut triples = fill(&batch.slice(first..batch.len.min(first + together)), templates, triple);
                 for (var, is_allowed) in triple.into_iter().zip([is_subject, TermId::is_iri, |_: &TermId| true]) {
@@ -25,7 +25,7 @@ pub fn construct<'a>(cx: Cx<'a>, mut input: Rows<'a>, templates: &'a [[Slot; 3]]
         }
         Ok(())
     });
-    coalesce(filled.boxed(), 256)
+    coalesce(cx, filled.boxed(), 256)
 }
 
 fn fill(rows: &Batch, templates: &[[Slot; 3]], triple: [Var; 3]) -> Batch {

@@ -1,7 +1,7 @@
 //! Runs a piece on the data of a view.
 
 use crate::query::engine::Result;
-use crate::query::engine::batch::{BATCH_ROWS, Batch, KEY, Rows, Var, WEIGHT, coalesce};
+use crate::query::engine::batch::{Batch, KEY, Rows, Var, WEIGHT, coalesce};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::compile::compile;
 use crate::query::engine::context::{Context, Cx, Options};
@@ -15,8 +15,8 @@ use beam_wire::message::query::{Piece, PieceRows};
 use beam_wire::{CallError, Code, TermId};
 use futures::stream::{BoxStream, TryStreamExt};
 
-/// Rows are counted until there are this many distinct ones. The api node adds up the counts.
-const COUNTED_MAX: usize = 8 * BATCH_ROWS;
+/// Rows are counted until there are this many batches of distinct ones. The api node adds up the counts.
+const COUNTED_BATCHES_MAX: usize = 8;
 
 /// Runs a piece. `data` has only the subjects of its share and range.
 pub fn execute_piece<'a>(piece: &'a Piece, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<PieceRows>> {
@@ -42,8 +42,8 @@ pub fn execute_piece<'a>(piece: &'a Piece, data: &'a dyn Data, options: Options)
         }
         let vars: Bits = returned.iter().copied().chain([KEY]).collect();
         let mut rows = match piece.counted {
-            true => count(compiled.root.run(&cx, seed, &vars.with(WEIGHT)), vars),
-            false => coalesce(compiled.root.run(&cx, seed, &vars), BATCH_ROWS),
+            true => count(&cx, compiled.root.run(&cx, seed, &vars.with(WEIGHT)), vars),
+            false => coalesce(&cx, compiled.root.run(&cx, seed, &vars), cx.full_rows()),
         };
         while let Some(batch) = rows.try_next().await? {
             out.emit(encode(&cx, &batch, &returned)?).await;
@@ -56,14 +56,15 @@ fn invalid() -> QueryError {
     CallError::never(Code::Invalid, "the variables of a piece are not those of its patterns").into()
 }
 
-fn count(mut rows: Rows<'_>, vars: Bits) -> Rows<'_> {
+fn count<'a>(cx: Cx<'a>, mut rows: Rows<'a>, vars: Bits) -> Rows<'a> {
+    let counted_max = COUNTED_BATCHES_MAX * cx.full_rows();
     Box::pin(try_fn_stream(move |out| async move {
         loop {
             let (mut keys, mut distinct, mut counts) = (KeySet::new(&vars), Batch::default(), Vec::new());
             let mut read = 0;
             // Where no row has come twice yet, few will.
-            let is_useless = |read: usize, distinct: &Batch| read >= BATCH_ROWS && read == distinct.len;
-            while distinct.len < COUNTED_MAX
+            let is_useless = |read: usize, distinct: &Batch| read >= cx.full_rows() && read == distinct.len;
+            while distinct.len < counted_max
                 && !is_useless(read, &distinct)
                 && let Some(batch) = rows.try_next().await?
             {
@@ -74,19 +75,19 @@ fn count(mut rows: Rows<'_>, vars: Bits) -> Rows<'_> {
                 numbers.iter().zip(batch.weights()).for_each(|(i, weight)| counts[*i as usize] += u64::from(weight));
             }
             let is_useless = is_useless(read, &distinct);
-            let mut counted = weights(distinct, &counts).into_rows();
+            let mut counted = weights(distinct, &counts).into_rows(cx);
             while let Some(batch) = counted.try_next().await? {
                 out.emit(batch).await;
             }
             if is_useless {
-                let mut rows = coalesce(rows, BATCH_ROWS);
+                let mut rows = coalesce(cx, rows, cx.full_rows());
                 while let Some(batch) = rows.try_next().await? {
                     let weights = batch.weights();
                     out.emit(batch.keep(&vars).with(WEIGHT, weights)).await;
                 }
                 return Ok(());
             }
-            if counts.len() < COUNTED_MAX {
+            if counts.len() < counted_max {
                 return Ok(());
             }
         }

@@ -3,7 +3,7 @@
 use super::ALL_SHARES;
 use super::filter::PIECE_WEIGHT_MAX;
 use crate::query::engine::Result;
-use crate::query::engine::batch::{BATCH_ROWS, Batch, Rows, Var, WEIGHT, later};
+use crate::query::engine::batch::{Batch, Rows, Var, WEIGHT, later};
 use crate::query::engine::bits::Bits;
 use crate::query::engine::context::Cx;
 use crate::query::engine::cost::key_work;
@@ -16,19 +16,22 @@ use beam_wire::TermId;
 use beam_wire::message::query::{Piece, PieceRows};
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The rows that the first share should have, and later ones at most.
-const FIRST_ROWS: f64 = BATCH_ROWS as f64 / 8.0;
-const SHARE_ROWS: f64 = BATCH_ROWS as f64 * 16.0;
+/// The rows that the first share should have, and later ones at most, in full batches.
+const FIRST_BATCHES: f64 = 1.0 / 8.0;
+const SHARE_BATCHES: f64 = 16.0;
 /// The first share of a piece that needs several full ones. To such a piece, one more round trip matters little.
-const FIRST_ROWS_OF_MANY: f64 = FIRST_ROWS / 8.0;
+const FIRST_BATCHES_OF_MANY: f64 = FIRST_BATCHES / 8.0;
 /// The most full replies for one share.
 const CHUNKS_MAX: usize = 96;
 
 /// A share of this width is unlikely to have two subjects.
 const ONE_SUBJECT: f64 = 1e10;
 
-/// Keys for which a look-up is faster than a piece, which must be parsed.
-const LOOKUP_KEYS: usize = BATCH_ROWS.div_ceil(128);
+/// Keys for which a look-up is faster than a piece, which must be parsed: 128, with the usual size of batches.
+fn lookup_keys(cx: Cx<'_>) -> usize {
+    cx.full_rows().div_ceil(128)
+}
+
 /// The ids of keys and the text of a request, which has 1 MiB at most, and the steps of a star.
 const IDS_MAX: usize = 32_768;
 const TEXT_BYTES_MAX: usize = 64 << 10;
@@ -58,8 +61,8 @@ impl Star {
     /// One pattern as a piece; none if a look-up is better.
     pub fn of(cx: Cx<'_>, triple: &Triple, keys: &Batch) -> Result<Option<Star>> {
         let is_small = match triple.slots[0].is_given(&keys.vars()) {
-            true => keys.len <= LOOKUP_KEYS,
-            false => triple.slots[2].var().is_none() && triple.facts(cx) <= LOOKUP_KEYS as f64,
+            true => keys.len <= lookup_keys(cx),
+            false => triple.slots[2].var().is_none() && triple.facts(cx) <= lookup_keys(cx) as f64,
         };
         if is_small { Ok(None) } else { Star::begin(cx, triple, &keys.vars()) }
     }
@@ -118,7 +121,7 @@ impl Star {
             let key =
                 |(var, descends): &(Var, bool)| format!("{}(?{}) ", if *descends { "DESC" } else { "ASC" }, name(*var));
             star.top = format!(" ORDER BY {}LIMIT {}", sort.keys.iter().map(key).collect::<String>(), sort.limit);
-            star.fanout = star.fanout.min(FIRST_ROWS);
+            star.fanout = star.fanout.min(FIRST_BATCHES * cx.full_rows() as f64);
         }
         Ok(Some(star).filter(|star| star.text.len() + star.top.len() > alone))
     }
@@ -166,13 +169,13 @@ impl Star {
         later(async move {
             let on = &batch.vars() & &self.vars;
             let vars = &(&needed - &batch.vars()) | &on;
-            if batch.len > LOOKUP_KEYS && !on.is_empty() && self.top.is_empty() && self.has_predicate {
+            if batch.len > lookup_keys(cx) && !on.is_empty() && self.top.is_empty() && self.has_predicate {
                 let key = Key { of: Of::Star(self.text.clone()), on: on.clone(), vars: &vars & &self.vars };
                 // Keys without the subject go to all partitions.
                 let by_keys = batch.len as f64 * key_work(cx) * if self.subject.is_given(&on) { 1.5 } else { 4.0 };
                 let all = || self.whole(cx, &vars & &self.vars);
                 if let Some(cached) = cx.caches.get(cx, key, Some([by_keys, self.facts]), all).await? {
-                    return Ok(cached.join(batch, needed));
+                    return Ok(cached.join(cx, batch, needed));
                 }
             }
             let table = Table::new(batch, &on);
@@ -199,8 +202,10 @@ impl Star {
                 let keys = keys.slice(first..keys.len.min(first + together));
                 let (mut piece, subjects) = self.piece(cx, &keys, &returned, counted)?;
                 let expected = if counted && returned.is_empty() { 1.0 } else { self.fanout * keys.len as f64 };
-                let few = if expected > SHARE_ROWS { FIRST_ROWS_OF_MANY } else { FIRST_ROWS };
-                let mut wanted = if counted || cx.reads_all || keys.len > 1 { SHARE_ROWS } else { few };
+                let full_rows = cx.full_rows() as f64;
+                let share_rows = SHARE_BATCHES * full_rows;
+                let few = full_rows * if expected > share_rows { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
+                let mut wanted = if counted || cx.reads_all || keys.len > 1 { share_rows } else { few };
                 let (mut from, mut width) =
                     (ALL_SHARES.start, (ALL_SHARES.end - ALL_SHARES.start) as f64 * wanted / expected);
                 while from < ALL_SHARES.end {
@@ -209,7 +214,8 @@ impl Star {
                     // The rows of one subject cannot be split.
                     let (is_one, row_bytes) =
                         (width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_)), 4 + 21 * returned.len());
-                    let chunks_max = CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / BATCH_ROWS } else { 0 });
+                    let chunks_max =
+                        CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / cx.full_rows() } else { 0 });
                     let Some(chunks) = views.run(&piece, subjects, chunks_max).await? else {
                         if is_one {
                             return Err(cx.memory.exceeded("the rows of a single subject"));
@@ -228,7 +234,7 @@ impl Star {
                     for chunk in chunks {
                         out.emit(decode(cx, chunk, &keys, &returned)?).await;
                     }
-                    wanted = SHARE_ROWS.min(16.0 * wanted);
+                    wanted = share_rows.min(16.0 * wanted);
                     (from, width) = (piece.share[1], width * (wanted / rows.max(1) as f64).min(256.0));
                 }
             }

@@ -18,9 +18,6 @@ pub use traversed::Traversed;
 
 use std::time::Duration;
 
-/// The nodes at which a traversal may begin or go on. For more, pieces are faster.
-pub const NODES_MAX: usize = if cfg!(test) { 12 } else { 1024 };
-
 /// How long a node polls for the next step of a traversal: a round trip in a rack, and what a view does meanwhile.
 pub const NEXT_STEP_WITHIN: Duration = Duration::from_micros(300);
 

@@ -1,6 +1,6 @@
 //! Makes an automaton of the pending steps of a join: a state for each variable, and a transition for each pattern.
 
-use super::{NODES_MAX, TRANSITIONS_MAX};
+use super::TRANSITIONS_MAX;
 use crate::query::engine::Result;
 use crate::query::engine::batch::Batch;
 use crate::query::engine::bits::Bits;
@@ -8,13 +8,14 @@ use crate::query::engine::context::Cx;
 use crate::query::engine::ids::Id;
 use crate::query::engine::plan::{Action, Join, Mode, Path, Slot, Step, Triple};
 use beam_wire::TermId;
+use beam_wire::env::Size;
 use beam_wire::message::query::{Transition, Traversal};
 use foldhash::HashMap;
 
 /// A step that is expected to read more facts is left to pieces, and so is all that follows it.
-const FACTS_MAX: f64 = NODES_MAX as f64 / 2.0;
-/// The rows from which a traversal begins.
-const ROWS_MAX: f64 = NODES_MAX as f64 / 4.0;
+fn facts_max(cx: Cx<'_>) -> f64 {
+    cx.sizes().get(Size::TraversalNodes) as f64 / 2.0
+}
 
 /// A traversal that begins with a step whose facts some rows lack; none unless it is expected to save round trips.
 pub fn plan(cx: Cx<'_>, join: &Join, chosen: usize, pending: &Bits, batch: &Batch) -> Result<Option<Traversal>> {
@@ -61,7 +62,10 @@ type Start = (usize, f64);
 impl<'a> Planner<'a> {
     fn of(cx: Cx<'a>, join: &Join, chosen: usize, pending: &Bits, bound: &Bits, rows: f64) -> Result<Option<Self>> {
         // A read set needs the keys of each pattern.
-        if rows > ROWS_MAX || cx.reads.is_some() || !cx.data.pieces().is_some_and(|views| views.can_traverse()) {
+        if rows > facts_max(cx) / 2.0
+            || cx.reads.is_some()
+            || !cx.data.pieces().is_some_and(|views| views.can_traverse())
+        {
             return Ok(None);
         }
         let first = &join.steps[chosen];
@@ -129,7 +133,7 @@ impl<'a> Planner<'a> {
             }
             _ => None,
         };
-        start.filter(|(_, facts)| *facts <= FACTS_MAX)
+        start.filter(|(_, facts)| *facts <= facts_max(self.cx))
     }
 
     fn add(&mut self, step: &Step, (end, facts): Start, reached: &mut Bits, is_required: bool) -> Result<()> {

@@ -1,6 +1,5 @@
 //! Runs a traversal on the data of a view, breadth first.
 
-use super::NODES_MAX;
 use super::automaton::{Automaton, Key, Lists};
 use crate::query::engine::Result;
 use crate::query::engine::context::Options;
@@ -8,11 +7,12 @@ use crate::query::engine::data::{Data, Graphs, Read};
 use crate::query::engine::ids::{Id, Ids, UNBOUND};
 use crate::query::engine::memory::Memory;
 use beam_wire::TermId;
+use beam_wire::env::Size;
 use beam_wire::message::query::{AdjacencyLists, Traversal};
 use futures::TryStreamExt;
 
-/// It stops before it has more lists and neighbours than this.
-const SIZE_MAX: usize = 4 * NODES_MAX;
+/// It stops before it has more lists and neighbours than this, for each node that a traversal may begin at.
+const SIZE_PER_NODE: usize = 4;
 
 /// The lists of the nodes that it reaches. `holds` tells the nodes of which `data` has all facts, as subjects and as objects.
 pub async fn execute_traversal(
@@ -21,6 +21,7 @@ pub async fn execute_traversal(
     holds: impl Fn(&TermId) -> bool,
     options: Options,
 ) -> Result<AdjacencyLists> {
+    let size_max = SIZE_PER_NODE * options.env.sizes().get(Size::TraversalNodes);
     let memory = Memory::new(options.limits.memory_bytes_max, options.limits.pool);
     let ids = Ids::new(data.dictionary(), memory.hold("its terms"));
     let (mut automaton, mut lists, mut read) = (Automaton::new(traversal, &ids)?, Lists::default(), Vec::new());
@@ -35,7 +36,7 @@ pub async fn execute_traversal(
             break;
         }
         for keys in missing.chunk_by(|(a, _), (b, _)| a.inverse == b.inverse) {
-            let Some(room) = SIZE_MAX.checked_sub(lists.size() + keys.len()) else { break 'levels };
+            let Some(room) = size_max.checked_sub(lists.size() + keys.len()) else { break 'levels };
             let Some(facts) = facts(data, &ids, traversal.graph, keys, room).await? else { break 'levels };
             let mut rest = &facts[..];
             for (key, _) in keys {

@@ -1,7 +1,7 @@
 //! The adjacency lists that a query has fetched by traversals, and joins with them.
 
+use super::NEXT_STEP_WITHIN;
 use super::automaton::{Automaton, Key, Lists};
-use super::{NEXT_STEP_WITHIN, NODES_MAX};
 use crate::query::engine::Result;
 use crate::query::engine::batch::Batch;
 use crate::query::engine::context::{Cx, lock};
@@ -9,20 +9,21 @@ use crate::query::engine::ids::Id;
 use crate::query::engine::memory::Held;
 use crate::query::engine::plan::{Slot, Triple};
 use beam_wire::TermId;
+use beam_wire::env::{Size, Sizes};
 use beam_wire::message::query::{AdjacencyLists, Traversal};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// A query that needs more lists and neighbours, or more round trips, is not small. It traverses no further.
-const SIZE_MAX: usize = 8 * NODES_MAX;
+const SIZE_PER_NODE: usize = 8;
 const ROUNDS_MAX: usize = 32;
 
 /// The memory that must be free for another round trip.
 const ROUND_BYTES: usize = 1 << 20;
 
 /// The rows of one join with the lists.
-const ROWS_MAX: usize = 64 * NODES_MAX;
+const ROWS_PER_NODE: usize = 64;
 
 pub struct Traversed(Mutex<State>);
 
@@ -30,12 +31,14 @@ struct State {
     by_graph: BTreeMap<TermId, Lists>,
     rounds: usize,
     has_ended: bool,
+    rows_max: usize,
     held: Held,
 }
 
 impl Traversed {
-    pub fn new(held: Held) -> Traversed {
-        Traversed(Mutex::new(State { by_graph: BTreeMap::new(), rounds: 0, has_ended: false, held }))
+    pub fn new(sizes: &Sizes, held: Held) -> Traversed {
+        let rows_max = ROWS_PER_NODE * sizes.get(Size::TraversalNodes);
+        Traversed(Mutex::new(State { by_graph: BTreeMap::new(), rounds: 0, has_ended: false, rows_max, held }))
     }
 
     pub fn has_ended(&self) -> bool {
@@ -57,7 +60,7 @@ impl Traversed {
             {
                 let state = &mut *lock(&self.0);
                 automaton.advance(state.by_graph.entry(traversal.graph).or_default());
-                state.has_ended |= automaton.frontier.len() > NODES_MAX
+                state.has_ended |= cx.sizes().is_exceeded(Size::TraversalNodes, automaton.frontier.len())
                     || state.rounds >= ROUNDS_MAX
                     || !cx.memory.can_spare(ROUND_BYTES);
                 if automaton.frontier.is_empty() || state.has_ended {
@@ -101,7 +104,8 @@ impl State {
         }
         // A view leaves out what is too large for it.
         self.has_ended |= automaton.frontier.iter().any(|at| automaton.missing(*at, lists).next().is_some());
-        self.has_ended |= self.by_graph.values().map(Lists::size).sum::<usize>() > SIZE_MAX;
+        let size: usize = self.by_graph.values().map(Lists::size).sum();
+        self.has_ended |= cx.sizes().is_exceeded(Size::TraversalNodes, size.div_ceil(SIZE_PER_NODE));
         self.held.resize(self.by_graph.values().map(Lists::bytes).sum())
     }
 
@@ -112,7 +116,8 @@ impl State {
         [0, 2].into_iter().filter(|end| triple.slots[*end].is_given(&bound)).find_map(|end| {
             let list = |node| lists.get(&Key { inverse: end == 2, node, predicate });
             let found: Vec<_> = triple.slots[end].column(batch).into_iter().map(list).collect::<Option<_>>()?;
-            (found.iter().map(|list| list.len()).sum::<usize>() <= ROWS_MAX).then_some((triple.slots[2 - end], found))
+            (found.iter().map(|list| list.len()).sum::<usize>() <= self.rows_max)
+                .then_some((triple.slots[2 - end], found))
         })
     }
 }

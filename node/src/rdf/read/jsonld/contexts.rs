@@ -4,9 +4,10 @@
 //! extend those of an outer context. So a context makes the longest IRI longer by at most its longest chain of definitions, whatever
 //! they mean.
 
+use super::super::Invalid;
 use super::super::budget::Budget;
-use super::super::{Invalid, PART_BYTES_MAX};
 use super::json::{Fault, Json};
+use beam_wire::env::{Size, Sizes};
 use oxiri::Iri;
 use std::collections::HashMap;
 use std::io::Read;
@@ -208,7 +209,7 @@ impl<'a> Contexts<'a> {
                 )));
             }
         }
-        let Ok(text) = read_file(&url, self.directory) else { return Ok(unread) };
+        let Ok(text) = read_file(&url, self.directory, &self.budget.sizes) else { return Ok(unread) };
         self.budget.include(text.len());
         let tree =
             Json::parse(&text, self.budget, self.budget.memory_max(text.len())).map_err(|fault| match fault {
@@ -226,7 +227,7 @@ impl<'a> Contexts<'a> {
 }
 
 /// Reads a context that the document refers to. Beam opens no connections for it.
-pub(super) fn read_file(url: &str, directory: Option<&Path>) -> Result<Vec<u8>, String> {
+pub(super) fn read_file(url: &str, directory: Option<&Path>, sizes: &Sizes) -> Result<Vec<u8>, String> {
     let directory = directory.ok_or("contexts are not fetched: write the context into the document")?;
     let file = url::Url::parse(url).ok().filter(|url| url.scheme() == "file").and_then(|url| url.to_file_path().ok());
     let Some(file) = file.filter(|file| file.starts_with(directory)) else {
@@ -235,10 +236,11 @@ pub(super) fn read_file(url: &str, directory: Option<&Path>) -> Result<Vec<u8>, 
         );
     };
     let mut text = Vec::new();
-    let read = std::fs::File::open(file).and_then(|file| file.take(PART_BYTES_MAX as u64 + 1).read_to_end(&mut text));
+    let read = std::fs::File::open(file)
+        .and_then(|file| file.take(sizes.get(Size::FilePartBytes) as u64 + 1).read_to_end(&mut text));
     match read.map_err(|error| error.to_string())? {
-        ..=PART_BYTES_MAX => Ok(text),
-        _ => Err(super::super::too_large("context")),
+        bytes if bytes <= sizes.get(Size::FilePartBytes) => Ok(text),
+        _ => Err(super::super::too_large("context", sizes)),
     }
 }
 

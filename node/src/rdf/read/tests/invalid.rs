@@ -5,7 +5,7 @@ use super::*;
 /// What is read, and for each error its line, and the text that was skipped.
 fn read_all(text: &str, format: Format) -> (Vec<String>, Vec<(u64, String)>) {
     let (mut facts, mut errors) = (Vec::new(), Vec::new());
-    for quad in read(io::Cursor::new(text.to_owned()), "data", format, 1).unwrap() {
+    for quad in read_tiny(io::Cursor::new(text.to_owned()), "data", format, 1).unwrap() {
         match quad {
             Ok(quad) => {
                 let terms = quad.fact[2..].iter().chain(&quad.graph);
@@ -81,13 +81,14 @@ fn parts_of_any_size_are_read_as_one() {
 #[test]
 fn what_is_too_large_is_skipped() {
     let long = |bytes: usize| format!("<x:s> <x:p> \"{}\" .\n", "x".repeat(bytes));
-    let fits = FACT_BYTES_MAX - 200;
-    let text = [long(1), long(FACT_BYTES_MAX), long(2), long(PART_BYTES_MAX), long(fits)].concat();
+    let fits = tiny(Size::FileFactBytes) - 200;
+    let text =
+        [long(1), long(tiny(Size::FileFactBytes)), long(2), long(tiny(Size::FilePartBytes)), long(fits)].concat();
     for format in [Format::NTriples, Format::Turtle] {
         let (facts, errors) = read_all(&text, format);
         assert_eq!(facts.iter().map(String::len).collect::<Vec<_>>(), [3, 4, fits + 2], "{format:?}");
         let errors: Vec<_> = errors.into_iter().map(|(line, text)| (line, text.len())).collect();
-        assert_eq!(errors, [(2, long(FACT_BYTES_MAX).len() - 1), (4, EXCERPT_BYTES)], "{format:?}");
+        assert_eq!(errors, [(2, long(tiny(Size::FileFactBytes)).len() - 1), (4, EXCERPT_BYTES)], "{format:?}");
     }
 }
 

@@ -132,7 +132,7 @@ fn the_depth_the_attributes_and_the_tags_of_rdf_xml_have_limits() {
     assert!(says("<A><p r:parseType='Tripl&#101;'>".repeat(100)).contains("deeper than 64"));
     assert!(says(format!("<A{}/>", each(5000, |n| format!(" r:_{n}=''")))).contains("4096 attributes"));
     assert!(says(each(5000, |n| format!("<A xmlns:p{n}='urn:'>"))).contains("4096 attributes or namespaces"));
-    assert!(says(format!("<!--{}-->", " ".repeat(2 * PART_BYTES_MAX))).contains("comment has more than"));
+    assert!(says(format!("<!--{}-->", " ".repeat(2 * tiny(Size::FilePartBytes)))).contains("comment has more than"));
     let list = format!("<r:RDF {RDF} xmlns='urn:e:'>{}{}</r:RDF>", "<A><p>".repeat(500), "</p></A>".repeat(500));
     assert_eq!(quads(list, Format::RdfXml).unwrap().len(), 1000);
 }

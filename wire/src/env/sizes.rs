@@ -1,0 +1,157 @@
+//! The sizes of batches, pages, slices and chunks.
+//!
+//! Bugs live where one batch ends and the next begins. With the usual sizes only large data gets there, so tests run with
+//! [`Sizes::tiny`], and then ask which sizes were [never reached](Sizes::never_reached). No size changes a result.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+macro_rules! sizes {
+    ($($(#[$doc:meta])+ $name:ident = $usual:expr, tiny $tiny:expr;)+) => {
+        /// A size that tests make smaller.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Size {
+            $($(#[$doc])+ $name,)+
+        }
+
+        /// Each size with its usual and its tiny value.
+        const TABLE: &[(Size, usize, usize)] = &[$((Size::$name, $usual, $tiny),)+];
+    };
+}
+
+sizes! {
+    /// The rows to which a batch of a query grows. A column of them fills 64 KiB.
+    BatchRows = 16_384, tiny 16;
+    /// The bytes of terms that a query holds at a time, unless a single row has more.
+    QueryTermBytes = 8 << 20, tiny 1 << 10;
+    /// The facts that an api node first asks for of a single pattern, in case that the query wants only a few.
+    FirstFacts = 4096, tiny 8;
+    /// The facts in a page of a scan.
+    PageFacts = 65_536, tiny 3;
+    /// The nodes at which a traversal may begin or go on. For more, plan fragments are faster.
+    TraversalNodes = 1024, tiny 12;
+    /// The most rows that a view reads for one item of a query.
+    ReadRows = 16_384, tiny 8;
+    /// More keys are those of a large query, and would push all others out of the segments' cache of rows.
+    CachedKeys = 2048, tiny 4;
+    /// The most facts in an entry of the row cache: what a subject, or a subject and a predicate, usually have.
+    CachedFacts = 64, tiny 4;
+
+    /// A batch with this many rows is written as a segment. For fewer, the storage engine is faster than the two syncs of a file.
+    DirectRows = 6000, tiny 16;
+    /// Checksums are written in one row if more than one in so many has changed.
+    ChecksumsTogetherOneIn = 2, tiny 64;
+    /// The changes of checksums that are kept, 56 bytes each. They cover some seconds while files are loaded, and hours otherwise.
+    ChecksumChanges = 64 << 10, tiny 300;
+    /// While no entries arrive, a verdict checkpoint is written after this many bytes of them.
+    RestingCheckpointBytes = 2 << 20, tiny 64 << 10;
+    /// A fact becomes hot after this many deletions, minus those of other facts in the same slot. A scan then walks at most twice
+    /// as many versions: about 20 µs.
+    HotDeletions = 32, tiny 3;
+    /// The hot facts that are checked at a time for having cooled, which takes about a millisecond.
+    CooledFacts = 256, tiny 2;
+    /// The rows that are read at a time to settle cleared graphs, which takes a few milliseconds.
+    SettleRows = 8192, tiny 3;
+    /// The facts of cleared graphs that are settled at a time. Each takes several rows.
+    SettleFacts = 1024, tiny 2;
+    /// The past versions in a slice of pruning.
+    PruneRows = 512, tiny 7;
+    /// The rows in a slice of the scan for damage, which take a few milliseconds to read.
+    ScanRows = 4096, tiny 7;
+
+    /// The facts or terms in a slice of a copy, which take a few milliseconds to read.
+    CopySliceRecords = 4096, tiny 5;
+    /// The bytes of a chunk of a copy, without its last record.
+    CopyChunkBytes = 200 << 10, tiny 250;
+    /// A copy writes after this many records, some 10 MB for each order. Smaller writes would leave more segments to merge.
+    CopyWriteRecords = 128 << 10, tiny 12;
+    /// The bytes of a chunk of rows of an image, without its last row.
+    ImageChunkBytes = 200 << 10, tiny 500;
+
+    /// The facts of an export whose terms are looked up together: enough to keep several views busy.
+    ExportFacts = 16 << 10, tiny 16;
+    /// The bytes of the terms that an export looks up together. A few such batches are in memory at a time.
+    ExportTermBytes = 32 << 20, tiny 4 << 10;
+    /// The bytes of the terms of one fact in a file. Unlike all sizes above, it is a limit: larger facts are refused.
+    FileFactBytes = crate::command::FACT_BYTES_MAX, tiny 768 << 10;
+    /// The bytes of a line, statement, description or JSON-LD document, which must fit into memory. It is a limit, too.
+    FilePartBytes = 256 << 20, tiny 1536 << 10;
+}
+
+/// A value for each [`Size`], and which of them were reached. Clones share that.
+#[derive(Clone, Debug)]
+pub struct Sizes(Arc<[(usize, AtomicBool)]>);
+
+impl Default for Sizes {
+    fn default() -> Sizes {
+        Sizes::from_values(TABLE.iter().map(|(_, usual, _)| *usual))
+    }
+}
+
+impl Sizes {
+    /// Sizes that a few dozen facts reach.
+    pub fn tiny() -> Sizes {
+        Sizes::from_values(TABLE.iter().map(|(_, _, tiny)| *tiny))
+    }
+
+    /// These sizes, with another value for one of them. None counts as reached.
+    pub fn with(&self, size: Size, value: usize) -> Sizes {
+        assert!(value > 0, "work in batches of nothing never ends");
+        Sizes::from_values(TABLE.iter().map(|(each, ..)| if *each == size { value } else { self.get(*each) }))
+    }
+
+    fn from_values(values: impl Iterator<Item = usize>) -> Sizes {
+        Sizes(values.map(|value| (value, AtomicBool::new(false))).collect())
+    }
+
+    /// The value of a size.
+    #[inline]
+    pub fn get(&self, size: Size) -> usize {
+        self.0[size as usize].0
+    }
+
+    /// Whether a count is at least as large as a size. If so, the size counts as reached.
+    #[inline]
+    pub fn is_reached(&self, size: Size, count: usize) -> bool {
+        let is_reached = count >= self.get(size);
+        if is_reached {
+            self.note_reached(size);
+        }
+        is_reached
+    }
+
+    /// Whether a count is larger than a size. If so, the size counts as reached.
+    #[inline]
+    pub fn is_exceeded(&self, size: Size, count: usize) -> bool {
+        self.is_reached(size, count.saturating_sub(1))
+    }
+
+    /// Notes that work was divided or decided by a size.
+    pub fn note_reached(&self, size: Size) {
+        let is_reached = &self.0[size as usize].1;
+        // All threads of a node read this cache line, so it is written only once.
+        if !is_reached.load(Relaxed) {
+            is_reached.store(true, Relaxed);
+        }
+    }
+
+    /// The sizes that no work has reached yet.
+    pub fn never_reached(&self) -> Vec<Size> {
+        TABLE.iter().map(|(size, ..)| *size).filter(|size| !self.0[*size as usize].1.load(Relaxed)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_size_is_reached_through_any_clone() {
+        let sizes = Sizes::tiny().with(Size::PageFacts, 5);
+        assert!(!sizes.is_reached(Size::PageFacts, 4) && !sizes.is_exceeded(Size::PageFacts, 5));
+        assert_eq!(sizes.never_reached().len(), TABLE.len());
+        assert!(sizes.clone().is_reached(Size::PageFacts, 5));
+        assert_eq!(sizes.never_reached().len(), TABLE.len() - 1);
+        assert!(!sizes.never_reached().contains(&Size::PageFacts));
+    }
+}
