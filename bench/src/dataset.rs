@@ -1,8 +1,8 @@
 //! The facts of a file as N-Triples, which every peer reads, multiplied if the file is too small, or sampled.
 
 use anyhow::Result;
-use beam_node::rdf::read::{Format, Quad, open};
-use beam_node::rdf::write::Triples;
+use beam_rdf::read::{Format, Quad, open};
+use beam_rdf::write::Triples;
 use beam_wire::{Term, TermId};
 use std::collections::HashSet;
 use std::io::{BufWriter, Write};

@@ -1,10 +1,10 @@
 //! Appends to a log store without Raft.
 
 use anyhow::{Context, Result, anyhow};
-use beam_node::disk::Directory;
-use beam_node::log::storage::options::StoreOptions;
-use beam_node::log::storage::store::LogStore;
-use beam_node::log::types::{Entry, IoFlushed, LogCommand, LogId, LogTypes};
+use beam_disk::Directory;
+use beam_log::storage::options::StoreOptions;
+use beam_log::storage::store::LogStore;
+use beam_log::types::{Entry, IoFlushed, LogCommand, LogId, LogTypes};
 use beam_wire::Origin;
 use beam_wire::env::Env;
 use bytes::Bytes;

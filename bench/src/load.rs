@@ -4,13 +4,14 @@
 use crate::figures::Figures;
 use crate::usage::{allocated_bytes, now};
 use anyhow::{Context, Result};
+use beam_client::FACTS_PER_TRANSACTION;
 use beam_client::{Client, ClientOptions, LOADS_IN_FLIGHT};
 use beam_node::demo::checks;
 use beam_node::load::load;
 use beam_node::local::Local;
 use beam_node::local::wan::{Lab, Wan};
-use beam_node::rdf::batch::{FACTS, batches};
-use beam_node::rdf::read::open;
+use beam_rdf::batch::batches;
+use beam_rdf::read::open;
 use beam_wire::command::Command;
 use beam_wire::env::Env;
 use beam_wire::topology::Topology;
@@ -69,7 +70,7 @@ pub fn run(args: Args) -> Result<Figures> {
 fn parse(file: &Path) -> Result<(u64, f64, u64)> {
     let began = now();
     let (mut facts, mut bytes) = (0, 0);
-    for batch in batches(open(file, None, 1)?, FACTS) {
+    for batch in batches(open(file, None, 1)?, FACTS_PER_TRANSACTION) {
         let batch = batch?;
         facts += batch.read;
         bytes += encode(batch.builder).len() as u64;
@@ -85,7 +86,7 @@ fn encode(builder: beam_wire::command::Builder) -> bytes::Bytes {
 fn write_synced(file: &Path, home: &Path) -> Result<f64> {
     let began = now();
     let mut out = std::fs::File::create(home.join("floor"))?;
-    for batch in batches(open(file, None, 1)?, FACTS) {
+    for batch in batches(open(file, None, 1)?, FACTS_PER_TRANSACTION) {
         out.write_all(&encode(batch?.builder))?;
         out.sync_data()?;
     }
@@ -114,7 +115,8 @@ async fn measure(args: &Args, home: &Path) -> Result<Measured> {
     checks::until_serving(&env, &clients, PATIENCE).await?;
 
     let began = now();
-    load(&client, batches(open(&args.file, None, env.random_u64())?, FACTS), LOADS_IN_FLIGHT, |_| ()).await?;
+    load(&client, batches(open(&args.file, None, env.random_u64())?, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ())
+        .await?;
     let acknowledged_seconds = began.elapsed().as_secs_f64();
     let target = client.status().await?.log.iter().filter_map(|n| n.status.as_ref().ok()?.committed).max();
     let target = target.context("no log node reports a committed index")?;

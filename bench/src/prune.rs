@@ -4,9 +4,9 @@
 use crate::facts::{PER_SUBJECT, fact, mix, predicate};
 use crate::figures::Figures;
 use anyhow::{Result, ensure};
-use beam_node::view::maintenance::prune;
-use beam_node::view::storage::keys::{Key, Order};
-use beam_node::view::storage::{Heat, Store, StoreOptions};
+use beam_segments::keys::{Key, Order};
+use beam_view::maintenance::prune;
+use beam_view::storage::{Heat, Store, StoreOptions};
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;
 use beam_wire::{LogIndex, Range, Space};
@@ -44,7 +44,7 @@ pub fn run(args: Args) -> Result<Figures> {
     let serves = [Space::Subject, Space::Object].map(|space| Served { space, range: Range::ALL });
     let store = Store::open(home.path(), &"bench".parse()?, &serves, &StoreOptions::default())?;
     fill(&store, args.facts)?;
-    let measured = beam_node::log::types::LogTypes::run(measure(store, args.facts, args.seconds));
+    let measured = beam_log::types::LogTypes::run(measure(store, args.facts, args.seconds));
     let Measured { alone, beside_pass, beside_writing, removed, took } = measured?;
     let mut figures = Figures::new("prune");
     figures.add("pruned versions", removed as f64, "versions");

@@ -8,7 +8,7 @@ use crate::entries::Appended;
 use crate::figures::Figures;
 use crate::turns::median;
 use anyhow::{Context, Result, ensure};
-use beam_node::log::types::LogTypes;
+use beam_log::types::LogTypes;
 use openraft::storage::RaftLogReader;
 use openraft::type_config::TypeConfigExt;
 use rustix::fs::{Advice, fadvise};

@@ -7,7 +7,7 @@ use crate::figures::Figures;
 use crate::processes::Processes;
 use crate::read::raw_quic;
 use anyhow::{Context, Result, ensure};
-use beam_node::remote::view::{Asking, RemoteViews, View, Views};
+use beam_remote::view::{Asking, RemoteViews, View, Views};
 use beam_wire::command::{Builder, Command};
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};

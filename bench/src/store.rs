@@ -5,7 +5,7 @@
 use crate::entries::{Appended, noise};
 use crate::figures::Figures;
 use anyhow::Result;
-use beam_node::log::types::LogTypes;
+use beam_log::types::LogTypes;
 use openraft::type_config::TypeConfigExt;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Seek, Write};

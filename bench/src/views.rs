@@ -10,7 +10,7 @@ mod engines;
 use crate::facts::{PER_SUBJECT, fact, mix, predicate};
 use crate::figures::Figures;
 use anyhow::{Context, Result, ensure};
-use beam_node::view::storage::keys::{Key, Order};
+use beam_segments::keys::{Key, Order};
 use beam_wire::{Fact, LogIndex};
 use engines::{Change, Engine, ORDERS};
 use hdrhistogram::Histogram;
@@ -289,7 +289,7 @@ impl Made {
     }
 
     fn key_bytes(&self) -> u64 {
-        let value_bytes = beam_node::view::storage::keys::write_index(self.at).1;
+        let value_bytes = beam_segments::keys::write_index(self.at).1;
         let of = |order: &Order, fact: &Fact| Key::live(*order, fact).as_ref().len() + value_bytes;
         self.sorted.iter().flat_map(|(order, facts)| facts.iter().map(move |fact| of(order, fact) as u64)).sum()
     }

@@ -3,8 +3,8 @@
 use crate::http_client::HttpClient;
 use anyhow::{Result, ensure};
 use beam_client::{Client, Position};
-use beam_node::rdf::read::{Format, Quad, open};
-use beam_node::rdf::write::{RowFormat, Rows, Triples, boolean};
+use beam_rdf::read::{Format, Quad, open};
+use beam_rdf::write::{RowFormat, Rows, Triples, boolean};
 use beam_wire::Term;
 use beam_wire::env::Env;
 use beam_wire::message::api::Shape;

@@ -8,9 +8,9 @@ pub mod record;
 pub mod replace;
 pub mod skipped;
 
-use crate::rdf::batch::{BatchError, Batches, Mark};
 use beam_client::wire::env::Env;
 use beam_client::{Builder, Client, ClientError, LoadError, LoadEvent, LoadOptions, LoadProgress};
+use beam_rdf::batch::{BatchError, Batches, Mark};
 use futures::stream::{self, Stream};
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -6,22 +6,23 @@
 
 mod roles;
 
-use crate::api::{ApiOptions, ApiRole};
-use crate::disk::{Disk, open_or_unavailable};
-use crate::log::consensus::options::Admission;
-use crate::log::consensus::timers::TimerSettings;
-use crate::log::types::LogNode;
-use crate::log::{LogOptions, LogRole};
-use crate::private;
-use crate::quarantine::{self, HUNG_AFTER, WatchOptions};
-use crate::remote::log::RemoteLog;
-use crate::truncation::TruncateOptions;
 use crate::trust::{self, Trust};
-use crate::upgrade;
-use crate::view::storage::StoreOptions;
-use crate::view::{ClusterContext, ViewOptions, ViewRole};
 use anyhow::{Context, Result};
+use beam_api::{ApiOptions, ApiRole};
 use beam_certs::Credentials;
+use beam_control::truncation::TruncateOptions;
+use beam_control::upgrade;
+use beam_disk::private;
+use beam_disk::{Disk, open_or_unavailable};
+use beam_log::consensus::options::Admission;
+use beam_log::consensus::timers::TimerSettings;
+use beam_log::types::LogNode;
+use beam_log::{LogOptions, LogRole};
+use beam_quarantine as quarantine;
+use beam_quarantine::{HUNG_AFTER, WatchOptions};
+use beam_remote::log::RemoteLog;
+use beam_view::storage::StoreOptions;
+use beam_view::{ClusterContext, ViewOptions, ViewRole};
 use beam_wire::command::{Command, FORMAT, Genesis, NewEpoch};
 use beam_wire::env::Env;
 use beam_wire::message::metrics::NodeMetricsReply;

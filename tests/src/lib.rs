@@ -12,12 +12,12 @@ mod segment_disks;
 use anyhow::{Context, Result};
 use beam_certs::{Authority, days};
 use beam_client::{Client, ClientOptions};
+use beam_disk::budget::Budget;
+use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::demo::checks;
-use beam_node::disk::budget::Budget;
-use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::node::{Ending, Node, NodeOptions};
-use beam_node::remote::log::RemoteLog;
-use beam_node::view::storage::StoreOptions;
+use beam_remote::log::RemoteLog;
+use beam_view::storage::StoreOptions;
 use beam_wire::command::FORMAT;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
@@ -188,7 +188,7 @@ impl SimCluster {
             watch: None,
             format: self.formats.get(name).copied().unwrap_or(FORMAT),
             listen: node.address,
-            log_disk: self.disks.get(name).map(|disk| disk.clone() as Arc<dyn beam_node::disk::Disk>),
+            log_disk: self.disks.get(name).map(|disk| disk.clone() as Arc<dyn beam_disk::Disk>),
             view_directory: self.view_directory(name),
             view_store: self.store_options(),
             reset_key,

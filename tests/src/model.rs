@@ -2,7 +2,7 @@
 //! tests compare every answer with it.
 
 use anyhow::{Context, Result, ensure};
-use beam_node::remote::log::RemoteLog;
+use beam_remote::log::RemoteLog;
 use beam_wire::command::{AccessPath, Command, FactRef, Genesis, Part, Rejection, Transact, Verdict};
 use beam_wire::env::Env;
 use beam_wire::fact::GraphPattern;

@@ -2,8 +2,8 @@
 
 use crate::SimCluster;
 use anyhow::Result;
-use beam_node::log::recovery::plan::{NoRecovery, Plan, plan};
-use beam_node::recovery::{add_voters, carry_out, survey};
+use beam_log::recovery::conduct::{add_voters, carry_out, survey};
+use beam_log::recovery::plan::{NoRecovery, Plan, plan};
 use beam_wire::{CallError, Epoch, Name, Role};
 use futures::future::{Either, select};
 use std::pin::pin;

@@ -1,8 +1,8 @@
 //! Simulated disks for the segments of views.
 
-use beam_node::disk::sim::{SimDisk, SimDiskOptions};
-use beam_node::disk::{Directory, Disk};
-use beam_node::view::storage::Disks;
+use beam_disk::sim::{SimDisk, SimDiskOptions};
+use beam_disk::{Directory, Disk};
+use beam_view::storage::Disks;
 use beam_wire::env::Env;
 use std::collections::BTreeMap;
 use std::io;

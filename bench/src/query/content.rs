@@ -1,7 +1,7 @@
 //! What two correct results of a query have in common.
 
 use anyhow::Result;
-use beam_node::rdf::read::open;
+use beam_rdf::read::open;
 use beam_wire::Term;
 use serde::Deserialize;
 use std::collections::BTreeMap;

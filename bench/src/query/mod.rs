@@ -15,7 +15,7 @@ use crate::usage::now;
 use crate::way::{Way, lookups};
 use anyhow::{Context, Result, ensure};
 use beam_client::Position;
-use beam_node::rdf::write::RowFormat;
+use beam_rdf::write::RowFormat;
 use content::Content;
 use std::path::{Path, PathBuf};
 use std::time::Duration;

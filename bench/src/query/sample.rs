@@ -2,7 +2,7 @@
 
 use crate::dataset::Dataset;
 use anyhow::Result;
-use beam_node::rdf::read::{Quad, open};
+use beam_rdf::read::{Quad, open};
 use beam_wire::{Term, TermId};
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::path::Path;

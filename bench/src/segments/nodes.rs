@@ -6,12 +6,13 @@ use crate::processes::{Processes, UNLIMITED_MIB, peers, topology_text};
 use crate::read::raw_quic;
 use crate::usage::{allocated_bytes, now};
 use anyhow::{Context, Result, ensure};
+use beam_client::FACTS_PER_TRANSACTION;
 use beam_client::LOADS_IN_FLIGHT;
 use beam_node::load::load;
 use beam_node::local::ports::free_addresses;
-use beam_node::rdf::batch::{FACTS, batches};
-use beam_node::rdf::read::open;
-use beam_node::view::storage::{Store, StoreOptions};
+use beam_rdf::batch::batches;
+use beam_rdf::read::open;
+use beam_view::storage::{Store, StoreOptions};
 use beam_wire::env::Env;
 use beam_wire::message::view::{ViewState, ViewStatus};
 use beam_wire::quic::{Lane, Target};
@@ -66,7 +67,7 @@ impl Nodes {
             (self.processes.client(PATIENCE).await?, self.processes.log(0)?, dataset.facts as f64);
         client.query_all("ASK { ?s ?p ?o }", beam_client::Position::Latest).await?;
         let began = now();
-        load(&client, batches(open(&dataset.file(), None, 1)?, FACTS), LOADS_IN_FLIGHT, |_| ()).await?;
+        load(&client, batches(open(&dataset.file(), None, 1)?, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
         self.last = log.tail(true, self.processes.env.now() + PATIENCE).await?.index;
         let applied = self.until_serving(&self.view).await?;
         let seconds = began.elapsed().as_secs_f64();
@@ -105,7 +106,8 @@ impl Nodes {
         figures.add("serving after kill -9", self.restart_ms(&view).await?, "ms");
         self.processes.kill(&view)?;
         self.restart_ms(&replica).await?;
-        let (client, more) = (self.processes.client(PATIENCE).await?, batches(open(&dataset.file(), None, 2)?, FACTS));
+        let (client, more) =
+            (self.processes.client(PATIENCE).await?, batches(open(&dataset.file(), None, 2)?, FACTS_PER_TRANSACTION));
         self.processes
             .env
             .timeout(KILLED_AFTER, load(&client, more, LOADS_IN_FLIGHT, |_| ()))

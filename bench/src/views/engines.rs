@@ -1,8 +1,8 @@
 //! Two storage engines with the same keys: that of views, on fjall, and redb.
 
 use anyhow::{Context, Result};
-use beam_node::view::storage::keys::{Key, Order, write_index};
-use beam_node::view::storage::{DeletionCounter, Heat, Store, StoreOptions};
+use beam_segments::keys::{Key, Order, write_index};
+use beam_view::storage::{DeletionCounter, Heat, Store, StoreOptions};
 use beam_wire::message::view::Served;
 use beam_wire::{Fact, LogIndex, Range, Space};
 use redb::{Database, Durability, ReadableDatabase, TableDefinition};

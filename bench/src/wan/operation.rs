@@ -6,7 +6,7 @@ use beam_client::{
     Builder, Client, ClientError, ClientOptions, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Term, TransactionId,
     Version, batches,
 };
-use beam_node::remote::log::{Appender, RemoteLog};
+use beam_remote::log::{Appender, RemoteLog};
 use beam_wire::env::Env;
 use beam_wire::quic::{Directory, DirectoryOptions, Peers, Tls};
 use beam_wire::topology::Topology;

@@ -3,8 +3,8 @@
 use super::connect::Connection;
 use super::logging::note;
 use super::runtime;
-use crate::quarantine::suspects::Suspects;
 use anyhow::{Context, Result};
+use beam_quarantine::suspects::Suspects;
 use beam_wire::env::Env;
 use beam_wire::message::contain::{NodeSuspects, Suspect};
 use beam_wire::quic::{Lane, NodeAddress, Peers};

@@ -1,9 +1,9 @@
 //! How commands connect to a cluster: topology, certificate, and the client SDK.
 
 use super::signals::StopSignals;
-use crate::remote::log::RemoteLog;
 use anyhow::{Context, Result};
 use beam_client::{Client, ClientConfig, config};
+use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::message::Kind;

@@ -10,10 +10,11 @@ use super::{Exit, runtime};
 use crate::load::files::find;
 use crate::load::skipped::Skipped;
 use crate::load::{Event, load_with};
-use crate::rdf::batch::{BatchError, Batches, FACTS, batches};
-use crate::rdf::read::{Encoding, FileNumber, Format, Options, Progress};
 use anyhow::{Context, Result, anyhow, bail};
+use beam_client::FACTS_PER_TRANSACTION;
 use beam_client::{Client, ClientError, LOADS_IN_FLIGHT, LoadError, LoadOptions, LoadProgress};
+use beam_rdf::batch::{BatchError, Batches, batches};
+use beam_rdf::read::{Encoding, FileNumber, Format, Options, Progress};
 use beam_wire::{Position, Term};
 use indicatif::{HumanBytes, HumanCount, ProgressBar, ProgressStyle};
 use journal::Journal;
@@ -52,7 +53,7 @@ pub struct Args {
     #[arg(long)]
     restart: bool,
     /// Facts per transaction
-    #[arg(long, default_value_t = FACTS, value_parser = at_least_one)]
+    #[arg(long, default_value_t = FACTS_PER_TRANSACTION, value_parser = at_least_one)]
     batch: usize,
     /// Return once all facts are committed, without waiting until queries see them
     #[arg(long)]

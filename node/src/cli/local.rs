@@ -3,12 +3,13 @@
 use super::logging::note;
 use super::signals::StopSignals;
 use super::with_port_hint;
-use crate::http::gateway::{self, GatewayError, GatewayOptions, Upstream};
-use crate::http::page::{Controls, Order};
-use crate::http::server::Server;
 use crate::local::Local;
 use crate::node::Ending;
 use anyhow::{Result, bail};
+use beam_gateway::gateway;
+use beam_gateway::gateway::{GatewayError, GatewayOptions, Upstream};
+use beam_gateway::page::{Controls, Order};
+use beam_gateway::server::Server;
 use std::net::SocketAddr;
 use tokio::sync::{mpsc, watch};
 

@@ -1,11 +1,36 @@
 //! What a process writes to stderr: as text, or as one JSON object a line.
 
+use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
 use std::sync::OnceLock;
 use tracing_subscriber::EnvFilter;
 
 /// The default of BEAM_LOG. Beam handles what these libraries warn of.
 const FILTER: &str = "warn,openraft=off,hickory_net=error,hickory_server=error";
+
+/// The targets of earlier releases, below `beam_node::`, and the targets that their events have now.
+const MOVED: &[(&str, &[&str])] = &[
+    ("api::exposure", &["beam_fanout::exposure"]),
+    ("api::fanout", &["beam_fanout"]),
+    ("api::lookup", &["beam_fanout::lookup"]),
+    ("api", &["beam_api", "beam_fanout"]),
+    ("backup", &["beam_backup"]),
+    ("disk", &["beam_disk"]),
+    ("export", &["beam_backup::export", "beam_fanout::snapshot"]),
+    ("http", &["beam_gateway"]),
+    ("log", &["beam_log"]),
+    ("quarantine", &["beam_quarantine"]),
+    ("query", &["beam_engine"]),
+    ("rdf", &["beam_rdf"]),
+    ("remote", &["beam_remote"]),
+    ("repartition", &["beam_control::repartition"]),
+    ("telemetry", &["beam_control::telemetry"]),
+    ("truncation", &["beam_control::truncation"]),
+    ("upgrade", &["beam_control::upgrade"]),
+    ("verify", &["beam_control::verify"]),
+    ("view::bootstrap", &["beam_view::bootstrap", "beam_remote::copy"]),
+    ("view", &["beam_view", "beam_remote::copy"]),
+];
 
 static FORMAT: OnceLock<LogFormat> = OnceLock::new();
 
@@ -17,7 +42,8 @@ pub enum LogFormat {
 
 /// Sends all events that BEAM_LOG selects to stderr.
 pub fn start(format: LogFormat) {
-    let filter = EnvFilter::try_from_env("BEAM_LOG").unwrap_or_else(|_| FILTER.into());
+    let filter = std::env::var("BEAM_LOG").ok().and_then(|text| EnvFilter::try_new(translated(&text)).ok());
+    let filter = filter.unwrap_or_else(|| FILTER.into());
     let events = tracing_subscriber::fmt()
         .with_env_filter(filter.add_directive("beam::process=info".parse().expect("a directive")))
         .with_writer(std::io::stderr)
@@ -27,6 +53,32 @@ pub fn start(format: LogFormat) {
         LogFormat::Text => events.with_ansi(std::io::stderr().is_terminal()).init(),
         LogFormat::Json => events.json().flatten_event(true).init(),
     }
+}
+
+/// A filter in which each target below `beam_node` also selects the events that have moved from there to other crates. They come
+/// first, so that a directive which names such a crate itself has the last word.
+fn translated(filter: &str) -> String {
+    let mut old: Vec<_> =
+        filter.split(',').map(|one| one.split_at(one.find(['=', '[']).unwrap_or(one.len()))).collect();
+    // A module and `beam_node` itself may stand for the same crate. The longer target counts, as it did.
+    old.sort_by_key(|(target, _)| target.len());
+    let mut directives = Vec::new();
+    for (target, level) in old {
+        directives.extend(moved_targets(target.trim()).into_iter().map(|target| target + level));
+    }
+    directives.push(filter.to_owned());
+    directives.join(",")
+}
+
+fn moved_targets(target: &str) -> Vec<String> {
+    if target == "beam_node" {
+        let crate_of = |target: &&str| target.split("::").take(1).collect();
+        let crates: BTreeSet<String> = MOVED.iter().flat_map(|(_, now)| *now).map(crate_of).collect();
+        return crates.into_iter().collect();
+    }
+    let Some(module) = target.strip_prefix("beam_node::") else { return Vec::new() };
+    let moved = MOVED.iter().find_map(|(old, now)| Some((module.strip_prefix(old)?, *now)));
+    moved.map_or_else(Vec::new, |(rest, now)| now.iter().map(|target| format!("{target}{rest}")).collect())
 }
 
 /// Writes a line, whatever the log level. A node goes on without a reader.
@@ -44,5 +96,22 @@ pub fn fatal(why: &str) {
     match FORMAT.get() {
         Some(LogFormat::Json) => tracing::error!(target: "beam::process", "{why}"),
         _ => eprintln!("beam: {why}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn filters_of_earlier_releases_select_the_same_events() {
+        assert_eq!(translated("warn,beam_node::http=debug"), "beam_gateway=debug,warn,beam_node::http=debug");
+        assert_eq!(translated("beam_node::log::append"), "beam_log::append,beam_node::log::append");
+        assert_eq!(translated("info,beam_node::cli=off"), "info,beam_node::cli=off");
+        let all = translated("beam_node=info");
+        assert!(
+            ["log", "view", "api", "control"].iter().all(|name| all.contains(&format!("beam_{name}=info"))),
+            "{all}"
+        );
     }
 }

@@ -39,7 +39,7 @@ mod update;
 mod verify;
 mod views;
 
-use crate::telemetry::traces::Exporter;
+use beam_control::telemetry::traces::Exporter;
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use std::process::ExitCode;
 
@@ -212,7 +212,7 @@ fn is_broken_pipe(error: &anyhow::Error) -> bool {
     let is_broken = |cause: &std::io::Error| cause.kind() == std::io::ErrorKind::BrokenPipe;
     error.chain().any(|cause| match cause.downcast_ref() {
         // `#[error(transparent)]` leaves the I/O error out of the chain.
-        Some(crate::rdf::write::WriteError::Output(cause)) => is_broken(cause),
+        Some(beam_rdf::write::WriteError::Output(cause)) => is_broken(cause),
         _ => cause.downcast_ref().is_some_and(is_broken),
     })
 }

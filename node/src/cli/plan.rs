@@ -1,9 +1,9 @@
 //! Prints the plan of a query.
 
 use super::plural::count;
-use crate::health::one_line;
-use crate::rdf::prefixes::Prefixes;
 use beam_client::{Operator, QueryPlan, Traffic};
+use beam_control::health::one_line;
+use beam_rdf::prefixes::Prefixes;
 use indicatif::{HumanBytes, HumanCount};
 use serde_json::{Value, json};
 use std::io::{self, Write};

@@ -2,8 +2,8 @@
 
 use super::connect::Connection;
 use super::{Output, runtime};
-use crate::health::excerpt;
 use anyhow::{Context, Result, ensure};
+use beam_control::health::excerpt;
 use beam_wire::message::query::{ApiQueries, QueryRecord};
 use beam_wire::quic::{CallOptions, Lane, NodeAddress};
 use beam_wire::{Name, Role};

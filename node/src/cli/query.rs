@@ -2,12 +2,13 @@
 
 use super::connect::Connection;
 use super::{plan, runtime, sparql, table};
-use crate::query::{Request, Written};
-use crate::rdf::format::Format as TripleFormat;
-use crate::rdf::prefixes::Prefixes;
-use crate::rdf::write::{self, RowFormat};
 use anyhow::{Context, Result, bail};
 use beam_client::{Answer, Client, Scope, Statement};
+use beam_engine::{Request, Written};
+use beam_rdf::format::Format as TripleFormat;
+use beam_rdf::prefixes::Prefixes;
+use beam_rdf::write;
+use beam_rdf::write::RowFormat;
 use beam_wire::message::api::Shape;
 use beam_wire::{LogIndex, Position, Version};
 use std::io::Write;

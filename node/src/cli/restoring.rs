@@ -1,8 +1,8 @@
 //! What all backup commands share: their arguments, and how a data directory is created completely or not at all.
 
 use super::connect::Connection;
-use crate::private;
 use anyhow::{Context, Result, ensure};
+use beam_disk::private;
 use beam_wire::Name;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,8 @@
 //! SPARQL on the command line: from an argument, a file or stdin, and why it was refused.
 
-use crate::query::{Written, decode};
 use anyhow::{Context, Result, bail};
 use beam_client::ClientError;
+use beam_engine::{Written, decode};
 use beam_wire::Code;
 use std::io::Read;
 use std::path::Path;

@@ -3,13 +3,13 @@
 use super::connect::Connection;
 use super::plural::count;
 use super::{Exit, Output, UNHEALTHY, runtime};
-use crate::coverage::Newest;
-use crate::coverage::text::datacenters;
-use crate::expiry::{Expiring, survey};
-use crate::health::{Cause, Finding, Health, Reports, Severity, Standing, diagnose, document, standing};
-use crate::partitions::describe;
 use anyhow::Result;
 use beam_client::{ApiHealthReply, Client, ClientError, Suspect};
+use beam_control::coverage::Newest;
+use beam_control::coverage::text::datacenters;
+use beam_control::expiry::{Expiring, survey};
+use beam_control::health::{Cause, Finding, Health, Reports, Severity, Standing, diagnose, document, standing};
+use beam_control::partitions::describe;
 use beam_wire::message::api::ApiLoadReply;
 use beam_wire::message::log::{LogInfoReply, LogStatusReply};
 use beam_wire::message::view::{ViewState, ViewStatusReply};
@@ -249,14 +249,14 @@ pub(super) fn state_name(state: ViewState) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::coverage::testing::name;
-    use crate::health::load_document;
+    use beam_control::health::load_document;
     use beam_wire::message::api::NodeStatus;
     use beam_wire::message::view::ViewLoadReply;
     use serde_json::json;
 
     #[test]
     fn the_load_has_the_keys_of_the_first_release() {
+        let name = |text: &str| Name::new(text).unwrap();
         let report = |view: &str, status| NodeStatus { node: name(view), datacenter: name("va"), status };
         let busy = ViewLoadReply { calls: 1, answered: 20, cancelled: 3, refused: 4 };
         let load = ApiLoadReply {

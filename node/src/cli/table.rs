@@ -3,8 +3,8 @@
 //! On a terminal, a row takes one line: columns share the width, and longer values are cut, texts at their end, IRIs in their middle,
 //! because it is their end that differs. A note says how to see them whole. Elsewhere nothing is cut.
 
-use crate::rdf::prefixes::Prefixes;
-use crate::rdf::readable::readable;
+use beam_rdf::prefixes::Prefixes;
+use beam_rdf::readable::readable;
 use beam_wire::Term;
 use std::io::{self, IsTerminal, Write};
 use unicode_width::{UnicodeWidthChar, UnicodeWidthStr};

@@ -22,7 +22,7 @@ impl Process<'_> {
         if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
             builder.worker_threads(self.workers(std::thread::available_parallelism().map_or(1, NonZero::get)));
         }
-        Ok(builder.enable_all().thread_stack_size(crate::query::STACK_BYTES).build()?)
+        Ok(builder.enable_all().thread_stack_size(beam_engine::STACK_BYTES).build()?)
     }
 
     /// Runs nodes until they have stopped.

@@ -2,10 +2,11 @@
 
 use super::http::LimitArgs;
 use super::{Output, runtime};
-use crate::http::tls::certificates;
-use crate::http::tokens::{self, Credential, Token, TokenLimits};
-use crate::rdf::convert::check_iri;
 use anyhow::{Context, Result, bail, ensure};
+use beam_gateway::tls::certificates;
+use beam_gateway::tokens;
+use beam_gateway::tokens::{Credential, Token, TokenLimits};
+use beam_rdf::convert::check_iri;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::message::scope::{GRAPHS_MAX, GraphSet};

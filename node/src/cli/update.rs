@@ -2,10 +2,10 @@
 
 use super::connect::Connection;
 use super::{Output, runtime, sparql};
-use crate::query::{Request, Written};
-use crate::rdf::prefixes::Prefixes;
 use anyhow::Result;
 use beam_client::{Effect, Outcome};
+use beam_engine::{Request, Written};
+use beam_rdf::prefixes::Prefixes;
 use serde_json::{Value, json};
 
 #[derive(clap::Args)]

@@ -3,9 +3,9 @@
 use super::connect::{Connection, topology_at};
 use super::plural::count;
 use super::{Exit, Output, UNHEALTHY, runtime};
-use crate::remote::view::RemoteViews;
-use crate::verify::{Report, verify};
 use anyhow::Result;
+use beam_control::verify::{Report, verify};
+use beam_remote::view::RemoteViews;
 use beam_wire::message::view::Served;
 use beam_wire::{CallError, Code, Name};
 use serde_json::json;

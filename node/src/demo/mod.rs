@@ -14,11 +14,12 @@ use crate::load::load;
 use crate::local::Local;
 use crate::local::ports::free_address;
 use crate::local::wan::{Lab, Wan};
-use crate::rdf;
-use crate::rdf::batch::{FACTS, batches};
-use crate::rdf::read::{Quad, Quads};
 use anyhow::{Context, Result, ensure};
+use beam_client::FACTS_PER_TRANSACTION;
 use beam_client::{Client, LOADS_IN_FLIGHT, LoadProgress};
+use beam_rdf as rdf;
+use beam_rdf::batch::batches;
+use beam_rdf::read::{Quad, Quads};
 use beam_wire::env::Env;
 use beam_wire::topology::Topology;
 use beam_wire::{Name, Position, Term};
@@ -99,7 +100,7 @@ pub async fn run(options: Options, home: &Path) -> Result<(Report, Local)> {
             progress.say(format!("… {facts} facts"));
         }
     };
-    let facts_loaded = load(near, batches(quads, FACTS), LOADS_IN_FLIGHT, report).await?.facts;
+    let facts_loaded = load(near, batches(quads, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, report).await?.facts;
     let load_seconds = (progress.env.now() - loading).as_secs_f64();
     progress.say(format!("loaded {facts_loaded} facts in {load_seconds:.1} s, each batch as one transaction"));
 

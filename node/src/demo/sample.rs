@@ -1,6 +1,6 @@
 //! The built-in sample: facts about the world, and queries for them.
 
-use crate::rdf::read::{Format, Quads, ReadError, read};
+use beam_rdf::read::{Format, Quads, ReadError, read};
 
 /// Some thousand facts; see its own first lines.
 const FACTS: &str = include_str!("sample.ttl");
@@ -34,8 +34,8 @@ pub fn queries() -> Vec<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rdf::convert::to_quad;
-    use crate::rdf::read::Quad;
+    use beam_rdf::convert::to_quad;
+    use beam_rdf::read::Quad;
     use beam_wire::Term;
     use oxrdf::Dataset;
     use spareval::{QueryEvaluator, QueryResults};

@@ -1,7 +1,7 @@
 //! Which files to load: those that are named, and all RDF files in directories.
 
-use crate::rdf::format::Format;
-use crate::rdf::read::{Options, ReadError, is_stdin};
+use beam_rdf::format::Format;
+use beam_rdf::read::{Options, ReadError, is_stdin};
 use std::collections::HashSet;
 use std::fs;
 use std::io;

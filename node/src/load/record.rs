@@ -5,9 +5,9 @@
 //! are stored once. Before a record is used, two checks protect from skipping facts that are missing: the database still has the version that
 //! the facts are in, and one of them; and the file still begins with the same facts.
 
-use crate::rdf::batch::Mark;
-use crate::rdf::write::text;
 use beam_client::{Client, ClientError};
+use beam_rdf::batch::Mark;
+use beam_rdf::write::text;
 use beam_wire::message::api::Shape;
 use beam_wire::{Code, Epoch, LogIndex, Position, Term, Version};
 use serde::{Deserialize, Serialize};
@@ -155,7 +155,7 @@ pub fn directory() -> Option<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rdf::read::Quad;
+    use beam_rdf::read::Quad;
 
     fn mark(facts: u64, object: Term, graph: Option<Term>) -> Mark {
         let iri = |text: &str| Term::Iri(text.into());

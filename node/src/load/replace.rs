@@ -1,7 +1,7 @@
 //! Makes a graph what files say, in one transaction: readers see the old facts or the new ones, never a mixture.
 
-use crate::rdf::read::{Quad, Quads, ReadError};
-use crate::rdf::write::text;
+use beam_rdf::read::{Quad, Quads, ReadError};
+use beam_rdf::write::text;
 use beam_wire::{Term, Version};
 use std::future::Future;
 
@@ -71,7 +71,7 @@ fn name(graph: Option<&Term>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rdf::read::{Format, read};
+    use beam_rdf::read::{Format, read};
     use beam_wire::{Epoch, LogIndex};
     use std::cell::RefCell;
     use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! The list of what a load has skipped: for each invalid part its place and what is wrong, as a comment, then its text. Lines of N-Triples and
 //! N-Quads can be corrected there, and loaded from there.
 
-use crate::rdf::read::ReadError;
+use beam_rdf::read::ReadError;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};

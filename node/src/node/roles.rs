@@ -1,11 +1,11 @@
 //! The roles that a node runs: which of them serves a call, and what they report together.
 
-use crate::api::ApiRole;
-use crate::log::LogRole;
-use crate::quarantine::Guard;
-use crate::telemetry::calls::Calls;
 use crate::trust::Trust;
-use crate::view::ViewRole;
+use beam_api::ApiRole;
+use beam_control::telemetry::calls::Calls;
+use beam_log::LogRole;
+use beam_quarantine::Guard;
+use beam_view::ViewRole;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::NodeRequest;

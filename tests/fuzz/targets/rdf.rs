@@ -3,8 +3,8 @@
 #![no_main]
 
 use beam_fuzz::Limits;
-use beam_node::query::STACK_BYTES;
-use beam_node::rdf::read::{Allowance, Format, Options};
+use beam_engine::STACK_BYTES;
+use beam_rdf::read::{Allowance, Format, Options};
 use std::io::Cursor;
 use std::time::Duration;
 

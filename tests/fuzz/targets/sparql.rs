@@ -6,8 +6,8 @@
 #![no_main]
 
 use beam_fuzz::Limits;
-use beam_node::query::engine::{Options, Remote, execute};
-use beam_node::query::{self, Found, QueryError, Reads, STACK_BYTES, Source, Text, plan_update};
+use beam_engine::{Options, Remote, execute};
+use beam_engine::{Found, QueryError, Reads, STACK_BYTES, Source, Text, plan_update};
 use beam_wire::env::{Dns, DnsError, Env, SrvAnswer};
 use beam_wire::fact::{Fact, Pattern};
 use beam_wire::message::query::Wanted;
@@ -74,7 +74,7 @@ fn repeated(text: &str, times: usize) -> Option<String> {
 
 async fn run(sparql: &str, way: u8, env: &Env, source: &Database) -> Result<(), QueryError> {
     let limits =
-        query::Limits { memory_bytes_max: QUERY_BYTES, deadline: Some(env.now() + QUERY_TIME), ..Default::default() };
+        beam_engine::Limits { memory_bytes_max: QUERY_BYTES, deadline: Some(env.now() + QUERY_TIME), ..Default::default() };
     let text = Text { base: Some("http://example.org/a/b"), ..Text::new(sparql) };
     let query = match text.query(&limits, env).await {
         Err(QueryError::Syntax { .. }) => {
@@ -92,7 +92,7 @@ async fn run(sparql: &str, way: u8, env: &Env, source: &Database) -> Result<(), 
         4 => options.join_steps_max = 2,
         _ => {}
     }
-    execute(&query, &Remote { source, facts_max: 1000 }, options).try_for_each(async |_| Ok(())).await
+    execute(&query, &Remote { source, facts_max: 1000, sizes: Default::default() }, options).try_for_each(async |_| Ok(())).await
 }
 
 #[derive(Default)]
@@ -103,7 +103,7 @@ struct Database {
 
 impl Database {
     async fn load(env: &Env) -> Database {
-        let (limits, mut database) = (query::Limits::default(), Database::default());
+        let (limits, mut database) = (beam_engine::Limits::default(), Database::default());
         let update = Text::new(&format!("{PREFIXES}{DATA}")).update(&limits, env).await.expect("it is valid");
         for quad in plan_update(&update, &database, limits, env).await.expect("it is small").inserts {
             let mut id = |term: Term| *database.terms.entry(TermId::of(&term)).insert_entry(term).key();

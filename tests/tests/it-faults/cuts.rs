@@ -5,8 +5,8 @@
 
 use anyhow::{Result, ensure};
 use beam_client::{Client, Position};
-use beam_node::disk::sim::Loss;
-use beam_node::remote::log::RemoteLog;
+use beam_disk::sim::Loss;
+use beam_remote::log::RemoteLog;
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::env::Task;
 use beam_wire::env::sim::SimWorld;

@@ -1,16 +1,16 @@
 //! The database is backed up under write load, and restored into a cluster with other partitions.
 
 use anyhow::{Context, Result, ensure};
+use beam_backup::database::{Source, Taken, back_up_database, base_in, check, log_in};
+use beam_backup::fill::{FillError, fill};
+use beam_backup::restore::{Target, restore};
+use beam_backup::verify::verify_base;
 use beam_client::{Client, Position, Version};
-use beam_node::backup::database::{Source, Taken, back_up_database, base_in, check, log_in};
-use beam_node::backup::fill::{FillError, fill};
-use beam_node::backup::restore::{Target, restore};
-use beam_node::backup::verify::verify_base;
+use beam_log::types::LogNode;
 use beam_node::demo::checks;
-use beam_node::log::types::LogNode;
 use beam_node::node::{begin_body, log_options};
-use beam_node::remote::log::RemoteLog;
-use beam_node::remote::view::RemoteViews;
+use beam_remote::log::RemoteLog;
+use beam_remote::view::RemoteViews;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
@@ -273,8 +273,7 @@ async fn damage_is_named(world: SimWorld, backup: std::path::PathBuf) -> Result<
             ensure!(found.len() == 1 && found[0].0 == *piece, "byte {at} of {}: {found:?}", piece.file);
         }
         let view = tempfile::tempdir()?;
-        let refused =
-            fill(&env, &backup, &base.cluster, &beam_node::backup::base::EVERYTHING, view.path(), |_, _| {}).await;
+        let refused = fill(&env, &backup, &base.cluster, &beam_backup::base::EVERYTHING, view.path(), |_, _| {}).await;
         ensure!(matches!(refused, Err(FillError::Damaged { .. })), "{refused:?}");
         std::fs::write(&path, whole)?;
     }

@@ -2,8 +2,8 @@
 
 use anyhow::{Context, ensure};
 use beam_certs::{Revocations, Revoked, days};
+use beam_control::expiry::survey;
 use beam_node::demo::checks;
-use beam_node::expiry::survey;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::{ClientRole, Name, Position, Role};

@@ -1,17 +1,17 @@
 //! Entries and disks that stop views, and what an operator can save when views or the log have stopped.
 
 use anyhow::{Context, Result, bail, ensure};
+use beam_backup::database::{Source, Taken, back_up_database, check, log_in};
+use beam_backup::export::stopped::{StoppedError, StoppedViews};
+use beam_backup::fill::fill;
+use beam_backup::restore::{Target, restore};
 use beam_client::{Client, Position, Version};
-use beam_node::backup::database::{Source, Taken, back_up_database, check, log_in};
-use beam_node::backup::fill::fill;
-use beam_node::backup::restore::{Target, restore};
+use beam_disk::sim::Loss;
+use beam_log::types::LogNode;
 use beam_node::demo::checks;
-use beam_node::disk::sim::Loss;
-use beam_node::export::stopped::{StoppedError, StoppedViews};
-use beam_node::log::types::LogNode;
 use beam_node::node::{begin_body, log_options};
-use beam_node::rdf::quads::{QuadFormat, Quads};
-use beam_node::remote::view::RemoteViews;
+use beam_rdf::quads::{QuadFormat, Quads};
+use beam_remote::view::RemoteViews;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::command::{Builder, Bulk, Command, JOINED_BYTES_MAX, PIECES_MAX, Piece, Rejection, Verdict};
 use beam_wire::env::sim::SimWorld;

@@ -2,14 +2,15 @@
 //! facts.
 
 use anyhow::{Context, Result, ensure};
+use beam_backup::export::export;
 use beam_client::{Client, Position, Version};
-use beam_node::disk::sim::Loss;
-use beam_node::export::{Wanted, export};
+use beam_disk::sim::Loss;
+use beam_fanout::snapshot::Wanted;
 use beam_node::load::load;
-use beam_node::rdf::batch::batches;
-use beam_node::rdf::quads::{QuadFormat, Quads};
-use beam_node::rdf::read::{Format, read};
-use beam_node::remote::view::RemoteViews;
+use beam_rdf::batch::batches;
+use beam_rdf::quads::{QuadFormat, Quads};
+use beam_rdf::read::{Format, read};
+use beam_remote::view::RemoteViews;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use beam_client::{ClientError, Position, QueryResult};
-use beam_node::disk::sim::Loss;
+use beam_disk::sim::Loss;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::topology::Topology;

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, Term};
-use beam_node::disk::sim::Loss;
+use beam_disk::sim::Loss;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::{LogIndex, Name, Role};

@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, ClientError, Committed, Transaction};
-use beam_node::disk::sim::Loss;
+use beam_disk::sim::Loss;
 use beam_tests::recover::recover;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;

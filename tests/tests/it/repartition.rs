@@ -2,12 +2,13 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, is_serving};
-use beam_node::coverage::{self, replicas};
+use beam_control::coverage;
+use beam_control::coverage::replicas;
+use beam_control::repartition::{Layout, NodeReport, Nodes, Plan, Progress, plan};
+use beam_control::verify::verify;
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_node::disk::sim::Loss;
-use beam_node::remote::view::RemoteViews;
-use beam_node::repartition::{Layout, NodeReport, Nodes, Plan, Progress, plan};
-use beam_node::verify::verify;
+use beam_remote::view::RemoteViews;
 use beam_tests::checked::{Checked, Outcome};
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::env::Env;

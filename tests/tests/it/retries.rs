@@ -2,9 +2,9 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Builder, Client, ClientError, Effect, Term, batches};
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_node::disk::sim::Loss;
-use beam_node::remote::log::RemoteLog;
+use beam_remote::log::RemoteLog;
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::command::Command;
 use beam_wire::env::sim::SimWorld;

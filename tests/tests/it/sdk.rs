@@ -5,8 +5,8 @@ use beam_client::{
     Builder, Client, ClientError, Committed, Done, LoadError, LoadEvent, LoadOptions, Position, Term, Transaction,
     batches,
 };
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_node::disk::sim::Loss;
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::{Code, Name};

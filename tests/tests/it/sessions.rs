@@ -3,8 +3,8 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, Position, QueryResult, Version};
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_node::disk::sim::Loss;
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;

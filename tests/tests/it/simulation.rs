@@ -2,9 +2,9 @@
 //! deterministic: the same seed gives the same packets.
 
 use anyhow::{Context, Result, ensure};
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_node::demo::traffic::Traffic;
-use beam_node::disk::sim::Loss;
 use beam_tests::SimCluster;
 use beam_wire::ClientRole;
 use beam_wire::env::sim::{SimWorld, Trace};

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, ensure};
 use beam_client::Client;
-use beam_node::disk::sim::Loss;
-use beam_node::health::{Cause, Finding, Quorum, Reports, Severity, diagnose};
+use beam_control::health::{Cause, Finding, Quorum, Reports, Severity, diagnose};
+use beam_disk::sim::Loss;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::{Code, Name};

@@ -1,4 +1,4 @@
-//! Rules for the source code: which modules may import which, and where tasks, clocks and randomness may be used.
+//! Rules for the source code: which crates may depend on which, and where tasks, clocks and randomness may be used.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -54,45 +54,54 @@ fn the_checks_find_violations() {
     assert!(violations(&file("tokio::spawn(y)"), &["tokio::spawn"], &["a/"]).is_empty());
 }
 
-#[test]
-fn roles_do_not_import_one_another() {
-    for (role, others) in [("log", ["view", "api"]), ("view", ["log", "api"]), ("api", ["log", "view"])] {
-        let words: Vec<_> = others
-            .iter()
-            .flat_map(|o| [format!("crate::{o}::"), format!("crate::{o};"), format!("beam_node::{o}")])
-            .collect();
-        let words: Vec<_> = words.iter().map(String::as_str).collect();
-        assert_none(
-            &format!("{role} calls other roles only through `remote`"),
-            violations(&sources(&format!("node/src/{role}")), &words, &[]),
-        );
-    }
+/// The crates of the product, from the ground up. A crate depends only on those of lower floors.
+const FLOORS: [&[&str]; 8] = [
+    &["wire", "node/functions"],
+    &["certs", "segments", "node/disk", "node/rdf", "node/sparql"],
+    &["client", "node/quarantine", "node/remote"],
+    &["node/control", "node/engine"],
+    &["node/fanout"],
+    &["node/log", "node/view", "node/api", "node/gateway"],
+    &["node/backup"],
+    &["node"],
+];
+
+/// The crates of Beam that a crate depends on, apart from its tests.
+fn dependencies(directory: &str) -> Vec<String> {
+    let manifest = fs::read_to_string(root().join(directory).join("Cargo.toml")).unwrap();
+    let section = manifest.lines().skip_while(|line| *line != "[dependencies]").skip(1);
+    let names = section.take_while(|line| !line.starts_with('[')).filter_map(|line| line.strip_prefix("beam-"));
+    names.filter_map(|line| line.split(['.', ' ']).next()).map(String::from).collect()
 }
 
+/// The roles share a floor, and nothing below them can reach up. So none of them depends on another, by any way.
 #[test]
-fn shared_modules_do_not_import_roles() {
-    let words = ["crate::log::", "crate::view::", "crate::api::", "crate::cli::"];
-    for dir in ["node/src/remote", "node/src/query", "node/src/rdf", "node/src/discovery", "node/src/disk"] {
-        assert_none("shared modules do not import roles", violations(&sources(dir), &words, &[]));
+fn crates_depend_only_on_lower_floors() {
+    for (floor, directories) in FLOORS.iter().enumerate() {
+        let below: Vec<_> = FLOORS[..floor].concat().iter().map(|lower| lower.trim_start_matches("node/")).collect();
+        for directory in *directories {
+            for dependency in dependencies(directory) {
+                assert!(below.contains(&dependency.as_str()), "{directory} depends on beam-{dependency}");
+            }
+        }
+    }
+    let placed = FLOORS.concat();
+    for entry in fs::read_dir(root().join("node")).unwrap().map(Result::unwrap) {
+        let directory = format!("node/{}", entry.file_name().to_string_lossy());
+        let is_crate = entry.path().join("Cargo.toml").exists();
+        assert!(!is_crate || placed.contains(&directory.as_str()), "{directory} needs a floor");
     }
 }
 
 #[test]
 fn the_gateway_reaches_the_cluster_through_the_sdk() {
-    let words = ["crate::log", "crate::view", "crate::api", "crate::remote", "crate::node", "beam_wire::quic"];
-    assert_none("the gateway is a client of the SDK", violations(&sources("node/src/http"), &words, &[]));
+    assert!(!dependencies("node/gateway").iter().any(|name| name == "remote" || name == "fanout"));
+    assert_none("the gateway is a client of the SDK", violations(&sources("node/gateway"), &["beam_wire::quic"], &[]));
 }
 
 #[test]
-fn crates_do_not_depend_on_higher_ones() {
-    for (dir, words) in [
-        ("wire", &["beam_certs", "beam_client", "beam_node"][..]),
-        ("certs", &["beam_client", "beam_node"]),
-        ("client", &["beam_node"]),
-        ("segments", &["beam_client", "beam_node", "std::fs"]),
-    ] {
-        assert_none("crates depend only on lower ones", violations(&sources(&format!("{dir}/src")), words, &[]));
-    }
+fn segments_touch_no_file() {
+    assert_none("segments are read through `ReadAt`", violations(&sources("segments/src"), &["std::fs"], &[]));
 }
 
 #[test]
@@ -112,11 +121,8 @@ fn messages_do_not_depend_on_the_runtime() {
 
 /// The product's sources, without test-only files.
 fn product() -> Vec<(String, String)> {
-    let files =
-        ["wire/src", "certs/src", "client/src", "segments/src", "node/src", "node/functions/src", "node/sparql/src"]
-            .into_iter()
-            .flat_map(sources);
-    files.filter(|(name, _)| !name.contains("/tests") && !name.ends_with("/testing.rs")).collect()
+    let files = FLOORS.concat().into_iter().flat_map(|directory| sources(&format!("{directory}/src")));
+    files.filter(|(name, _)| !name.contains("/tests") && !name.contains("/testing")).collect()
 }
 
 #[test]
@@ -155,20 +161,25 @@ fn clock_and_chance_come_from_env() {
     ];
     assert_none(
         "time and randomness come from Env only",
-        violations(&product(), &words, &["wire/src/env/", "node/src/log/runtime.rs"]),
+        violations(&product(), &words, &["wire/src/env/", "node/log/src/runtime.rs"]),
     );
 }
 
 #[test]
-fn only_rdf_and_query_use_oxigraph_crates() {
+fn only_rdf_and_the_engine_use_oxigraph_crates() {
     let words = ["oxrdf", "oxttl", "oxrdfio", "spargebra", "spareval", "sparesults"];
-    let excused = ["node/src/rdf", "node/src/query", "node/functions", "node/sparql"];
-    assert_none("only rdf and query use the oxigraph crates", violations(&product(), &words, &excused));
+    let excused = ["node/rdf", "node/engine", "node/functions", "node/sparql"];
+    assert_none("only rdf and the engine use the oxigraph crates", violations(&product(), &words, &excused));
 }
 
 #[test]
 fn only_the_view_store_uses_fjall() {
-    assert_none("only the view's store uses fjall", violations(&product(), &["fjall::"], &["node/src/view/storage/"]));
+    assert_none("only the view's store uses fjall", violations(&product(), &["fjall::"], &["node/view/src/storage/"]));
+}
+
+#[test]
+fn sizes_are_options() {
+    assert_none("tests choose sizes with `Sizes`", violations(&product(), &["cfg!(test)"], &[]));
 }
 
 #[test]

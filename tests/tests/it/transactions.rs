@@ -4,7 +4,7 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, ClientError, Done, Position, Transaction};
-use beam_node::disk::sim::Loss;
+use beam_disk::sim::Loss;
 use beam_tests::appends::{self, Append, Ended};
 use beam_tests::model::{self, Answer, Asked, Model};
 use beam_tests::{SimCluster, seeds, with_large_stack};

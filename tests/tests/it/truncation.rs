@@ -3,11 +3,11 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, is_serving};
-use beam_node::coverage::ViewReport;
+use beam_control::coverage::ViewReport;
+use beam_control::truncation::{Retention, TruncateOptions, Truncation, decide};
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_node::disk::sim::Loss;
-use beam_node::remote::log::RemoteLog;
-use beam_node::truncation::{Retention, TruncateOptions, Truncation, decide};
+use beam_remote::log::RemoteLog;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;

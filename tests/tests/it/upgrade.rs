@@ -1,9 +1,9 @@
 //! A new command format is activated on a running cluster in which one node cannot read it.
 
 use anyhow::{Context, Result, ensure};
+use beam_control::upgrade::{UpgradeRefused, decide, survey, upgrade};
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_node::disk::sim::Loss;
-use beam_node::upgrade::{UpgradeRefused, decide, survey, upgrade};
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::command::FORMAT;
 use beam_wire::env::sim::SimWorld;

@@ -2,15 +2,15 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
+use beam_control::verify::compare::What;
+use beam_control::verify::{Report, verify};
+use beam_disk::Disk;
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_node::disk::Disk;
-use beam_node::disk::sim::Loss;
-use beam_node::remote::view::RemoteViews;
-use beam_node::verify::compare::What;
-use beam_node::verify::{Report, verify};
-use beam_node::view::storage::keys::Order;
-use beam_node::view::storage::{Batch, Heat, Store};
+use beam_remote::view::RemoteViews;
+use beam_segments::keys::Order;
 use beam_tests::SimCluster;
+use beam_view::storage::{Batch, Heat, Store};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::view::KeyInterval;

@@ -2,13 +2,13 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, QueryResult, Version, is_serving};
+use beam_control::verify::verify;
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_node::disk::sim::Loss;
-use beam_node::remote::view::RemoteViews;
-use beam_node::verify::verify;
-use beam_node::view::storage::keys::Order;
-use beam_node::view::storage::{Heat, Store, StoreOptions};
+use beam_remote::view::RemoteViews;
+use beam_segments::keys::Order;
 use beam_tests::{SimCluster, with_large_stack};
+use beam_view::storage::{Heat, Store, StoreOptions};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::view::{KeyInterval, Served};
 use beam_wire::{LogIndex, Name};

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, ChangeSet, Client, ClientError, Position, Version, Watch};
-use beam_node::disk::sim::Loss;
+use beam_disk::sim::Loss;
 use beam_tests::model::{Model, read_log};
 use beam_tests::recover::recover;
 use beam_tests::{SimCluster, seeds, with_large_stack};

@@ -10,6 +10,7 @@
 //!
 //! A blocking closure that has already started cannot be aborted.
 
+mod control;
 pub mod dns;
 mod polling;
 mod random;
@@ -20,6 +21,7 @@ pub mod sockets;
 pub mod tasks;
 pub mod wan;
 
+pub use control::Control;
 pub use dns::{Dns, DnsError, SrvAnswer, SrvTarget};
 pub use sizes::{Size, Sizes};
 pub use sockets::{Sockets, UdpSockets};

@@ -293,6 +293,18 @@ pub struct Traffic {
     pub bytes: u64,
 }
 
+/// Adds calls to a list that is sorted by views.
+pub fn add_traffic(all: &mut Vec<Traffic>, more: Traffic) {
+    match all.binary_search_by(|known| known.view.cmp(&more.view)) {
+        Ok(i) => {
+            all[i].calls += more.calls;
+            all[i].hedges += more.hedges;
+            all[i].bytes += more.bytes;
+        }
+        Err(i) => all.insert(i, more),
+    }
+}
+
 impl Call for ApiExplain {
     const KIND: Kind = Kind::ApiExplain;
     type Item = ();

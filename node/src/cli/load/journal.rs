@@ -3,10 +3,10 @@
 use crate::cli::connect::Connection;
 use crate::cli::plural::count;
 use crate::load::record::{Record, RecordFile, directory};
-use crate::rdf::batch::Mark;
-use crate::rdf::read::Options;
 use anyhow::Result;
 use beam_client::{Client, Version};
+use beam_rdf::batch::Mark;
+use beam_rdf::read::Options;
 use std::io;
 use std::path::PathBuf;
 use std::time::Duration;

@@ -4,9 +4,9 @@ use super::Args;
 use crate::cli::plural::count;
 use crate::load::replace::{Bulk, replace};
 use crate::load::skipped::Skipped;
-use crate::rdf::read::{Options, ReadError};
 use anyhow::{Context, Result};
 use beam_client::{BulkTransaction, Client, ClientError};
+use beam_rdf::read::{Options, ReadError};
 use beam_wire::{Term, Version};
 use std::path::PathBuf;
 

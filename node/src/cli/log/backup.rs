@@ -1,16 +1,16 @@
 //! `beam log backup`, `beam log verify-backup` and `beam log restore`.
 
-use crate::backup::manifest::Manifest;
-use crate::backup::restore::{Restored, Target, restore};
-use crate::backup::verify::verify;
-use crate::backup::write::{Added, back_up};
 use crate::cli::connect::topology_at;
 use crate::cli::plural::count;
 use crate::cli::restoring::{BackupArgs, RestoreArgs, Restoring, VerifyArgs};
-use crate::disk::Directory;
-use crate::log::types::LogNode;
 use crate::node::{begin_body, log_options};
 use anyhow::{Context, Result, bail, ensure};
+use beam_backup::manifest::Manifest;
+use beam_backup::restore::{Restored, Target, restore};
+use beam_backup::verify::verify;
+use beam_backup::write::{Added, back_up};
+use beam_disk::Directory;
+use beam_log::types::LogNode;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::topology::{Node, Topology};

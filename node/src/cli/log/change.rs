@@ -3,8 +3,8 @@
 
 use crate::cli::confirm::{ChangeOptions, REFUSED, confirm, refuse};
 use crate::cli::{Exit, Output};
-use crate::remote::log::RemoteLog;
 use anyhow::{Context, Result};
+use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Apply, Change, LogChangeReply, Member, Plan};
 use beam_wire::{Code, Name, Version};

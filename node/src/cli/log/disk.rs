@@ -2,10 +2,11 @@
 
 use super::super::plural::count;
 use super::super::{Exit, UNHEALTHY};
-use crate::disk::Directory;
-use crate::log::recovery::rebuild;
-use crate::log::storage::verify::{self, Progress};
 use anyhow::{Context, Result, bail};
+use beam_disk::Directory;
+use beam_log::recovery::rebuild;
+use beam_log::storage::verify;
+use beam_log::storage::verify::Progress;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

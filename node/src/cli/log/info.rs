@@ -2,10 +2,10 @@
 
 use crate::cli::Output;
 use crate::cli::connect::{Connection, topology_at};
-use crate::coverage::ViewReport;
-use crate::remote::view::{RemoteViews, Views};
-use crate::truncation::{TruncateOptions, Truncation, decide};
 use anyhow::{Result, bail};
+use beam_control::coverage::ViewReport;
+use beam_control::truncation::{TruncateOptions, Truncation, decide};
+use beam_remote::view::{RemoteViews, Views};
 use beam_wire::env::Env;
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::topology::Topology;

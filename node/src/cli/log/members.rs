@@ -2,8 +2,8 @@
 
 use crate::cli::Output;
 use crate::cli::connect::Connection;
-use crate::health::silent;
 use anyhow::Result;
+use beam_control::health::silent;
 use beam_wire::message::log::{LogStatusReply, Member};
 use beam_wire::{CallError, Code, Name};
 use comfy_table::{Table, presets};

@@ -2,12 +2,13 @@
 //! It shows a plan, and with `--apply` carries it out.
 
 use crate::cli::connect::{Connection, topology_at};
-use crate::coverage::text::range_of;
-use crate::log::recovery::plan::{self, NoRecovery};
-use crate::log::recovery::survey::{LogNodeState, Survey, ViewData};
-use crate::log::recovery::text::next_steps;
-use crate::recovery::{add_voters, carry_out, survey};
 use anyhow::{Result, bail};
+use beam_control::coverage::text::range_of;
+use beam_log::recovery::conduct::{add_voters, carry_out, survey};
+use beam_log::recovery::plan;
+use beam_log::recovery::plan::NoRecovery;
+use beam_log::recovery::survey::{LogNodeState, Survey, ViewData};
+use beam_log::recovery::text::next_steps;
 use beam_wire::{CallError, Code, LogIndex, Name, Role};
 use comfy_table::{Table, presets};
 use std::collections::BTreeMap;

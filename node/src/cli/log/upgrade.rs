@@ -2,8 +2,8 @@
 
 use crate::cli::confirm::refuse;
 use crate::cli::connect::Connection;
-use crate::upgrade::{decide, survey, upgrade};
 use anyhow::Result;
+use beam_control::upgrade::{decide, survey, upgrade};
 use comfy_table::{Table, presets};
 
 #[derive(clap::Args)]

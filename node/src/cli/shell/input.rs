@@ -4,7 +4,7 @@
 //! brackets or a long string. A command is one line that begins with `.` or `\`, which no line of SPARQL outside of brackets does.
 
 use super::prologue::is_update;
-use crate::query::words::{PROLOGUE, QUERIES, UPDATES};
+use beam_engine::words::{PROLOGUE, QUERIES, UPDATES};
 
 /// What the shell carries out, and the number of its first line.
 #[derive(Clone, Debug, PartialEq, Eq)]

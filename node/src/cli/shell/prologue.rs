@@ -1,6 +1,6 @@
 //! Finds the first keyword after the prefixes of a statement.
 
-use crate::query::words::UPDATES;
+use beam_engine::words::UPDATES;
 
 /// The keyword that says what a statement does, such as `SELECT`; empty if it only declares prefixes. What is not well-formed counts as
 /// the keyword: SPARQL's parser reports it.

@@ -2,8 +2,8 @@
 
 use super::input::Enter;
 use super::words;
-use crate::rdf::prefixes::Prefixes;
 use anyhow::{Context as _, Result};
+use beam_rdf::prefixes::Prefixes;
 use rustyline::completion::{Completer, Pair};
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;

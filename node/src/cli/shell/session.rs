@@ -5,10 +5,10 @@ use super::input::What;
 use super::prologue::keyword;
 use crate::cli::query::{self, Format};
 use crate::cli::{Output, sparql, update};
-use crate::query::{Request, Written};
-use crate::rdf::prefixes::Prefixes;
 use anyhow::Result;
 use beam_client::{Client, Position};
+use beam_engine::{Request, Written};
+use beam_rdf::prefixes::Prefixes;
 
 /// What holds from one statement to the next.
 pub struct Session {

@@ -1,8 +1,8 @@
 //! Completes keywords, prefixes and commands.
 
 use super::commands::COMMANDS;
-use crate::query::words;
-use crate::rdf::prefixes::Prefixes;
+use beam_engine::words;
+use beam_rdf::prefixes::Prefixes;
 
 fn keywords() -> impl Iterator<Item = &'static str> {
     let functions = words::functions();

@@ -5,8 +5,8 @@ mod repartition;
 
 use super::connect::Connection;
 use super::{Output, runtime};
-use crate::repartition::Nodes;
 use anyhow::Result;
+use beam_control::repartition::Nodes;
 
 #[derive(clap::Args)]
 pub struct Args {

@@ -6,8 +6,8 @@ mod operator;
 mod site;
 mod stories;
 
-use beam_node::coverage::Remedy as Replicas;
-use beam_node::health::{Cause, Finding, Remedy};
+use beam_control::coverage::Remedy as Replicas;
+use beam_control::health::{Cause, Finding, Remedy};
 use beam_tests::with_large_stack;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::view::ViewProblem;

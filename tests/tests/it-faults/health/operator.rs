@@ -2,14 +2,14 @@
 
 use super::site::{PATIENCE, Site, name, partition, text};
 use anyhow::{Context, Result, ensure};
+use beam_backup::fill::fill;
 use beam_client::Position;
-use beam_node::backup::fill::fill;
-use beam_node::coverage::Remedy as Replicas;
-use beam_node::disk::sim::Loss;
-use beam_node::health::Remedy;
-use beam_node::log::recovery::rebuild::rebuild;
-use beam_node::quarantine::suspects::Suspects;
-use beam_node::repartition::{Layout, Nodes, plan};
+use beam_control::coverage::Remedy as Replicas;
+use beam_control::health::Remedy;
+use beam_control::repartition::{Layout, Nodes, plan};
+use beam_disk::sim::Loss;
+use beam_log::recovery::rebuild::rebuild;
+use beam_quarantine::suspects::Suspects;
 use beam_tests::recover::recover;
 use beam_wire::message::contain::NodeSuspects;
 use beam_wire::message::log::Change;

@@ -2,11 +2,11 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::Client;
+use beam_control::expiry::Expiring;
+use beam_control::health::{Finding, Health, Reports, diagnose};
+use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_node::disk::sim::Loss;
-use beam_node::expiry::Expiring;
-use beam_node::health::{Finding, Health, Reports, diagnose};
-use beam_node::remote::log::RemoteLog;
+use beam_remote::log::RemoteLog;
 use beam_tests::SimCluster;
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;

@@ -2,11 +2,11 @@
 
 use super::site::{PATIENCE, Setup, Site, name, partition, smallest, text};
 use anyhow::{Context, Result, ensure};
+use beam_backup::database::{Source, back_up_database};
 use beam_client::{Incident, Position, QueryText, Suspect};
-use beam_node::backup::database::{Source, back_up_database};
-use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_node::health::{Health, Severity};
-use beam_node::remote::view::RemoteViews;
+use beam_control::health::{Health, Severity};
+use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_remote::view::RemoteViews;
 use beam_tests::recover::recover;
 use beam_wire::Name;
 use beam_wire::command::FORMAT;

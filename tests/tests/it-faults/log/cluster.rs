@@ -1,11 +1,11 @@
 //! A simulated cluster of log nodes. Their disks survive restarts.
 
 use beam_certs::{Authority, Credentials, days};
-use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_node::log::storage::rejoin_marker;
-use beam_node::log::types::LogNode;
-use beam_node::log::{LogOptions, LogRole};
-use beam_node::remote::log::{Reader, RemoteLog};
+use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_log::storage::rejoin_marker;
+use beam_log::types::LogNode;
+use beam_log::{LogOptions, LogRole};
+use beam_remote::log::{Reader, RemoteLog};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
 use beam_wire::identity::ClientRole;

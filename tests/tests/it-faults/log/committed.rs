@@ -2,7 +2,7 @@
 
 use super::cluster::{Cluster, name};
 use super::{disk, ms, wan};
-use beam_node::disk::sim::{Loss, SimDiskOptions};
+use beam_disk::sim::{Loss, SimDiskOptions};
 use beam_wire::Code;
 use beam_wire::env::sim::SimWorld;
 use bytes::Bytes;

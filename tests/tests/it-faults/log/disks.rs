@@ -2,9 +2,9 @@
 
 use super::cluster::{Cluster, name};
 use super::{disk, ms, wan};
-use beam_node::disk::sim::Loss;
-use beam_node::log::recovery::rebuild::rebuild;
-use beam_node::remote::log::RemoteLog;
+use beam_disk::sim::Loss;
+use beam_log::recovery::rebuild::rebuild;
+use beam_remote::log::RemoteLog;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::error::Retry;
 use beam_wire::{Code, LogIndex};

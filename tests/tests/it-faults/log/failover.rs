@@ -4,7 +4,7 @@ use super::cluster::{Cluster, name};
 use super::members::apply;
 use super::transfer::busy;
 use super::{disk, ms, wan};
-use beam_node::disk::sim::Loss;
+use beam_disk::sim::Loss;
 use beam_tests::seeds;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::message::log::Change;

@@ -2,14 +2,14 @@
 
 use super::cluster::Cluster;
 use super::{disk, ms, story, wan};
-use beam_node::disk::sim::Loss;
+use beam_disk::sim::Loss;
 use beam_tests::seeds;
 use beam_wire::CallError;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::{Code, LogIndex, Name};
 
 /// How long the next append takes.
-async fn append_latency(cluster: &Cluster, client: &beam_node::remote::log::RemoteLog) -> std::time::Duration {
+async fn append_latency(cluster: &Cluster, client: &beam_remote::log::RemoteLog) -> std::time::Duration {
     let began = cluster.env.now();
     client.append(vec!["after".into()], cluster.deadline_in(30)).await.unwrap();
     cluster.env.now() - began

@@ -2,8 +2,8 @@
 
 use super::cluster::Cluster;
 use super::{disk, ms, wan};
-use beam_node::disk::Disk;
-use beam_node::disk::sim::Loss;
+use beam_disk::Disk;
+use beam_disk::sim::Loss;
 use beam_wire::Code;
 use beam_wire::env::sim::SimWorld;
 use bytes::Bytes;

@@ -2,7 +2,7 @@
 
 use super::cluster::{Cluster, name};
 use super::{disk, ms, wan};
-use beam_node::disk::sim::Loss;
+use beam_disk::sim::Loss;
 use beam_wire::env::sim::{Link, SimWorld};
 
 #[test]

@@ -2,8 +2,8 @@
 
 use super::cluster::Cluster;
 use super::{ms, story};
-use beam_node::disk::sim::Loss;
-use beam_node::remote::log::RemoteLog;
+use beam_disk::sim::Loss;
+use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
 use beam_wire::message::log::Entry;
 use std::time::Duration;

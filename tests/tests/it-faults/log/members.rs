@@ -3,8 +3,8 @@
 use super::cluster::{Cluster, name};
 use super::round_trips::assert_one_round_trip;
 use super::{disk, ms, story, wan};
-use beam_node::disk::sim::Loss;
-use beam_node::remote::log::RemoteLog;
+use beam_disk::sim::Loss;
+use beam_remote::log::RemoteLog;
 use beam_tests::seeds;
 use beam_wire::env::Task;
 use beam_wire::env::sim::{Link, SimWorld};

@@ -18,7 +18,7 @@ mod rejoin;
 mod round_trips;
 mod transfer;
 
-use beam_node::disk::sim::SimDiskOptions;
+use beam_disk::sim::SimDiskOptions;
 use beam_wire::env::sim::{Link, SimWorld, Trace};
 use beam_wire::error::Retry;
 use beam_wire::{Code, LogIndex, Version};
@@ -157,7 +157,7 @@ fn truncation_removes_entries_from_every_log_node() {
     story(4, async |mut cluster| {
         // Small segments, so that whole ones can be deleted.
         for host in ["log-va", "log-or", "log-ie"] {
-            cluster.kill(host, beam_node::disk::sim::Loss::Nothing);
+            cluster.kill(host, beam_disk::sim::Loss::Nothing);
         }
         cluster.options.store.segment_bytes = 4096;
         cluster.start_all().await;
@@ -174,7 +174,7 @@ fn truncation_removes_entries_from_every_log_node() {
         assert_eq!((error.code, &error.retry), (Code::Discarded, &Retry::Never));
         assert!(error.message.contains(&format!("begins at {last}")), "{error}");
         // The same on a node that was down meanwhile.
-        cluster.kill("log-or", beam_node::disk::sim::Loss::Unsynced);
+        cluster.kill("log-or", beam_disk::sim::Loss::Unsynced);
         cluster.start("log-or").await;
         let or = cluster.client("or");
         let error = or.read(None, LogIndex(0), true).next().await.unwrap_err();

@@ -3,8 +3,8 @@
 
 use super::cluster::{Cluster, FIRST_ENTRY};
 use super::{disk, ms, story, wan};
-use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_node::remote::log::RemoteLog;
+use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_remote::log::RemoteLog;
 use beam_wire::LogIndex;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Env, Task};

@@ -2,10 +2,10 @@
 
 use super::cluster::{Cluster, name};
 use super::{disk, ms, wan};
-use beam_node::disk::sim::Loss;
-use beam_node::log::recovery::plan::{NoRecovery, Plan, Source, plan};
-use beam_node::recovery::{add_voters, carry_out, survey};
-use beam_node::remote::log::RemoteLog;
+use beam_disk::sim::Loss;
+use beam_log::recovery::conduct::{add_voters, carry_out, survey};
+use beam_log::recovery::plan::{NoRecovery, Plan, Source, plan};
+use beam_remote::log::RemoteLog;
 use beam_tests::seeds;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::error::Retry;
@@ -135,7 +135,7 @@ fn one_survivor_of_three_continues_and_returning_nodes_are_refused() {
         for host in ["log-or", "log-ie"] {
             assert_eq!(cluster.info(host).unwrap().last, None);
             let kept = cluster.machines[host].disk.clone();
-            let names = beam_node::disk::Disk::list(&kept).unwrap();
+            let names = beam_disk::Disk::list(&kept).unwrap();
             assert!(names.iter().any(|file| file.ends_with("-meta") && file.starts_with("aside-")), "{names:?}");
         }
         // If the command is interrupted here, the next plan makes them voters. Then any one node may be lost.

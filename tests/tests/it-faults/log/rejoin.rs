@@ -3,9 +3,9 @@
 use super::cluster::Cluster;
 use super::members::{add, apply, promote, remove};
 use super::{ms, story};
-use beam_node::disk::Disk;
-use beam_node::disk::sim::{Loss, SimDisk};
-use beam_node::remote::log::RemoteLog;
+use beam_disk::Disk;
+use beam_disk::sim::{Loss, SimDisk};
+use beam_remote::log::RemoteLog;
 use beam_wire::LogIndex;
 use beam_wire::message::log::Member;
 use bytes::Bytes;

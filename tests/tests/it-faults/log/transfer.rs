@@ -3,7 +3,7 @@
 use super::cluster::{Cluster, name};
 use super::members::{apply, drain};
 use super::{disk, ms, wan};
-use beam_node::disk::sim::Loss;
+use beam_disk::sim::Loss;
 use beam_tests::seeds;
 use beam_wire::env::Task;
 use beam_wire::env::sim::SimWorld;

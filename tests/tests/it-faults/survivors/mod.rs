@@ -5,11 +5,11 @@ mod recoveries;
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
-use beam_node::disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_node::log::recovery::plan::{NoRecovery, Plan};
-use beam_node::remote::log::RemoteLog;
-use beam_node::remote::view::RemoteViews;
-use beam_node::verify::verify;
+use beam_control::verify::verify;
+use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_log::recovery::plan::{NoRecovery, Plan};
+use beam_remote::log::RemoteLog;
+use beam_remote::view::RemoteViews;
 use beam_tests::recover::{apply_plan, plan_recovery};
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::Env;

@@ -2,11 +2,11 @@
 
 use super::{LOGS, PATIENCE, Story, VIEWS, name, seconds, story, update};
 use anyhow::{Context, Result, ensure};
+use beam_backup::write::{BackupError, back_up};
 use beam_client::{Builder, ClientError, Position};
-use beam_node::backup::write::{BackupError, back_up};
-use beam_node::disk::sim::SimDisk;
-use beam_node::log::recovery::plan::{NoRecovery, Source, Warning};
-use beam_node::verify::verify;
+use beam_control::verify::verify;
+use beam_disk::sim::SimDisk;
+use beam_log::recovery::plan::{NoRecovery, Source, Warning};
 use beam_wire::command::{Command, FORMAT};
 use beam_wire::message::log::{Place, Standing};
 use beam_wire::message::view::ViewState;

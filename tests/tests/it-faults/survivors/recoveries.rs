@@ -3,7 +3,7 @@
 use super::{PATIENCE, VIEWS, name, seconds, story, update};
 use anyhow::{Context, ensure};
 use beam_client::{Builder, ClientError, Position};
-use beam_node::log::recovery::plan::{NoRecovery, Source, Warning};
+use beam_log::recovery::plan::{NoRecovery, Source, Warning};
 use beam_wire::message::log::LogIdentity;
 use beam_wire::{ClientRole, Code, Term};
 
@@ -168,7 +168,7 @@ fn a_recovery_that_would_leave_no_whole_database_is_refused() {
 /// The log nodes of an older release have no file with the identity, and have truncated the entry that it is derived from.
 #[test]
 fn a_truncated_log_of_an_older_release_gets_one_identity() {
-    use beam_node::disk::Disk;
+    use beam_disk::Disk;
     story(5, async |story| {
         story.write_and_truncate().await?;
         story.kill(&super::LOGS).await;

@@ -1,0 +1,274 @@
+//! Everything that a large transaction does: append its parts, then the entry that commits them.
+//!
+//! Its facts are never in memory all at once, unless the update's conditions need them: what an operation maps one by one is copied from
+//! views as a stream, and leaves for the log part by part. Parts change nothing by themselves. If this node fails before the last entry, or
+//! the transaction has a conflict, they expire in the log.
+
+use crate::ApiRole;
+use crate::transact::{Terms, judge, too_large};
+use crate::version::resolve::reason_by;
+use beam_engine::{FactMap, Large};
+use beam_fanout::snapshot::{Wanted, facts};
+use beam_fanout::{Question, Tally};
+use beam_remote::view::{Asking, Views};
+use beam_wire::command::{BULK_FORMAT, Builder, Bulk, Command, PartBuilder, Verdict};
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::api::Effect;
+use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::message::view::{Counts, ViewCount, ViewRules};
+use beam_wire::{CallError, Code, Fact, LogIndex, Range, Space, Term, TermId, TransactionId, Version};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::stream::{FuturesOrdered, StreamExt};
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Changes of more facts are written in parts: about as many as fit into an entry.
+pub(super) const ENTRY_FACTS_MAX: usize = 16_384;
+
+/// The size of a part, in bytes before compression.
+const PART_BYTES: usize = BODY_BYTES_MAX - 1024;
+
+/// Parts that wait for the log: 4 MB.
+const PARTS_IN_FLIGHT: usize = 4;
+
+/// How long a view may take to report the format in force.
+const FORMAT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How long cleared graphs may take to count.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The pause before a part is appended again after the node was overloaded.
+const PAUSE: Duration = Duration::from_millis(500);
+
+impl ApiRole {
+    /// Whether large transactions can be written: the cluster may still have an older command format in force.
+    pub(super) async fn takes_bulks(&self) -> bool {
+        if self.bulk_in_force.load(Ordering::Relaxed) {
+            return true;
+        }
+        for view in self.views.table().iter() {
+            let mut asking = self.views.call(view, Asking::Verdict, ViewRules, self.env.now() + FORMAT_TIMEOUT);
+            if let Ok(Some(Ok(rules))) = self.env.timeout(FORMAT_TIMEOUT, asking.next()).await
+                && let Some(format) = rules.format
+            {
+                let in_force = format >= BULK_FORMAT;
+                self.bulk_in_force.store(in_force, Ordering::Relaxed);
+                return in_force;
+            }
+        }
+        false
+    }
+
+    /// Commits the changes of an update that was planned at the version `read`. With `counted`, also returns how many facts it changes, unless
+    /// the cleared graphs take too long to count.
+    pub(super) async fn commit_large(
+        &self,
+        id: TransactionId,
+        read: Version,
+        large: Large,
+        reads: Vec<u64>,
+        counted: bool,
+        deadline: Instant,
+    ) -> Result<(Version, Option<Effect>), CallError> {
+        let Large { planned, maps } = large;
+        let mut parts = Parts::new(self, id, read, deadline);
+        for (facts, insert) in [(&planned.deletes, false), (&planned.inserts, true)] {
+            for fact in facts {
+                parts.add(insert, fact, |id| planned.terms.get(id)).await?;
+            }
+        }
+        for (map, clears_before) in maps {
+            // Operations before this one have deleted these facts.
+            let gone = |fact: &Fact| {
+                planned.deletes.contains(fact) && !map.deletes(fact).any(|deleted| deleted == *fact)
+                    || planned.clears[..clears_before].iter().any(|graphs| graphs.matches(&fact.graph))
+            };
+            self.map_all(&map, read, gone, |id| planned.terms.get(id), &mut parts, deadline).await?;
+        }
+        let Effect { inserted, deleted, .. } = parts.effect;
+        let exact = inserted + deleted == 0;
+        let parts = parts.finish().await?;
+        let cleared = if counted { self.count(&planned.clears, read).await } else { None };
+        let effect = cleared.map(|cleared| Effect { inserted, deleted: deleted + cleared, exact });
+        let transact = Builder::new().build(read.epoch, id, read.index, reads);
+        // Its verdict also depends on its parts.
+        let terms = Terms { blind: false, ..Terms::of(&transact) };
+        let bulk = Bulk { transact, clears: planned.clears, parts };
+        bulk.check_size().map_err(too_large)?;
+        match self.commit(terms, Command::Bulk(bulk).encode(), true, deadline).await? {
+            // What an earlier request has changed is unknown.
+            (version, Some(verdict @ Verdict::Duplicate { .. })) => Ok((judge(version, verdict)?, None)),
+            (version, Some(verdict)) => Ok((judge(version, verdict)?, effect)),
+            (version, None) => Ok((version, effect)),
+        }
+    }
+
+    /// Appends an entry with a part, or a piece of one. Waits while the cluster is overloaded.
+    async fn append_part(&self, terms: Terms, body: Bytes, deadline: Instant) -> Result<LogIndex, CallError> {
+        loop {
+            let appended = async {
+                self.hold_back().await?;
+                self.commit(terms, body.clone(), false, deadline).await
+            };
+            match appended.await {
+                Ok((version, Some(verdict))) => return Ok(judge(version, verdict)?.index),
+                Ok((version, None)) => return Ok(version.index),
+                Err(error) if error.code == Code::Overloaded && self.env.now() + PAUSE < deadline => {
+                    self.env.sleep(PAUSE).await;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// The number of facts in some graphs; none if that takes too long.
+    async fn count(&self, graphs: &[GraphPattern], at: Version) -> Option<u64> {
+        let patterns =
+            graphs.iter().map(|graph| Pattern { subject: None, predicate: None, object: None, graph: *graph });
+        let question = CountAll { at, patterns: patterns.collect() };
+        if graphs.is_empty() {
+            return Some(0);
+        }
+        let counted = self.fanout.ask(&question, self.env.now() + COUNT_TIMEOUT, &Tally::default()).await;
+        counted.ok().map(|counted| counted.found.iter().sum())
+    }
+
+    /// Maps each fact of a version, as it arrives from the views.
+    async fn map_all<'t>(
+        &self,
+        map: &FactMap,
+        at: Version,
+        gone: impl Fn(&Fact) -> bool,
+        term: impl Fn(&TermId) -> Option<&'t Term> + Copy,
+        parts: &mut Parts<'_>,
+        deadline: Instant,
+    ) -> Result<(), CallError> {
+        let wanted =
+            Wanted { at, graphs: map.pattern.graph, idle: reason_by(self.env.now(), deadline) - self.env.now() };
+        let (copying, mut facts) = facts::copy(&self.env, self.views.clone(), wanted, drop).await?;
+        let mapping = async {
+            while let Some(batch) = facts.next().await {
+                for fact in batch.iter().filter(|fact| map.pattern.matches(fact) && !gone(fact)) {
+                    for deleted in map.deletes(fact) {
+                        parts.add(false, &deleted, term).await?;
+                    }
+                    for inserted in map.inserts(fact) {
+                        parts.add(true, &inserted, term).await?;
+                    }
+                }
+            }
+            Ok(())
+        };
+        let all = async { futures::try_join!(copying, mapping) };
+        let timed_out = |_| Err(CallError::never(Code::Deadline, "the update exceeded its deadline"));
+        self.env.timeout_at(deadline, all).await.unwrap_or_else(timed_out).map(drop)
+    }
+}
+
+/// Asks for the number of facts that match some patterns.
+struct CountAll {
+    at: Version,
+    patterns: Vec<Pattern>,
+}
+
+impl Question for CountAll {
+    type Call = ViewCount;
+    type Found = u64;
+
+    fn asking(&self) -> Asking {
+        Asking::Scan
+    }
+
+    fn at(&self) -> Version {
+        self.at
+    }
+
+    fn space(&self) -> Option<Space> {
+        Some(Space::Subject)
+    }
+
+    fn wanted(&self) -> &[Range] {
+        &[Range::ALL]
+    }
+
+    fn request(&self, range: Range) -> ViewCount {
+        ViewCount { at: self.at, space: Space::Subject, range, patterns: self.patterns.clone(), limit: u64::MAX }
+    }
+
+    fn take(&self, _: &ViewCount, reply: Counts) -> Result<Vec<u64>, CallError> {
+        Ok(reply.counts)
+    }
+}
+
+/// The parts of a transaction.
+struct Parts<'a> {
+    role: &'a ApiRole,
+    id: TransactionId,
+    read: Version,
+    deadline: Instant,
+    builder: PartBuilder,
+    appending: FuturesOrdered<BoxFuture<'a, Result<Vec<LogIndex>, CallError>>>,
+    appended: Vec<Vec<LogIndex>>,
+    /// The facts so far.
+    effect: Effect,
+}
+
+impl<'a> Parts<'a> {
+    fn new(role: &'a ApiRole, id: TransactionId, read: Version, deadline: Instant) -> Parts<'a> {
+        let (builder, appending) = (PartBuilder::new(), FuturesOrdered::new());
+        let effect = Effect { inserted: 0, deleted: 0, exact: false };
+        Parts { role, id, read, deadline, builder, appending, appended: Vec::new(), effect }
+    }
+
+    /// Adds a fact to insert or to delete.
+    async fn add<'t>(
+        &mut self,
+        insert: bool,
+        fact: &Fact,
+        term: impl Fn(&TermId) -> Option<&'t Term>,
+    ) -> Result<(), CallError> {
+        self.builder.add(insert, fact, term);
+        *if insert { &mut self.effect.inserted } else { &mut self.effect.deleted } += 1;
+        if self.builder.bytes() < PART_BYTES { Ok(()) } else { self.send().await }
+    }
+
+    /// Appends the current part. Waits while too many are on their way.
+    async fn send(&mut self) -> Result<(), CallError> {
+        let part = std::mem::take(&mut self.builder).build(self.id);
+        part.check_size().map_err(too_large)?;
+        let bodies = part.into_bodies();
+        let (role, id, read, deadline) = (self.role, self.id, self.read, self.deadline);
+        self.appending.push_back(Box::pin(async move {
+            let terms = Terms { epoch: read.epoch, id, read_index: read.index, blind: true, is_part: true };
+            let mut entries = Vec::new();
+            for body in bodies {
+                entries.push(role.append_part(terms, body, deadline).await?);
+            }
+            Ok(entries)
+        }));
+        while self.appending.len() >= PARTS_IN_FLIGHT {
+            self.received().await?;
+        }
+        Ok(())
+    }
+
+    async fn received(&mut self) -> Result<(), CallError> {
+        if let Some(entries) = self.appending.next().await {
+            self.appended.push(entries?);
+        }
+        Ok(())
+    }
+
+    /// The entries of all parts.
+    async fn finish(mut self) -> Result<Vec<Vec<LogIndex>>, CallError> {
+        if !self.builder.is_empty() {
+            self.send().await?;
+        }
+        while !self.appending.is_empty() {
+            self.received().await?;
+        }
+        Ok(self.appended)
+    }
+}

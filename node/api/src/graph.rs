@@ -1,0 +1,62 @@
+//! Streams all triples of a graph, in bounded memory, as an export reads them.
+
+use crate::ApiRole;
+use crate::admit::Limit;
+use beam_engine::CHUNK_BYTES;
+use beam_fanout::lookup::text_bytes;
+use beam_fanout::snapshot;
+use beam_fanout::snapshot::{Batch, Wanted};
+use beam_wire::fact::GraphPattern;
+use beam_wire::message::api::{ApiGraph, QueryReply, Shape};
+use beam_wire::quic::Handle;
+use beam_wire::{CallError, Term, TermId};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Graphs that are read at once. Each has the batches and the term cache of an export.
+const GRAPHS_MAX: usize = 16;
+/// How long views may take to respond.
+const IDLE_MAX: Duration = Duration::from_secs(30);
+
+pub(super) fn limit() -> Limit {
+    Limit::new(GRAPHS_MAX, "graphs are already being read on this node", 100)
+}
+
+impl ApiRole {
+    /// Answers with a head, triples and a summary.
+    pub(super) async fn graph(&self, mut call: Handle<ApiGraph>, deadline: Instant) -> Result<(), CallError> {
+        let _admitted = self.graph_readers.enter()?;
+        let version = self.resolve(call.request.position, deadline).await?;
+        let graphs =
+            call.request.graph.as_ref().map_or(GraphPattern::Default, |graph| GraphPattern::Named(TermId::of(graph)));
+        let wanted = Wanted { at: version, graphs, idle: IDLE_MAX };
+        let (reading, mut batches) = snapshot::read(&self.env, self.views.clone(), wanted, drop).await?;
+        call.reply(&QueryReply::Head { version, shape: Shape::Graph }).await?;
+        // The first triple may take a scan, which the client should not start on other api nodes, too.
+        call.reply(&QueryReply::Triples(Vec::new())).await?;
+        let sending = async {
+            let mut sent = 0;
+            while let Some(batch) = batches.recv().await {
+                sent += batch.facts.len() as u64;
+                send(&mut call, batch).await?;
+            }
+            Ok(sent)
+        };
+        let ((), facts_fetched) = futures::try_join!(reading, sending)?;
+        call.reply(&QueryReply::Summary { facts_fetched, requests: 0, hedges: 0 }).await
+    }
+}
+
+async fn send(call: &mut Handle<ApiGraph>, Batch { facts, terms }: Batch) -> Result<(), CallError> {
+    let (mut triples, mut bytes) = (Vec::new(), 0);
+    for fact in facts {
+        let triple = [fact.subject, fact.predicate, fact.object].map(|id| terms[&id].clone());
+        bytes += triple.iter().map(|term| size_of::<Term>() + text_bytes(term)).sum::<usize>();
+        triples.push(triple);
+        if bytes >= CHUNK_BYTES {
+            bytes = 0;
+            call.reply(&QueryReply::Triples(std::mem::take(&mut triples))).await?;
+        }
+    }
+    call.reply(&QueryReply::Triples(triples)).await
+}

@@ -1,0 +1,180 @@
+//! Has a view that holds everything run a whole query, and fetches the result page by page, as fast as it is read.
+//!
+//! The first page is hedged like a look-up. If a later one fails, the query starts again on any replica, and what was already
+//! returned is [skipped](super::resume).
+
+use super::resume::Returned;
+use crate::ApiRole;
+use async_fn_stream::try_fn_stream;
+use beam_engine::{Event, Memory, Summary};
+use beam_fanout::exposure::{Exposure, Pass};
+use beam_fanout::{Question, Tally, is_final};
+use beam_remote::view::{Asking, View, Views};
+use beam_wire::message::query::{ResultChunk, ViewNext, ViewQuery};
+use beam_wire::{CallError, Code, Name, Range, Space, Version};
+use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A view that sends nothing of a page for this long is given up. It sends heartbeats while it computes.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// How often a query starts again without getting further.
+const RESTARTS_MAX: u32 = 3;
+
+fn runs_whole_queries(view: &View) -> bool {
+    let holds = |space| view.status.serves.iter().any(|served| served.space == space && served.range == Range::ALL);
+    view.record.runs_queries() && Space::ALL.into_iter().all(holds)
+}
+
+impl ApiRole {
+    /// Whether there is one partition. While that changes, queries run in pieces.
+    pub(super) fn has_whole_views(&self) -> bool {
+        let table = self.views.table();
+        !table.is_empty() && table.iter().all(runs_whole_queries)
+    }
+
+    pub(super) fn in_a_view<'a>(
+        &'a self,
+        query: ViewQuery,
+        exposure: &'a Exposure,
+        deadline: Instant,
+        tally: &'a Tally,
+    ) -> BoxStream<'a, Result<Event, CallError>> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let memory = Memory::new(self.options.limits.memory_bytes_max, self.options.limits.pool.clone());
+            let (query, mut returned, mut has_head, mut restarts) =
+                (Whole { query, exposure }, Returned::new(memory), false, 0);
+            loop {
+                let mut chunks = self.chunks(&query, deadline, tally).await?;
+                let error = loop {
+                    match chunks.next().await {
+                        Ok(ResultChunk::Head(shape)) if !has_head => {
+                            has_head = true;
+                            out.emit(Event::Head(shape)).await;
+                        }
+                        Ok(ResultChunk::Rows(rows)) => {
+                            for rows in returned.pass(rows)? {
+                                restarts = 0;
+                                out.emit(Event::Rows(rows)).await;
+                            }
+                        }
+                        Ok(ResultChunk::End { facts, mut plan }) => {
+                            returned.end()?;
+                            plan.iter_mut().take(1).for_each(|root| root.traffic = tally.take_traffic());
+                            out.emit(Event::End(Summary { facts, plan, ..Summary::default() })).await;
+                            return Ok(());
+                        }
+                        Ok(ResultChunk::Head(_) | ResultChunk::Working | ResultChunk::More { .. }) => {}
+                        Err(error) => break error,
+                    }
+                };
+                chunks.pass.take().into_iter().for_each(|pass| pass.failed(&error));
+                exposure.check_losses()?;
+                restarts += 1;
+                if is_final(&error) || restarts > RESTARTS_MAX {
+                    return Err(error);
+                }
+                tracing::debug!("a query starts again: {error}");
+                returned.restart()?;
+            }
+        }))
+    }
+
+    async fn chunks<'a>(
+        &'a self,
+        query: &Whole<'a>,
+        deadline: Instant,
+        tally: &'a Tally,
+    ) -> Result<Chunks<'a>, CallError> {
+        let (views, page): (Vec<_>, Vec<_>) = self.fanout.ask(query, deadline, tally).await?.found.into_iter().unzip();
+        let view = views.into_iter().flatten().next().and_then(|node| self.views.find(&node));
+        let pass = view.as_ref().map(|view| query.exposure.resume(&view.node));
+        Ok(Chunks { api: self, view, pass, page: page.into_iter(), deadline, tally })
+    }
+}
+
+/// The result of one view. Dropping it ends the query there.
+struct Chunks<'a> {
+    api: &'a ApiRole,
+    view: Option<View>,
+    /// The place of that view, which has the query between pages, too.
+    pass: Option<Pass<'a>>,
+    page: std::vec::IntoIter<ResultChunk>,
+    deadline: Instant,
+    tally: &'a Tally,
+}
+
+impl Chunks<'_> {
+    async fn next(&mut self) -> Result<ResultChunk, CallError> {
+        let lost = || CallError::elsewhere(Code::Unavailable, "the view that runs the query does not answer");
+        let silent = |_| CallError { code: Code::Disconnected, ..lost() };
+        let chunk = self.page.next().ok_or_else(lost)?;
+        if let ResultChunk::More { cursor } = chunk {
+            let (view, mut page) = (self.view.as_ref().ok_or_else(lost)?, Vec::new());
+            let mut replies = self.api.views.call(view, Asking::Page, ViewNext { cursor, close: false }, self.deadline);
+            [self.tally, &self.api.fanout.total].iter().for_each(|tally| tally.add(1, false));
+            while let Some(reply) = self.api.env.timeout(SILENCE_MAX, replies.try_next()).await.map_err(silent)?? {
+                page.push(reply);
+            }
+            self.page = page.into_iter();
+        }
+        Ok(chunk)
+    }
+}
+
+impl Drop for Chunks<'_> {
+    fn drop(&mut self) {
+        if let (Some(view), Some(ResultChunk::More { cursor })) = (&self.view, self.page.next_back()) {
+            let ApiRole { env, views, .. } = self.api;
+            let closing = views.call(view, Asking::Page, ViewNext { cursor, close: true }, env.now() + SILENCE_MAX);
+            // If this fails, the cursor expires.
+            env.tasks().serve("api.close", closing.for_each(|_| async {})).detach();
+        }
+    }
+}
+
+struct Whole<'a> {
+    query: ViewQuery,
+    exposure: &'a Exposure,
+}
+
+impl Question for Whole<'_> {
+    type Call = ViewQuery;
+    type Found = (Option<Name>, ResultChunk);
+
+    fn asking(&self) -> Asking {
+        Asking::Query
+    }
+
+    fn at(&self) -> Version {
+        self.query.at
+    }
+
+    fn space(&self) -> Option<Space> {
+        Some(Space::Subject)
+    }
+
+    fn wanted(&self) -> &[Range] {
+        &[Range::ALL]
+    }
+
+    fn exposure(&self) -> Option<&Exposure> {
+        Some(self.exposure)
+    }
+
+    fn accepts(&self, view: &View) -> bool {
+        runs_whole_queries(view)
+    }
+
+    fn request(&self, _: Range) -> ViewQuery {
+        self.query.clone()
+    }
+
+    fn take(&self, _: &ViewQuery, chunk: ResultChunk) -> Result<Vec<Self::Found>, CallError> {
+        Ok(if chunk == ResultChunk::Working { Vec::new() } else { vec![(None, chunk)] })
+    }
+
+    fn came_from(&self, view: &Name, (node, chunk): &mut Self::Found) {
+        *node = matches!(chunk, ResultChunk::More { .. }).then(|| view.clone());
+    }
+}

@@ -1,0 +1,130 @@
+//! The state of the cluster, as this node sees it.
+
+use crate::ApiRole;
+use crate::admit::Limit;
+use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, NodeStatus};
+use beam_wire::message::log::LogInfoReply;
+use beam_wire::message::view::ViewStatusReply;
+use beam_wire::quic::NodeAddress;
+use beam_wire::{CallError, Code, Name, Role};
+use futures::future::{join, join_all};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A node that does not answer within this time is reported as not responding.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Concurrent calls for the state of the cluster: each of them asks every log node, or every view.
+const STATUS_CALLS_MAX: usize = 16;
+
+pub(super) fn limit() -> Limit {
+    Limit::new(STATUS_CALLS_MAX, "status calls already run on this node", 500)
+}
+
+impl ApiRole {
+    /// Asks every log node and every view that DNS names for its state. What a view reported last counts only if it responds or
+    /// reports again.
+    pub(super) async fn status(&self) -> ApiStatusReply {
+        let deadline = self.env.now() + STATUS_TIMEOUT;
+        let (log, views) = join(self.log_status(deadline), self.view_status(deadline)).await;
+        ApiStatusReply {
+            node: self.node.clone(),
+            datacenter: self.datacenter.clone(),
+            recent: self.recent_now().ok(),
+            log,
+            views,
+            hedges: self.fanout.total.hedges(),
+            requests: self.fanout.total.requests(),
+        }
+    }
+
+    /// The log nodes. They name a leader only if a majority confirms it now.
+    async fn log_status(&self, deadline: Instant) -> Vec<NodeStatus<LogInfoReply>> {
+        let (mut log, has_leader) = join(self.log_nodes(deadline), self.log.has_leader()).await;
+        let leads = |info: &LogInfoReply| info.leader.as_ref() == Some(&info.node);
+        if !has_leader {
+            log.iter_mut().flat_map(|node| &mut node.status).for_each(|info| info.leader = None);
+        } else if !log.iter().any(|node| node.status.as_ref().is_ok_and(leads)) {
+            // It was elected after they had answered.
+            log = self.log_nodes(self.env.now() + STATUS_TIMEOUT).await;
+        }
+        log
+    }
+
+    async fn log_nodes(&self, deadline: Instant) -> Vec<NodeStatus<LogInfoReply>> {
+        let asked = self.directory.nodes_everywhere(Role::Log).into_iter().map(|address| async move {
+            let status = self.within(deadline, self.log.info(&address.node, deadline)).await;
+            NodeStatus { node: address.node, datacenter: address.datacenter, status: status.map_err(|e| e.to_string()) }
+        });
+        join_all(asked).await
+    }
+
+    async fn view_status(&self, deadline: Instant) -> Vec<NodeStatus<ViewStatusReply>> {
+        let all = self.views.all();
+        let nodes: BTreeMap<Name, NodeAddress> =
+            all.iter().filter(|(_, status)| status.is_ok()).map(|(at, _)| (at.node.clone(), at.clone())).collect();
+        let asked = nodes.into_values().map(|at| async move {
+            let error = self.within(deadline, self.views.load(&at, deadline)).await.err()?;
+            // An answer all the same, if the node is old or busy.
+            let is_silent = matches!(error.code, Code::Unavailable | Code::Disconnected | Code::Deadline);
+            is_silent.then_some((at.node, error))
+        });
+        let silent: BTreeMap<Name, CallError> = join_all(asked).await.into_iter().flatten().collect();
+        // A busy view may not answer in time, and yet report that it works.
+        let reported = |status: &Arc<ViewStatusReply>| {
+            let before = all.iter().filter_map(|(_, status)| status.as_ref().ok());
+            !before.into_iter().any(|before| Arc::ptr_eq(before, status))
+        };
+        let status = |(at, status): (NodeAddress, Result<Arc<ViewStatusReply>, CallError>)| {
+            let status = match silent.get(&at.node) {
+                Some(error) if !status.as_ref().is_ok_and(reported) => Err(error.to_string()),
+                _ => status.map(|status| (*status).clone()).map_err(|error| error.to_string()),
+            };
+            NodeStatus { node: at.node, datacenter: at.datacenter, status }
+        };
+        // A node with several views is listed once if it is silent.
+        let mut views: Vec<_> = self.views.all().into_iter().map(status).collect();
+        views.dedup_by(|a, b| a.node == b.node && a.status.is_err() && b.status.is_err());
+        views
+    }
+
+    pub(super) async fn within<T>(
+        &self,
+        deadline: Instant,
+        asked: impl Future<Output = Result<T, CallError>>,
+    ) -> Result<T, CallError> {
+        let message = || format!("no answer within {} s", STATUS_TIMEOUT.as_secs());
+        let late = |_| Err(CallError::elsewhere(Code::Deadline, message()));
+        self.env.timeout_at(deadline, asked).await.unwrap_or_else(late)
+    }
+
+    /// The load of this node and of the views that it knows.
+    pub(super) async fn load(&self) -> ApiLoadReply {
+        let deadline = self.env.now() + STATUS_TIMEOUT;
+        let nodes: BTreeMap<Name, NodeAddress> =
+            self.views.all().into_iter().map(|(address, _)| (address.node.clone(), address)).collect();
+        let views = nodes.into_values().map(|address| async move {
+            let status = self.within(deadline, self.views.load(&address, deadline)).await;
+            NodeStatus { node: address.node, datacenter: address.datacenter, status: status.map_err(|e| e.to_string()) }
+        });
+        let own = self.own_load();
+        ApiLoadReply { views: join_all(views).await, ..own }
+    }
+
+    /// The load of this node alone.
+    pub fn own_load(&self) -> ApiLoadReply {
+        let (total, admission) = (&self.fanout.total, &self.admission);
+        ApiLoadReply {
+            requests: total.requests(),
+            hedges: total.hedges(),
+            probes: total.probes(),
+            out: self.fanout.ejected(),
+            running: admission.running(),
+            waiting: admission.waiting(),
+            refused: admission.refused(),
+            views: Vec::new(),
+        }
+    }
+}

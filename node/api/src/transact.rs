@@ -1,0 +1,340 @@
+//! Everything that a transaction does: check it, append it, and get its verdict.
+
+use crate::ApiRole;
+use crate::version::resolve::reason_by;
+use beam_fanout::{Question, Tally};
+use beam_remote::view::Asking;
+use beam_wire::command::{Command, Rejection, TRIPLE_TERMS_MAX, TooLarge, Transact, Verdict};
+use beam_wire::error::Retry;
+use beam_wire::message::api::{ApiTransact, TransactReply};
+use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::message::view::ViewVerdict;
+use beam_wire::{CallError, Code, Epoch, LogIndex, Range, Space, TransactionId, Version};
+use bytes::Bytes;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long the log may take to acknowledge an append. Without a quorum, writers get an error after this time.
+const APPEND_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// What the outcome of a transaction depends on, besides the log.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Terms {
+    pub epoch: Epoch,
+    pub id: TransactionId,
+    pub read_index: LogIndex,
+    /// It has read nothing, so it cannot conflict.
+    pub blind: bool,
+    /// The entry is a part of a large transaction. Any copy of it will do.
+    pub is_part: bool,
+}
+
+impl Terms {
+    pub(super) fn of(transact: &Transact) -> Terms {
+        let Transact { epoch, id, read_index, reads, .. } = transact;
+        Terms { epoch: *epoch, id: *id, read_index: *read_index, blind: reads.is_empty(), is_part: false }
+    }
+}
+
+impl ApiRole {
+    /// Commits a transaction that the caller has encoded.
+    pub(super) async fn transact(&self, request: ApiTransact, deadline: Instant) -> Result<TransactReply, CallError> {
+        let checked = check(&request.command)?;
+        self.hold_back().await?;
+        let recent = self.recent(deadline).await?;
+        let terms = match checked {
+            Checked::Whole(terms) => terms,
+            Checked::Bulk(_) | Checked::Part(_) if !self.takes_bulks().await => {
+                let message =
+                    "a transaction of this size needs command format 2: run `beam log upgrade 2`, or split it";
+                return Err(CallError::never(Code::TooLarge, message));
+            }
+            // Its verdict also depends on its parts.
+            Checked::Bulk(terms) => Terms { blind: false, ..terms },
+            Checked::Part(id) => Terms { epoch: recent.epoch, id, read_index: id.born, blind: true, is_part: true },
+        };
+        if terms.epoch < recent.epoch {
+            return Err(wrong_epoch(terms.epoch, recent));
+        }
+        if let Some(window) = self.window() {
+            still_known(terms.id, recent.index, window)?;
+        }
+        let (version, verdict) = self.commit(terms, request.command, request.wait, deadline).await?;
+        match verdict {
+            Some(verdict) => Ok(TransactReply { version: judge(version, verdict)?, verdict: Some(verdict) }),
+            None => Ok(TransactReply { version, verdict: None }),
+        }
+    }
+
+    /// Appends the transaction, and asks for its verdict unless that is certain.
+    pub(super) async fn commit(
+        &self,
+        terms: Terms,
+        body: Bytes,
+        wait: bool,
+        deadline: Instant,
+    ) -> Result<(Version, Option<Verdict>), CallError> {
+        if body.len() > BODY_BYTES_MAX {
+            let message = format!(
+                "the transaction has {} bytes, but an entry of the log holds {BODY_BYTES_MAX} at most: split it into several transactions",
+                body.len()
+            );
+            return Err(CallError::never(Code::TooLarge, message));
+        }
+        let now = self.env.now();
+        let until = reason_by(now, deadline).min(now + APPEND_TIMEOUT);
+        let receipt = self.appender.append_with_receipt(body, until).await?;
+        let version = receipt.version;
+        self.saw_in_log(version);
+        if version.epoch != terms.epoch {
+            // Every view rejects a transaction of an older epoch.
+            return Err(wrong_epoch(terms.epoch, version));
+        }
+        // If a recovery has left these log nodes behind, the entry is lost. But earlier attempts with the same id may be in the log of the
+        // new epoch, so the outcome is unknown.
+        self.check_epoch(version).map_err(|error| CallError { code: Code::OutcomeUnknown, ..error })?;
+        // A transaction takes effect at its first copy, and only the verdict names that.
+        let may_be_duplicate = receipt.is_resent && !terms.is_part;
+        let may_be_forgotten = !self.progress.is_known_from(version.epoch, terms.id.born);
+        let needs_verdict = wait || may_be_duplicate || may_be_forgotten;
+        if !needs_verdict && self.window().is_some_and(|window| certain(terms, version.index, window)) {
+            return Ok((version, None));
+        }
+        let verdict = self.verdict(version, deadline).await.map_err(|error| {
+            // A retry with the same id finds this entry.
+            let message =
+                format!("the transaction is in the log at {version}, but no view returned its verdict: {error}");
+            CallError { code: Code::OutcomeUnknown, message, retry: Retry::Later { after_ms: 200 } }
+        })?;
+        Ok((version, Some(verdict)))
+    }
+
+    async fn verdict(&self, at: Version, deadline: Instant) -> Result<Verdict, CallError> {
+        let answer = self.fanout.ask(&VerdictAt(at), deadline, &Tally::default()).await?;
+        let nothing = || CallError::elsewhere(Code::Internal, "the view returned no verdict");
+        answer.found.first().copied().ok_or_else(nothing)
+    }
+}
+
+/// A valid command of a client.
+#[derive(Clone, Copy, Debug)]
+enum Checked {
+    /// A transaction of one entry.
+    Whole(Terms),
+    /// The last entry of a large transaction.
+    Bulk(Terms),
+    /// A part of the transaction with this id.
+    Part(TransactionId),
+}
+
+/// Decodes a transaction, and keeps only its [`Terms`] while it waits for the log. Decoded, a transaction may take sixteen times the memory
+/// of its entry, and many wait at once.
+fn check(body: &[u8]) -> Result<Checked, CallError> {
+    if Command::has_too_many_triple_terms(body) {
+        let message = format!("the transaction has more than {TRIPLE_TERMS_MAX} triple terms: split it");
+        return Err(CallError::never(Code::TooLarge, message));
+    }
+    match Command::decode(body) {
+        Ok(Command::Transact(transact)) => {
+            transact.check_size().map_err(too_large)?;
+            Ok(Checked::Whole(Terms::of(&transact)))
+        }
+        Ok(Command::Bulk(bulk)) => {
+            bulk.check_size().map_err(too_large)?;
+            Ok(Checked::Bulk(Terms::of(&bulk.transact)))
+        }
+        Ok(Command::Part(part)) => {
+            part.check_size().map_err(too_large)?;
+            Ok(Checked::Part(part.id))
+        }
+        Ok(Command::Piece(piece)) => {
+            piece.check_size().map_err(too_large)?;
+            Ok(Checked::Part(piece.id))
+        }
+        Ok(_) => Err(CallError::never(Code::Denied, "clients may append nothing but transactions")),
+        Err(error) => Err(CallError::never(Code::Invalid, error.to_string())),
+    }
+}
+
+/// A transaction that is too large is not appended: the log could not send it back in one frame.
+pub(super) fn too_large(error: TooLarge) -> CallError {
+    CallError::never(Code::TooLarge, error.to_string())
+}
+
+/// The transaction was made in one epoch and appended in another. It changed nothing, and can be retried with the same id.
+fn wrong_epoch(of: Epoch, at: Version) -> CallError {
+    let message = format!(
+        "the database was recovered or restored: it is in epoch {} (at {at}), and the transaction was made in epoch {of}. Nothing was \
+         changed by this attempt. Read again, then retry with the same id",
+        at.epoch
+    );
+    CallError::never(Code::WrongEpoch, message)
+}
+
+/// Whether a transaction at `index` is certainly committed, without asking a view: it has read nothing, and its id is within the window.
+/// (If it is a duplicate, the first copy was committed. A client that sends it again must ask for the verdict to learn where.)
+fn certain(terms: Terms, index: LogIndex, window: u64) -> bool {
+    let Terms { id, read_index, blind, .. } = terms;
+    blind && id.born < index && read_index < index && index.0 - id.born.0 <= window
+}
+
+/// Refuses an id that is older than the window: whether it was committed before is no longer known.
+pub(super) fn still_known(id: TransactionId, newest: LogIndex, window: u64) -> Result<(), CallError> {
+    let age = newest.0.saturating_sub(id.born.0);
+    if age <= window { Ok(()) } else { Err(expired(&format!("is {age} entries old, and ids are kept for {window}"))) }
+}
+
+fn expired(why: &str) -> CallError {
+    let message = format!("the transaction's id {why}: it is no longer known whether an earlier attempt was committed");
+    CallError::never(Code::OutcomeUnknown, message)
+}
+
+/// What a verdict means for the writer of the transaction at `at`: where it was committed, or why it was not.
+pub(super) fn judge(at: Version, verdict: Verdict) -> Result<Version, CallError> {
+    match verdict {
+        Verdict::Committed => Ok(at),
+        Verdict::Duplicate { of } => Ok(Version { index: of, ..at }),
+        Verdict::Conflict { with } => {
+            let message =
+                format!("conflict: what the transaction has read was changed at {with}. Read again and retry");
+            Err(CallError::never(Code::Conflict, message))
+        }
+        Verdict::Expired => Err(expired("expired before it was appended")),
+        Verdict::Rejected(rejection) => {
+            let (code, why) = match rejection {
+                Rejection::WrongEpoch => (
+                    Code::WrongEpoch,
+                    "it was made in an older epoch, and the database was recovered or restored since",
+                ),
+                // An id is made at an index that the log has reached, and only a recovery or a restore takes indexes back.
+                Rejection::BornAhead => (
+                    Code::WrongEpoch,
+                    "its id was made at an index that was lost when the database was recovered or restored",
+                ),
+                Rejection::Malformed => (Code::Rejected, "it is not a valid command"),
+                Rejection::FormatNotInForce => {
+                    (Code::Rejected, "its format is newer than the one that the cluster has activated")
+                }
+                Rejection::ReadAhead => (Code::Rejected, "it claims to have read an index that did not exist yet"),
+                Rejection::BeforeGenesis => (Code::Rejected, "the log is not initialized yet"),
+                Rejection::SecondGenesis => (Code::Rejected, "the log is initialized already"),
+                Rejection::PartMissing => (Code::Rejected, "one of its parts is not in the log, or has expired"),
+            };
+            Err(CallError::never(code, format!("the transaction was rejected: {why}")))
+        }
+    }
+}
+
+/// Asks for the verdict on the entry at a version. Any view knows it.
+pub(super) struct VerdictAt(pub Version);
+
+impl Question for VerdictAt {
+    type Call = ViewVerdict;
+    type Found = Verdict;
+
+    fn asking(&self) -> Asking {
+        Asking::Verdict
+    }
+
+    fn at(&self) -> Version {
+        self.0
+    }
+
+    fn space(&self) -> Option<Space> {
+        None
+    }
+
+    fn wanted(&self) -> &[Range] {
+        &[Range::ALL]
+    }
+
+    fn request(&self, _: Range) -> ViewVerdict {
+        ViewVerdict { at: self.0 }
+    }
+
+    fn take(&self, _: &ViewVerdict, verdict: Verdict) -> Result<Vec<Verdict>, CallError> {
+        Ok(vec![verdict])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_wire::Term;
+    use beam_wire::command::{Builder, FACT_BYTES_MAX, PartBuilder};
+
+    #[test]
+    fn every_verdict_has_its_meaning() {
+        let at = |index| Version { epoch: Epoch(1), index: LogIndex(index) };
+        let cases = [
+            (Verdict::Committed, Ok(at(9))),
+            (Verdict::Duplicate { of: LogIndex(4) }, Ok(at(4))),
+            (Verdict::Conflict { with: LogIndex(7) }, Err(Code::Conflict)),
+            (Verdict::Expired, Err(Code::OutcomeUnknown)),
+            (Verdict::Rejected(Rejection::Malformed), Err(Code::Rejected)),
+            (Verdict::Rejected(Rejection::WrongEpoch), Err(Code::WrongEpoch)),
+            (Verdict::Rejected(Rejection::BornAhead), Err(Code::WrongEpoch)),
+            (Verdict::Rejected(Rejection::ReadAhead), Err(Code::Rejected)),
+        ];
+        for (verdict, expected) in cases {
+            let judged = judge(at(9), verdict);
+            assert!(judged.as_ref().err().is_none_or(|e| !e.is_retryable()), "a retry would get the same verdict");
+            assert_eq!(judged.map_err(|e| e.code), expected, "{verdict:?}");
+        }
+    }
+
+    /// `check` returns a few numbers, which are `Copy`: they cannot hold on to the decoded transaction.
+    #[test]
+    fn a_body_is_a_transaction_or_refused() {
+        fn copied<T: Copy>(found: Result<T, CallError>) -> Result<T, Code> {
+            found.map_err(|error| error.code)
+        }
+        let id = TransactionId::new(LogIndex(7), 1);
+        let blind = Command::Transact(Builder::new().build(Epoch(2), id, LogIndex(8), vec![]));
+        let Ok(Checked::Whole(terms)) = copied(check(&blind.encode())) else { panic!("it is a transaction") };
+        assert_eq!((terms.epoch, terms.id, terms.read_index, terms.blind), (Epoch(2), id, LogIndex(8), true));
+        let reads = Command::Transact(Builder::new().build(Epoch(2), id, LogIndex(8), vec![3]));
+        assert!(matches!(copied(check(&reads.encode())), Ok(Checked::Whole(terms)) if !terms.blind));
+        let part = Command::Part(PartBuilder::new().build(id));
+        assert!(matches!(copied(check(&part.encode())), Ok(Checked::Part(of)) if of == id));
+        assert_eq!(copied(check(&Command::Upgrade(1).encode())).err(), Some(Code::Denied));
+        assert_eq!(copied(check(&[1, 0, 0])).err(), Some(Code::Invalid));
+        // It compresses well on disk, but is sent uncompressed to readers.
+        let mut long = PartBuilder::new();
+        let iri = |text: &str| Term::Iri(text.into());
+        let fact = [iri("x:s"), iri("x:p"), Term::string("x".repeat(FACT_BYTES_MAX))];
+        long.add_terms(true, &fact, None).unwrap();
+        assert_eq!(copied(check(&Command::Part(long.build(id)).encode())).err(), Some(Code::TooLarge));
+    }
+
+    #[test]
+    fn only_blind_writes_with_a_known_id_are_certain() {
+        let terms = |born, read_index, blind| Terms {
+            epoch: Epoch(1),
+            id: TransactionId::new(LogIndex(born), 1),
+            read_index: LogIndex(read_index),
+            blind,
+            is_part: false,
+        };
+        // The window is 10.
+        let cases = [
+            (terms(90, 90, true), 100, true),
+            (terms(89, 89, true), 100, false),
+            (terms(99, 99, true), 100, true),
+            (terms(100, 50, true), 100, false),
+            (terms(99, 100, true), 100, false),
+            (terms(99, 99, false), 100, false),
+        ];
+        for (terms, index, expected) in cases {
+            assert_eq!(certain(terms, LogIndex(index), 10), expected, "{terms:?} at {index}");
+        }
+    }
+
+    #[test]
+    fn an_id_that_is_too_old_is_refused_before_it_is_appended() {
+        let id = TransactionId::new(LogIndex(100), 1);
+        assert!(still_known(id, LogIndex(110), 10).is_ok());
+        assert_eq!(still_known(id, LogIndex(111), 10).unwrap_err().code, Code::OutcomeUnknown);
+        assert!(still_known(id, LogIndex(50), 10).is_ok(), "the writer has seen a newer version than this node");
+    }
+}

@@ -1,0 +1,80 @@
+//! Truncates the log from time to time, as far as [`beam_control::truncation`] allows.
+//!
+//! Every api node checks at random times. The first to find something to truncate does it; truncating again changes nothing.
+
+use beam_control::coverage::ViewReport;
+use beam_control::truncation::{TruncateOptions, Truncation, decide};
+use beam_remote::log::RemoteLog;
+use beam_remote::view::RemoteViews;
+use beam_wire::env::Env;
+use beam_wire::message::log::LogInfoReply;
+use beam_wire::{CallError, Code, LogIndex};
+use futures::future::join_all;
+use std::time::Duration;
+
+/// Mean time between two checks: at full write speed the log grows by a few segments meanwhile.
+const INTERVAL: Duration = Duration::from_secs(30);
+/// How long a log node may take to report its state.
+const INFO_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the log may take to commit a truncation.
+const TRUNCATE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Runs without end.
+pub(super) async fn truncate_regularly(env: Env, log: RemoteLog, views: RemoteViews, options: TruncateOptions) {
+    loop {
+        // With jitter: all api nodes would otherwise ask at once.
+        env.sleep(INTERVAL.mul_f64(0.5 + env.random_below(1000) as f64 / 1000.0)).await;
+        match truncate(&env, &log, &views, &options).await {
+            Ok(None) => {}
+            Ok(Some((before, truncation))) if truncation.despite.is_empty() => {
+                tracing::info!("truncated the log before entry {before}: no view needs these entries");
+            }
+            Ok(Some((before, truncation))) => {
+                tracing::warn!("truncated the log before entry {before}: {}", truncation.sentence(&options));
+            }
+            Err(error) => tracing::info!("cannot truncate the log now: {error}"),
+        }
+    }
+}
+
+/// Truncates once, if there is something to truncate. Returns up to where, and why.
+async fn truncate(
+    env: &Env,
+    log: &RemoteLog,
+    views: &RemoteViews,
+    options: &TruncateOptions,
+) -> Result<Option<(LogIndex, Truncation)>, CallError> {
+    let nodes = log_reports(env, log).await?;
+    let all = views.all();
+    let reports = all.iter().filter_map(|(address, status)| {
+        let status = status.as_ref().ok()?;
+        Some(ViewReport { node: &address.node, datacenter: &address.datacenter, status })
+    });
+    let options = options.with(all.iter().map(|(address, _)| &address.datacenter));
+    let Some(truncation) = decide(&options, &reports.collect::<Vec<_>>(), &nodes) else { return Ok(None) };
+    let epoch = nodes.iter().filter_map(|info| info.epoch).max();
+    let (Some(before), Some(epoch)) = (truncation.before, epoch) else { return Ok(None) };
+    log.discard(epoch, before, env.now() + TRUNCATE_TIMEOUT).await?;
+    Ok(Some((before, truncation)))
+}
+
+/// The state of every log node that responds: at least one, else an error.
+async fn log_reports(env: &Env, log: &RemoteLog) -> Result<Vec<LogInfoReply>, CallError> {
+    let deadline = env.now() + INFO_TIMEOUT;
+    let nodes = log.nodes();
+    let asked = nodes.iter().map(|node| async {
+        let timed_out = |_| {
+            let message = format!("{} did not respond within {} s", node.node, INFO_TIMEOUT.as_secs());
+            Err(CallError::elsewhere(Code::Unavailable, message))
+        };
+        env.timeout_at(deadline, log.info(&node.node, deadline)).await.unwrap_or_else(timed_out)
+    });
+    let (mut reports, mut last) = (Vec::new(), CallError::later(Code::Unavailable, 500, "DNS names no log node"));
+    for answer in join_all(asked).await {
+        match answer {
+            Ok(info) => reports.push(info),
+            Err(error) => last = error,
+        }
+    }
+    if reports.is_empty() { Err(last) } else { Ok(reports) }
+}

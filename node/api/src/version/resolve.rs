@@ -1,0 +1,188 @@
+//! Which version a position means now.
+
+use crate::ApiRole;
+use beam_fanout::position;
+use beam_fanout::position::Uncovered;
+use beam_remote::log::RemoteLog;
+use beam_remote::view::Views;
+use beam_wire::env::Env;
+use beam_wire::{CallError, Code, Position, Version};
+use futures::future::BoxFuture;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long to wait until the views cover every range: a datacenter that starts needs this time to find its views.
+const COVERED_WITHIN: Duration = Duration::from_secs(5);
+
+/// How long the log may take to report its end. A leader is replaced within two seconds. A log node without a quorum returns an error after
+/// five, which explains more than a timeout.
+pub(super) const TAIL_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// A call that waits for the log fails this long before its deadline, so that the client still receives the reason. For a short call it is
+/// a tenth of the time left.
+const REASON_BEFORE: Duration = Duration::from_millis(100);
+
+/// How long to wait until the views know of a version, before the log is asked for its end. This saves a client that reads its own last
+/// write a round trip to the leader: the views are about to learn of it.
+const HEARD_WITHIN: Duration = Duration::from_millis(200);
+
+/// Asks the log where it ends. The answer is linearizable: a quorum confirms each time that the leader still leads.
+pub(crate) fn find_tail(
+    env: Env,
+    log: RemoteLog,
+) -> impl Fn() -> BoxFuture<'static, Result<Version, CallError>> + Send + Sync + 'static {
+    move || {
+        let (log, deadline) = (log.clone(), env.now() + TAIL_TIMEOUT);
+        Box::pin(async move { log.tail(true, deadline).await })
+    }
+}
+
+/// When a call that waits for the log gives up, so that its caller still receives the reason.
+pub(crate) fn reason_by(now: Instant, deadline: Instant) -> Instant {
+    let left = deadline.saturating_duration_since(now);
+    now + (left - REASON_BEFORE.min(left / 10))
+}
+
+impl ApiRole {
+    /// The version to read. The number of calls that wait for it is bounded.
+    pub(crate) async fn resolve(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
+        if let Some(version) = self.resolve_now(position) {
+            return Ok(version);
+        }
+        Box::pin(self.resolve_later(position, deadline)).await
+    }
+
+    async fn resolve_later(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
+        let _waiting = self.admission.version()?;
+        match position {
+            Position::Latest => self.tail(deadline).await,
+            Position::Recent => self.recent(deadline).await,
+            Position::AtLeast(least) => {
+                let recent = self.recent(deadline).await?;
+                let least = self.current(least, deadline).await?;
+                let reached = recent.epoch == least.epoch && recent.index >= least.index;
+                if reached { Ok(recent) } else { self.existing(least, deadline).await }
+            }
+            Position::Exact(exact) => {
+                let exact = self.current(exact, deadline).await?;
+                self.existing(exact, deadline).await
+            }
+        }
+    }
+
+    /// The version to read, where the views have reported enough to know it.
+    fn resolve_now(&self, position: Position) -> Option<Version> {
+        match position {
+            Position::Latest => None,
+            Position::Recent => self.recent_now().ok(),
+            Position::AtLeast(least) => {
+                self.recent_now().ok().filter(|recent| recent.epoch == least.epoch && recent.index >= least.index)
+            }
+            Position::Exact(exact) => {
+                let newest = position::committed(&self.views.table());
+                newest.is_some_and(|newest| newest.epoch == exact.epoch && newest.index >= exact.index).then_some(exact)
+            }
+        }
+    }
+
+    /// A version that includes everything that was acknowledged before.
+    pub(crate) async fn tail(&self, deadline: Instant) -> Result<Version, CallError> {
+        self.check_views()?;
+        let asked_at = self.uptime();
+        let tail = self.latest.version(reason_by(self.env.now(), deadline)).await?;
+        self.check_epoch(tail)?;
+        self.progress.log_ends_at(tail, asked_at);
+        self.saw_in_log(tail);
+        Ok(tail)
+    }
+
+    /// A recent version, which views can read at once. Waits a moment if there is none yet.
+    pub(crate) async fn recent(&self, deadline: Instant) -> Result<Version, CallError> {
+        let give_up = deadline.min(self.env.now() + COVERED_WITHIN);
+        loop {
+            let changed = self.views.changed();
+            let uncovered = match self.recent_now() {
+                Ok(version) => return Ok(version),
+                Err(uncovered) => uncovered,
+            };
+            self.check_views()?;
+            if self.env.timeout_at(give_up, changed).await.is_err() {
+                return Err(CallError::later(Code::Unavailable, 500, uncovered.to_string()));
+            }
+        }
+    }
+
+    /// Fails at once if no view will answer before an operator has acted.
+    fn check_views(&self) -> Result<(), CallError> {
+        if !position::have_refused(&self.views.table()) {
+            return Ok(());
+        }
+        let message =
+            "no view answers: their data is not of the log that the log nodes have, or is damaged. Run `beam status`";
+        Err(CallError::later(Code::Unavailable, 500, message))
+    }
+
+    /// As [`ApiRole::recent`], without waiting.
+    pub(crate) fn recent_now(&self) -> Result<Version, Uncovered> {
+        self.progress.recent(self.views.table(), self.uptime())
+    }
+
+    /// The version, if it exists. Views wait for versions that they have not applied yet, so they must not be asked for one that will never
+    /// exist.
+    pub(crate) async fn existing(&self, wanted: Version, deadline: Instant) -> Result<Version, CallError> {
+        let give_up = deadline.min(self.env.now() + HEARD_WITHIN);
+        loop {
+            let changed = self.views.changed();
+            match position::committed(&self.views.table()) {
+                Some(newest) if newest.epoch != wanted.epoch => break,
+                Some(newest) if newest.index >= wanted.index => return Ok(wanted),
+                _ => {}
+            }
+            if self.env.timeout_at(give_up, changed).await.is_err() {
+                break;
+            }
+        }
+        let tail = self.tail(deadline).await?;
+        if wanted.epoch < tail.epoch {
+            return self.translated(wanted, deadline).await;
+        }
+        if wanted > tail {
+            // The tail is linearizable, so no acknowledged version is higher.
+            let message = format!("version {wanted} does not exist yet: the log ends at {tail}");
+            return Err(CallError::never(Code::Ahead, message));
+        }
+        Ok(wanted)
+    }
+
+    /// The log has reached a version.
+    pub(crate) fn saw_in_log(&self, end: Version) {
+        self.progress.saw_in_log(end, self.uptime());
+    }
+
+    /// Since the start of the node.
+    pub(super) fn uptime(&self) -> Duration {
+        self.env.now() - self.started
+    }
+
+    /// The number of newest entries whose verdicts are known. None until a view has reported it.
+    pub(crate) fn window(&self) -> Option<u64> {
+        position::window(&self.views.table())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_wire::env::sim::SimWorld;
+
+    #[test]
+    fn callers_that_wait_for_the_log_receive_the_reason_in_time() {
+        SimWorld::run(1, |world| async move {
+            let (ms, now) = (Duration::from_millis, world.env("api").now());
+            for (limit, waits) in [(6000, 5900), (1000, 900), (300, 270), (0, 0)] {
+                assert_eq!(reason_by(now, now + ms(limit)), now + ms(waits), "of {limit} ms");
+            }
+            assert_eq!(reason_by(now + ms(5), now), now + ms(5), "the deadline has passed");
+        });
+    }
+}

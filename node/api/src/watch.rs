@@ -1,0 +1,295 @@
+//! Streams each change of facts to watchers, in the order of the log.
+//!
+//! The log has what was written and in which order; views have the verdict on each entry, and know which of the facts that it touches
+//! existed before. All three are read by index. So every watcher gets the same changes from any index on, whichever nodes answer and
+//! however the data is partitioned.
+//!
+//! Entries are processed in runs. One question gets the verdicts of a run, another finds which of its facts existed before it. From these
+//! the changes of each entry are computed in order. Large transactions are processed one by one ([`bulk`]).
+
+mod bulk;
+mod watcher;
+
+pub(super) use watcher::WatchCall;
+
+use crate::ApiRole;
+use crate::admit::Limit;
+use beam_engine::{BATCH_MAX, Source};
+use beam_fanout::{Question, Tally};
+use beam_remote::view::Asking;
+use beam_wire::command::{Command, FactRef, Transact, Verdict};
+use beam_wire::error::Retry;
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::api::FactChange;
+use beam_wire::message::log::{Entries, Entry, Place};
+use beam_wire::message::view::{VERDICTS_MAX, VerdictsChunk, ViewVerdicts};
+use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Range, Space, Term, TermId, Version};
+use futures::stream::{StreamExt, TryStreamExt};
+use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
+use tokio::time::Instant;
+use watcher::Watcher;
+
+/// Watchers of one api node. Each has its own stream of the log, and its own questions to views.
+const WATCHERS_MAX: usize = 256;
+
+pub(super) fn limit() -> Limit {
+    Limit::new(WATCHERS_MAX, "watchers are already connected to this node", 1000)
+}
+
+/// How long one step may take: an answer from views, or finding the position in the log.
+const STEP_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A run ends when its entries touch more facts than this. They take about four look-ups, which run at once.
+const RUN_FACTS: usize = 4 * BATCH_MAX;
+const LOOKUPS_IN_FLIGHT: usize = 4;
+
+impl ApiRole {
+    /// Streams changes until the watcher closes the call.
+    pub(super) async fn watch(&self, call: WatchCall) -> Result<(), CallError> {
+        let _admitted = self.watchers.enter()?;
+        let deadline = self.env.now() + STEP_TIMEOUT;
+        let place = self.in_this_log(call.place()).await?;
+        let after = self.current(place.version, deadline).await?;
+        let after = self.existing(after, deadline).await?;
+        let place = Place { version: after, ..place };
+        let mut reader = self.log.resume(place, after.index.next(), true);
+        let mut watcher = Watcher::new(&self.env, call, place);
+        watcher.send_reached().await?;
+        loop {
+            let Some(frame) = watcher.meanwhile(reader.next()).await?.map_err(too_old)? else {
+                return Err(CallError::elsewhere(Code::Unavailable, "a log node ended the stream of entries"));
+            };
+            if frame.epoch != after.epoch {
+                // The watcher's version may be lost in the new epoch. A new call checks that, and translates it.
+                let message = format!(
+                    "the database was recovered or restored after {}: watch again from there",
+                    watcher.reached.version
+                );
+                return Err(CallError { code: Code::Unavailable, message, retry: Retry::Later { after_ms: 500 } });
+            }
+            watcher.ahead.extend(reader.places(&frame));
+            for run in runs(frame) {
+                let last = run.end;
+                if run.is_bulk {
+                    let version = Version { epoch: after.epoch, index: last };
+                    self.watch_bulk(&mut watcher, version).await.map_err(too_old)?;
+                }
+                for (version, changes) in watcher.meanwhile(self.changes(after.epoch, run)).await?.map_err(too_old)? {
+                    watcher.send(version, changes).await?;
+                }
+                // A watcher that reconnects needs none of these entries any more.
+                watcher.passed(last).await?;
+            }
+        }
+    }
+
+    /// What each entry of a run has changed, without those that changed nothing.
+    async fn changes(&self, epoch: Epoch, run: Run) -> Result<Vec<(Version, Changes)>, CallError> {
+        let deadline = self.env.now() + STEP_TIMEOUT;
+        let Some(last) = run.last() else { return Ok(Vec::new()) };
+        let at = Version { epoch, index: last };
+        let question = Verdicts { after: LogIndex(run.first.0 - 1), at };
+        let verdicts = self.fanout.ask(&question, deadline, &Tally::default()).await?.found;
+        let committed: HashSet<LogIndex> =
+            verdicts.iter().filter(|(_, verdict)| *verdict == Verdict::Committed).map(|(index, _)| *index).collect();
+        if let Some(index) = run.unread.iter().find(|index| committed.contains(index)) {
+            let message = format!("entry {index} has a format that this node cannot read: upgrade beam on this node");
+            return Err(CallError::elsewhere(Code::Unsupported, message));
+        }
+        let written: Vec<Written> = run.written.into_iter().filter(|w| committed.contains(&w.index)).collect();
+        let Some(first) = written.first() else { return Ok(Vec::new()) };
+        let before = Version { epoch, index: LogIndex(first.index.0 - 1) };
+        let mut live = self.live(&written, before, deadline).await?;
+        let changes = written.into_iter().map(|w| (Version { epoch, index: w.index }, w.changes(&mut live)));
+        Ok(changes.filter(|(_, changes)| changes.facts.len() > 0).collect())
+    }
+
+    /// Those of the touched facts that existed at a version.
+    async fn live(&self, written: &[Written], at: Version, deadline: Instant) -> Result<HashSet<Fact>, CallError> {
+        let mut touched: Vec<Fact> = written.iter().flat_map(|w| w.facts().map(|(fact, _)| fact)).collect();
+        touched.sort_unstable();
+        touched.dedup();
+        let source = self.source(at, deadline);
+        let lookups: Vec<Vec<Pattern>> =
+            touched.chunks(BATCH_MAX).map(|facts| facts.iter().map(only).collect()).collect();
+        let found = futures::stream::iter(lookups)
+            .map(|patterns| source.lookup(patterns, usize::MAX))
+            .buffered(LOOKUPS_IN_FLIGHT)
+            .try_fold(HashSet::new(), async |mut live, found| {
+                live.extend(found.facts);
+                Ok(live)
+            });
+        found.await
+    }
+}
+
+/// The pattern that matches a fact and nothing else.
+fn only(fact: &Fact) -> Pattern {
+    let graph = match fact.graph {
+        TermId::DEFAULT_GRAPH => GraphPattern::Default,
+        graph => GraphPattern::Named(graph),
+    };
+    Pattern { subject: Some(fact.subject), predicate: Some(fact.predicate), object: Some(fact.object), graph }
+}
+
+/// Entries that the log has truncated, or whose verdicts are no longer known, cannot be watched.
+fn too_old(error: CallError) -> CallError {
+    match error.code {
+        Code::Discarded | Code::OutcomeUnknown => {
+            let message =
+                format!("changes this old are no longer kept. Read the newest version and watch from there ({error})");
+            CallError::never(Code::TooOld, message)
+        }
+        _ => error,
+    }
+}
+
+/// Entries that are processed together.
+#[derive(Debug)]
+struct Run {
+    /// The indexes of the first and last entry, of any kind.
+    first: LogIndex,
+    end: LogIndex,
+    written: Vec<Written>,
+    /// Entries that this node cannot decode. Views reject them too, unless this node is too old: then their verdicts show that they are
+    /// committed.
+    unread: Vec<LogIndex>,
+    facts: usize,
+    /// It consists of one large transaction.
+    is_bulk: bool,
+}
+
+/// A transaction in the log.
+#[derive(Debug)]
+struct Written {
+    index: LogIndex,
+    transact: Transact,
+    ids: Vec<TermId>,
+}
+
+impl Run {
+    fn from(first: LogIndex) -> Run {
+        Run { first, end: first, written: Vec::new(), unread: Vec::new(), facts: 0, is_bulk: false }
+    }
+
+    /// The last entry whose verdict is needed.
+    fn last(&self) -> Option<LogIndex> {
+        self.written.last().map(|w| w.index).into_iter().chain(self.unread.last().copied()).max()
+    }
+}
+
+/// Groups entries into runs. A frame without entries only reports where the log ends, and gives no run.
+fn runs(frame: Entries) -> Vec<Run> {
+    let mut runs: Vec<Run> = Vec::new();
+    for (index, entry) in (frame.first.0..).map(LogIndex).zip(frame.entries) {
+        let decoded = match &entry {
+            Entry::Data { body, .. } => Some(Command::decode_with_ids(body)),
+            Entry::Skip => None,
+        };
+        if let Some(Ok((Command::Bulk(_), _))) = decoded {
+            runs.push(Run { is_bulk: true, ..Run::from(index) });
+            continue;
+        }
+        let is_full = |run: &Run| run.is_bulk || run.facts > RUN_FACTS || index.0 - run.first.0 >= VERDICTS_MAX;
+        if runs.last().is_none_or(is_full) {
+            runs.push(Run::from(index));
+        }
+        let run = runs.last_mut().expect("one was pushed above");
+        run.end = index;
+        let Some(decoded) = decoded else { continue };
+        match decoded {
+            Ok((Command::Transact(transact), ids)) => {
+                run.facts += transact.deletes.len() + transact.inserts.len();
+                run.written.push(Written { index, transact, ids });
+            }
+            Ok(_) => {}
+            Err(_) => run.unread.push(index),
+        }
+    }
+    runs
+}
+
+impl Written {
+    /// Every fact that it deletes or inserts, and how it is written.
+    fn facts(&self) -> impl Iterator<Item = (Fact, FactRef)> {
+        let Transact { deletes, inserts, .. } = &self.transact;
+        deletes.iter().chain(inserts).map(|written| (written.fact(&self.ids), *written))
+    }
+
+    /// What it changes, given the facts that exist before it. Updates them to those that exist after it.
+    fn changes(self, live: &mut HashSet<Fact>) -> Changes {
+        let inserts: HashSet<Fact> = self.transact.inserts.iter().map(|f| f.fact(&self.ids)).collect();
+        let touched: BTreeMap<Fact, FactRef> = self.facts().collect();
+        let (mut deleted, mut inserted) = (Vec::new(), Vec::new());
+        for (fact, written) in touched {
+            // Deletes apply before inserts, so a fact exists afterwards exactly if it is inserted.
+            match (live.contains(&fact), inserts.contains(&fact)) {
+                (false, true) => {
+                    live.insert(fact);
+                    inserted.push((true, written));
+                }
+                (true, false) => {
+                    live.remove(&fact);
+                    deleted.push((false, written));
+                }
+                (true, true) | (false, false) => {}
+            }
+        }
+        deleted.append(&mut inserted);
+        Changes { terms: self.transact.terms, facts: deleted.into_iter() }
+    }
+}
+
+/// The changes of one transaction. Each gets its terms only when it is sent: thousands of facts may share one long term.
+struct Changes {
+    terms: Vec<Term>,
+    /// Each with whether it is inserted.
+    facts: std::vec::IntoIter<(bool, FactRef)>,
+}
+
+impl Iterator for Changes {
+    type Item = FactChange;
+
+    fn next(&mut self) -> Option<FactChange> {
+        let (inserted, written) = self.facts.next()?;
+        let term = |number: u32| self.terms[number as usize].clone();
+        let fact = [written.subject, written.predicate, written.object].map(term);
+        Some(FactChange { inserted, fact, graph: written.graph.map(term) })
+    }
+}
+
+/// Asks for the verdicts on a run of entries. Any view knows them.
+struct Verdicts {
+    after: LogIndex,
+    at: Version,
+}
+
+impl Question for Verdicts {
+    type Call = ViewVerdicts;
+    type Found = (LogIndex, Verdict);
+
+    fn asking(&self) -> Asking {
+        Asking::Verdict
+    }
+
+    fn at(&self) -> Version {
+        self.at
+    }
+
+    fn space(&self) -> Option<Space> {
+        None
+    }
+
+    fn wanted(&self) -> &[Range] {
+        &[Range::ALL]
+    }
+
+    fn request(&self, _: Range) -> ViewVerdicts {
+        ViewVerdicts { after: self.after, at: self.at }
+    }
+
+    fn take(&self, _: &ViewVerdicts, reply: VerdictsChunk) -> Result<Vec<(LogIndex, Verdict)>, CallError> {
+        Ok(reply.verdicts)
+    }
+}

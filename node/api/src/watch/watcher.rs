@@ -1,0 +1,126 @@
+//! A watcher, and what it has received.
+
+use beam_wire::command::Builder;
+use beam_wire::env::Env;
+use beam_wire::message::api::{ApiWatch, ApiWatchFrom, FactChange, WatchReply, Watched};
+use beam_wire::message::log::Place;
+use beam_wire::quic::Handle;
+use beam_wire::{CallError, LogIndex, Version};
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A watcher receives at least one message in this time.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// Changes in one reply, in bytes: well below the limit of a frame.
+const REPLY_BYTES: usize = 128 << 10;
+
+/// The call of a watcher.
+pub(crate) enum WatchCall {
+    /// It gives a version.
+    Plain(Handle<ApiWatch>),
+    /// It gives a place, and gets one with each reply.
+    Proving(Handle<ApiWatchFrom>),
+}
+
+impl WatchCall {
+    /// The entry after which it begins.
+    pub(super) fn place(&self) -> Place {
+        match self {
+            WatchCall::Plain(call) => Place::of(call.request.after),
+            WatchCall::Proving(call) => call.request.place,
+        }
+    }
+}
+
+/// See the top of this file.
+pub(super) struct Watcher<'a> {
+    env: &'a Env,
+    call: WatchCall,
+    /// All changes up to here were sent.
+    pub reached: Place,
+    /// The entries after it that were read from the log.
+    pub ahead: VecDeque<Place>,
+    sent_at: Instant,
+}
+
+impl<'a> Watcher<'a> {
+    pub fn new(env: &'a Env, call: WatchCall, reached: Place) -> Watcher<'a> {
+        Watcher { env, call, reached, ahead: VecDeque::new(), sent_at: env.now() }
+    }
+
+    /// Waits for `work`, and sends heartbeats to the watcher meanwhile. Without them the watcher would consider this node dead and start
+    /// again at another one, endlessly if the same step always takes this long.
+    pub async fn meanwhile<T>(&mut self, work: impl Future<Output = T>) -> Result<T, CallError> {
+        let mut work = pin!(work);
+        loop {
+            match self.env.timeout_at(self.sent_at + HEARTBEAT, &mut work).await {
+                Ok(done) => return Ok(done),
+                Err(_) => self.send_reached().await?,
+            }
+        }
+    }
+
+    /// Everything up to here is sent. Each heartbeat reports that to the watcher, also on a busy log.
+    pub async fn passed(&mut self, index: LogIndex) -> Result<(), CallError> {
+        self.reach(index);
+        if self.env.now() < self.sent_at + HEARTBEAT { Ok(()) } else { self.send_reached().await }
+    }
+
+    pub async fn send_reached(&mut self) -> Result<(), CallError> {
+        self.reply(WatchReply::Reached(self.reached.version)).await
+    }
+
+    /// Sends the last changes of a version, in as many replies as it takes.
+    pub async fn send(
+        &mut self,
+        version: Version,
+        changes: impl IntoIterator<Item = FactChange>,
+    ) -> Result<(), CallError> {
+        let changes = self.send_full(version, changes).await?;
+        self.reach(version.index);
+        self.reply(WatchReply::Changes { version, last: true, changes }).await
+    }
+
+    /// Sends some changes of a version. More follow.
+    pub async fn send_part(&mut self, version: Version, changes: Vec<FactChange>) -> Result<(), CallError> {
+        let changes = self.send_full(version, changes).await?;
+        self.reply(WatchReply::Changes { version, last: false, changes }).await
+    }
+
+    /// Sends full replies, and returns the changes that remain.
+    async fn send_full(
+        &mut self,
+        version: Version,
+        changes: impl IntoIterator<Item = FactChange>,
+    ) -> Result<Vec<FactChange>, CallError> {
+        let (mut part, mut bytes) = (Vec::new(), 0);
+        for change in changes {
+            let more = Builder::bytes_of(&change.fact, change.graph.as_ref());
+            if bytes + more > REPLY_BYTES && !part.is_empty() {
+                let changes = std::mem::take(&mut part);
+                self.reply(WatchReply::Changes { version, last: false, changes }).await?;
+                bytes = 0;
+            }
+            bytes += more;
+            part.push(change);
+        }
+        Ok(part)
+    }
+
+    fn reach(&mut self, index: LogIndex) {
+        let passed = self.ahead.partition_point(|place| place.version.index <= index);
+        self.reached = self.ahead.drain(..passed).next_back().unwrap_or(self.reached);
+    }
+
+    async fn reply(&mut self, reply: WatchReply) -> Result<(), CallError> {
+        match &mut self.call {
+            WatchCall::Plain(call) => call.reply(&reply).await?,
+            WatchCall::Proving(call) => call.reply(&Watched { reply, place: self.reached }).await?,
+        }
+        self.sent_at = self.env.now();
+        Ok(())
+    }
+}

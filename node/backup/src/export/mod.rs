@@ -1,0 +1,64 @@
+//! Writes all facts of one version as RDF, or those of one graph.
+//!
+//! ```text
+//! views ──► facts ──► terms ──► writer
+//!       subject space   look-ups   a thread that may block
+//! ```
+//!
+//! The facts and their terms come from a [`snapshot`]. A writer serializes them ([`Quads`]), into a file that gets its name when it is
+//! complete ([`output`]).
+//!
+//! Guarantees:
+//! - every fact of the version is written once, in no particular order;
+//! - memory is bounded, however large the database, its terms, or the delay of the output: each step waits for the next one;
+//! - an error is returned before the end of the output is written, so the caller can discard it.
+//!
+//! [`stopped`] exports from the directories of views instead.
+//!
+//! It never changes anything, and needs no log node. One graph takes as long as the whole database: there is no index by graph.
+
+pub mod output;
+pub mod stopped;
+#[cfg(test)]
+mod tests;
+
+use beam_fanout::snapshot::{self, Batch, Progress, Wanted};
+use beam_rdf::quads::{Quads, QuadsError};
+use beam_remote::view::Views;
+use beam_wire::CallError;
+use beam_wire::env::Env;
+use futures::TryFutureExt;
+use std::io::Write;
+
+/// Why an export failed.
+#[derive(Debug, thiserror::Error)]
+pub enum ExportError {
+    /// The views can't read the version, or do not respond.
+    #[error(transparent)]
+    Read(#[from] CallError),
+    /// The output failed, or can't represent a fact.
+    #[error(transparent)]
+    Write(#[from] QuadsError),
+}
+
+/// Writes all wanted facts. Returns the output, which is not finished yet, and the number of facts. `report` is called as facts are read.
+pub async fn export<V: Views + Clone, W: Write + Send + 'static>(
+    env: &Env,
+    views: V,
+    wanted: Wanted,
+    output: Quads<W>,
+    report: impl Fn(Progress) + Send + Sync + 'static,
+) -> Result<(Quads<W>, u64), ExportError> {
+    let (reading, mut batches) = snapshot::read(env, views, wanted, report).await?;
+    let writing = async {
+        let (mut output, mut written) = (output, 0);
+        while let Some(Batch { facts, terms }) = batches.recv().await {
+            written += facts.len() as u64;
+            let write = move || output.write(facts, &terms).map(|()| output);
+            output = env.blocking(write).await?;
+        }
+        Ok((output, written))
+    };
+    let ((), written) = futures::try_join!(reading.map_err(ExportError::from), writing)?;
+    Ok(written)
+}

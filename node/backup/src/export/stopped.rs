@@ -1,0 +1,248 @@
+//! Exports from the directories of stopped views: without a cluster, certificates or a topology.
+//!
+//! Facts come from the subject space and their terms from the term space, so the views together must hold all of both. The terms of one
+//! partition's facts lie in all partitions: a part of the views is not enough for a part of the facts.
+
+use beam_fanout::lookup::text_bytes;
+use beam_rdf::quads::{Quads, QuadsError};
+use beam_view::stopped::StoppedView;
+use beam_view::storage::{OpenError, StorageError};
+use beam_wire::fact::GraphPattern;
+use beam_wire::space::overlay;
+use beam_wire::{Epoch, Fact, LogIndex, Name, Range, Space, Term, TermId, Version};
+use std::collections::HashMap;
+use std::io::Write;
+use std::path::PathBuf;
+
+/// A batch is written when it has this many facts, or its terms have this many bytes.
+const FACTS_MAX: usize = 16 << 10;
+const TERMS_BYTES_MAX: usize = 32 << 20;
+
+/// The spaces that an export reads.
+const SPACES: [Space; 2] = [Space::Subject, Space::Term];
+
+/// Why stopped views cannot be exported.
+#[derive(Debug, thiserror::Error)]
+pub enum StoppedError {
+    /// A directory has no view.
+    #[error("{} holds no view: name the data directory of a view node, or the directory `view` in it", .0.display())]
+    NoView(PathBuf),
+    /// A node has the view open.
+    #[error("the view in {} is running: stop its node first, or export from the cluster without --data", .0.display())]
+    Running(PathBuf),
+    /// A view cannot be opened.
+    #[error(transparent)]
+    Open(OpenError),
+    /// The views are not of one cluster.
+    #[error("{} belongs to cluster {found}, and the views before it to cluster {first}", .directory.display())]
+    OtherCluster {
+        /// The view that differs.
+        directory: PathBuf,
+        /// Its cluster.
+        found: Name,
+        /// The cluster of the first view.
+        first: Name,
+    },
+    /// Some ranges are in none of the views.
+    #[error("these views lack {}. Add --data for a view of each missing partition", listed(.0))]
+    Missing(Vec<(Space, Range)>),
+    /// The views hold all ranges, but not at one version.
+    #[error("these views do not hold all ranges at {wanted}:{held}")]
+    NoVersion {
+        /// The version that was asked for.
+        wanted: String,
+        /// A line for each view, with the versions that it holds.
+        held: String,
+    },
+    /// A view cannot be read.
+    #[error("{}: {why}. Use another replica of its partition", .directory.display())]
+    Read {
+        /// The view.
+        directory: PathBuf,
+        /// The error.
+        why: StorageError,
+    },
+    /// The output failed.
+    #[error(transparent)]
+    Write(#[from] QuadsError),
+    /// The caller has ended the export.
+    #[error("interrupted")]
+    Interrupted,
+}
+
+/// Names ranges as partitions where they are.
+fn listed(ranges: &[(Space, Range)]) -> String {
+    let name = |(space, range): &(Space, Range)| {
+        let mut partitions = (1..=64).flat_map(|count| (0..count).map(move |number| (number, count)));
+        match partitions.find(|(number, count)| Range::partition(*number, *count) == *range) {
+            Some((number, count)) => format!("{space} {}/{count} ({range})", number + 1),
+            None => format!("{space} {range}"),
+        }
+    };
+    ranges.iter().map(name).collect::<Vec<_>>().join(", ")
+}
+
+/// Views that do not run, and together hold all facts and terms.
+pub struct StoppedViews(Vec<StoppedView>);
+
+/// Ranges of a space, ascending, each with the view to read it from.
+type Sources<'a> = Vec<(Range, &'a StoppedView)>;
+
+impl StoppedViews {
+    /// Opens all views in data directories of nodes, or in directories of views.
+    pub fn open(directories: &[PathBuf]) -> Result<StoppedViews, StoppedError> {
+        let refused = |error| match error {
+            OpenError::InUse { directory } => StoppedError::Running(directory),
+            error => StoppedError::Open(error),
+        };
+        let mut views: Vec<StoppedView> = Vec::new();
+        for given in directories {
+            let found = StoppedView::directories_in(given).map_err(refused)?;
+            if found.is_empty() {
+                return Err(StoppedError::NoView(given.clone()));
+            }
+            for directory in found {
+                let is_same = |view: &StoppedView| view.directory.canonicalize().ok() == directory.canonicalize().ok();
+                if views.iter().any(is_same) {
+                    continue;
+                }
+                let Some(view) = StoppedView::open(&directory).map_err(refused)? else {
+                    tracing::warn!("{} is skipped: it is empty, or holds an unfinished copy", directory.display());
+                    continue;
+                };
+                if let Some(first) = views.first().map(StoppedView::cluster).filter(|first| *first != view.cluster()) {
+                    return Err(StoppedError::OtherCluster {
+                        directory,
+                        found: view.cluster().clone(),
+                        first: first.clone(),
+                    });
+                }
+                views.push(view);
+            }
+        }
+        let views = StoppedViews(views);
+        let missing_of = |space| views.sources(space, |_| true).err().unwrap_or_default();
+        let missing: Vec<_> = SPACES.into_iter().flat_map(missing_of).collect();
+        if missing.is_empty() { Ok(views) } else { Err(StoppedError::Missing(missing)) }
+    }
+
+    /// The newest version at which the views hold all ranges. With an index, and perhaps an epoch, that version.
+    pub fn version(&self, wanted: Option<(Option<Epoch>, LogIndex)>) -> Result<Version, StoppedError> {
+        let candidate = |view: &StoppedView| match wanted {
+            Some((epoch, index)) => Version { epoch: epoch.unwrap_or(view.newest.epoch), index },
+            None => view.newest,
+        };
+        let is_whole = |at: &Version| SPACES.iter().all(|space| self.sources_at(*space, *at).is_ok());
+        self.0.iter().map(candidate).filter(is_whole).max().ok_or_else(|| {
+            self.no_version(wanted.map_or("any one version".to_owned(), |(epoch, index)| match epoch {
+                Some(epoch) => format!("version {}", Version { epoch, index }),
+                None => format!("entry {index}"),
+            }))
+        })
+    }
+
+    /// Writes the facts of some graphs, and returns their number. `goes_on` is called with the number so far, and may end the export.
+    pub fn export<W: Write>(
+        &self,
+        at: Version,
+        graphs: GraphPattern,
+        output: &mut Quads<W>,
+        mut goes_on: impl FnMut(u64) -> bool,
+    ) -> Result<u64, StoppedError> {
+        let sources = |space| self.sources_at(space, at).map_err(|_| self.no_version(format!("version {at}")));
+        let mut batch =
+            Batch { dictionaries: sources(Space::Term)?, facts: Vec::new(), terms: HashMap::new(), bytes: 0 };
+        let mut written = 0;
+        for (range, view) in sources(Space::Subject)? {
+            for (read, fact) in view.facts(range, at.index).map_err(failed(view))?.enumerate() {
+                let fact = fact.map_err(failed(view))?;
+                if read % FACTS_MAX == 0 && !goes_on(written) {
+                    return Err(StoppedError::Interrupted);
+                }
+                if graphs.matches(&fact.graph) {
+                    batch.add(fact)?;
+                    written += 1;
+                }
+                if batch.facts.len() >= FACTS_MAX || batch.bytes >= TERMS_BYTES_MAX {
+                    batch.write(output)?;
+                }
+            }
+        }
+        batch.write(output)?;
+        Ok(written)
+    }
+
+    fn sources_at(&self, space: Space, at: Version) -> Result<Sources<'_>, Vec<(Space, Range)>> {
+        self.sources(space, |view| {
+            view.newest.epoch == at.epoch && (view.oldest..=view.newest.index).contains(&at.index)
+        })
+    }
+
+    /// Divides a space among the usable views. The error has the ranges that none of them holds.
+    fn sources(
+        &self,
+        space: Space,
+        is_usable: impl Fn(&StoppedView) -> bool,
+    ) -> Result<Sources<'_>, Vec<(Space, Range)>> {
+        let mut held = Vec::new();
+        for (number, view) in self.0.iter().enumerate().filter(|(_, view)| is_usable(view)) {
+            held.extend(
+                view.serves().iter().filter(|served| served.space == space).map(|served| (served.range, number)),
+            );
+        }
+        let (mut sources, mut missing) = (Vec::new(), Vec::new());
+        for (range, holders) in overlay(&held) {
+            match holders.first() {
+                Some(number) => sources.push((range, &self.0[*number])),
+                None => missing.push((space, range)),
+            }
+        }
+        if missing.is_empty() { Ok(sources) } else { Err(missing) }
+    }
+
+    fn no_version(&self, wanted: String) -> StoppedError {
+        let line = |view: &StoppedView| {
+            let oldest = Version { index: view.oldest, ..view.newest };
+            format!("\n  {} holds versions {oldest} to {}", view.directory.display(), view.newest)
+        };
+        StoppedError::NoVersion { wanted, held: self.0.iter().map(line).collect::<Vec<_>>().concat() }
+    }
+}
+
+fn failed(view: &StoppedView) -> impl Fn(StorageError) -> StoppedError {
+    |why| StoppedError::Read { directory: view.directory.clone(), why }
+}
+
+/// Facts that are not written yet, and their terms.
+struct Batch<'a> {
+    dictionaries: Sources<'a>,
+    facts: Vec<Fact>,
+    terms: HashMap<TermId, Term>,
+    /// The size of the terms.
+    bytes: usize,
+}
+
+impl Batch<'_> {
+    fn add(&mut self, fact: Fact) -> Result<(), StoppedError> {
+        for id in [fact.subject, fact.predicate, fact.object, fact.graph] {
+            if id != TermId::DEFAULT_GRAPH && !self.terms.contains_key(&id) {
+                let term = id.inline().map_or_else(|| self.look_up(&id), Ok)?;
+                self.bytes += text_bytes(&term);
+                self.terms.insert(id, term);
+            }
+        }
+        self.facts.push(fact);
+        Ok(())
+    }
+
+    fn look_up(&self, id: &TermId) -> Result<Term, StoppedError> {
+        let point = id.point();
+        let (_, view) = self.dictionaries[self.dictionaries.partition_point(|(range, _)| range.last < point)];
+        view.term(id).map_err(failed(view))
+    }
+
+    fn write<W: Write>(&mut self, output: &mut Quads<W>) -> Result<(), QuadsError> {
+        self.bytes = 0;
+        output.write(std::mem::take(&mut self.facts), &std::mem::take(&mut self.terms))
+    }
+}

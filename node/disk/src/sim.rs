@@ -1,0 +1,400 @@
+//! A simulated disk in memory. A crash loses unsynced changes, all of them or random 512-byte sectors; syncs take
+//! virtual time and stall; the disk fills up, or its syncs fail or hang.
+//!
+//! A sync returns at once, and the writer calls [`Disk::settled`] before it reports anything as durable. A crash during
+//! a sync therefore also undoes everything written after it: on a real machine the writer would still be waiting.
+
+mod state;
+
+pub use state::Loss;
+
+use crate::{Disk, DiskFile, DiskSpace};
+use beam_wire::env::Env;
+use futures::future::BoxFuture;
+use redb::StorageBackend;
+use state::{Content, Names, Op, State, Target};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How often a sync that hangs looks whether it may end.
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+
+/// The speed of a simulated disk.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SimDiskOptions {
+    /// The duration of a sync.
+    pub sync: Duration,
+    /// One random sync in this many takes up to `stall` longer; none if zero.
+    pub stall_one_in: u64,
+    pub stall: Duration,
+}
+
+/// A machine's disk. It stays when the node that uses it is killed. Cheap to clone.
+#[derive(Clone)]
+pub struct SimDisk {
+    env: Env,
+    /// The number of crashes before the process that uses this handle started; any if none.
+    booted_after: Option<u64>,
+    options: SimDiskOptions,
+    state: Arc<Mutex<State>>,
+}
+
+impl SimDisk {
+    pub fn new(env: &Env, options: SimDiskOptions) -> Self {
+        Self::seeded(env, env.random_u64(), options)
+    }
+
+    /// With its own random seed.
+    pub fn seeded(env: &Env, seed: u64, options: SimDiskOptions) -> Self {
+        let state = State {
+            crashes: 0,
+            on: true,
+            random: seed,
+            next_file: 0,
+            files: BTreeMap::new(),
+            names: Names::new(),
+            durable_names: Names::new(),
+            journal: Vec::new(),
+            busy_until: None,
+            operations: 0,
+            syncs: 0,
+            opened: 0,
+            crash_at: None,
+            syncs_fail: false,
+            unwritten: BTreeSet::new(),
+            hangs_after: None,
+            failing_reads: 0,
+            capacity: None,
+            full: None,
+        };
+        Self { env: env.clone(), booted_after: None, options, state: Arc::new(Mutex::new(state)) }
+    }
+
+    /// The disk as a process sees it that starts now: the next crash ends the process.
+    pub fn boot(&self) -> Self {
+        Self { booted_after: Some(self.lock().crashes), ..self.clone() }
+    }
+
+    /// Power fails, and returns at once. Call this before the node's tasks are killed: otherwise files that they drop
+    /// would still be written to.
+    pub fn crash(&self, loss: Loss) {
+        let now = self.now();
+        self.lock().crash(loss, now);
+    }
+
+    /// Power fails and stays off until [`SimDisk::crash`], which also decides what is lost.
+    pub fn power_off(&self) {
+        self.lock().on = false;
+    }
+
+    /// Power fails just before the n-th changing operation from now (the first is 1).
+    pub fn crash_before(&self, n: u64) {
+        let mut state = self.lock();
+        state.crash_at = Some(state.operations + n);
+    }
+
+    /// The number of operations that changed something or synced.
+    pub fn operations(&self) -> u64 {
+        self.lock().operations
+    }
+
+    /// The number of requested syncs.
+    pub fn syncs(&self) -> u64 {
+        self.lock().syncs
+    }
+
+    /// The number of times that a file was opened.
+    pub fn opened(&self) -> u64 {
+        self.lock().opened
+    }
+
+    pub fn is_on(&self) -> bool {
+        self.lock().on
+    }
+
+    /// Makes all further syncs hang, or lets them end.
+    pub fn hang_syncs(&self, hang: bool) {
+        let mut state = self.lock();
+        state.hangs_after = hang.then_some(state.syncs);
+    }
+
+    fn hangs(&self) -> bool {
+        let state = self.lock();
+        state.hangs_after.is_some_and(|syncs| state.syncs > syncs)
+    }
+
+    /// Makes syncs fail, or succeed again. As on Linux, what a failed sync has not written can still be read until power
+    /// fails, but no later sync writes it.
+    pub fn fail_syncs(&self, fail: bool) {
+        self.lock().syncs_fail = fail;
+    }
+
+    /// Makes this many reads fail from now on.
+    pub fn fail_reads(&self, count: u64) {
+        self.lock().failing_reads = count;
+    }
+
+    /// Limits the size of all files together; None for no limit.
+    pub fn set_capacity(&self, bytes: Option<u64>) {
+        self.lock().capacity = bytes;
+    }
+
+    /// From the n-th operation from now (the first is 1), this many operations that need space fail, as if another
+    /// program filled the disk for a while. A crash ends it.
+    pub fn full_before(&self, n: u64, times: u64) {
+        let mut state = self.lock();
+        state.full = Some((state.operations + n, times));
+    }
+
+    /// The size of all files in bytes.
+    pub fn used(&self) -> u64 {
+        self.lock().used()
+    }
+
+    /// Damages one durable byte. Fails if the file does not exist or is shorter.
+    pub fn corrupt(&self, name: &str, at: u64) -> io::Result<()> {
+        self.flip(name, at, 0x20)
+    }
+
+    /// Flips bits of one durable byte.
+    pub fn flip(&self, name: &str, at: u64, bits: u8) -> io::Result<()> {
+        let mut state = self.lock();
+        let file = state.find(name)?;
+        let content = state.files.get_mut(&file).ok_or(io::ErrorKind::NotFound)?;
+        for bytes in [&mut content.live, &mut content.durable] {
+            *bytes.get_mut(at as usize).ok_or(io::ErrorKind::UnexpectedEof)? ^= bits;
+        }
+        Ok(())
+    }
+
+    /// A new disk with the durable contents of this one.
+    pub fn copy(&self) -> SimDisk {
+        let copy = Self::seeded(&self.env, 0, self.options);
+        {
+            let (from, mut to) = (self.lock(), copy.lock());
+            to.next_file = from.next_file;
+            (to.names, to.durable_names) = (from.durable_names.clone(), from.durable_names.clone());
+            let content = |c: &Content| Content { live: c.durable.clone(), durable: c.durable.clone() };
+            to.files = from.files.iter().map(|(file, c)| (*file, content(c))).collect();
+        }
+        copy
+    }
+
+    /// The contents of a file.
+    pub fn bytes(&self, name: &str) -> io::Result<Vec<u8>> {
+        let state = self.lock();
+        let file = state.find(name)?;
+        Ok(state.files[&file].live.clone())
+    }
+
+    fn check_process(&self, state: &State) -> io::Result<()> {
+        state.powered()?;
+        let runs = self.booted_after.is_none_or(|crashes| crashes == state.crashes);
+        if runs { Ok(()) } else { Err(io::Error::other("this process ended in a crash")) }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// None for a disk without delays: it needs no clock, so it also works outside of a runtime.
+    fn now(&self) -> Option<Instant> {
+        let timed = self.options.sync > Duration::ZERO || self.options.stall_one_in > 0;
+        timed.then(|| self.env.now())
+    }
+
+    fn file(&self, state: &State, file: u64) -> DiskFile {
+        DiskFile::new(SimFile { disk: self.clone(), file, crashes: state.crashes })
+    }
+
+    /// The caller has counted the operation.
+    fn sync(&self, state: &mut State, target: Target) -> io::Result<()> {
+        state.syncs += 1;
+        if state.syncs_fail {
+            if let Some(now) = self.now() {
+                state.settle(now);
+            }
+            state.give_up_writes(target);
+            return Err(io::Error::other("this disk's syncs fail"));
+        }
+        match self.now() {
+            None => {
+                let before = state.journal.len();
+                state.settle_first(before, target);
+            }
+            Some(now) => {
+                state.settle(now);
+                let unlucky = self.options.stall_one_in > 0 && state.draw().is_multiple_of(self.options.stall_one_in);
+                let stall = if unlucky { self.options.stall.as_micros() as u64 } else { 0 };
+                let stall = Duration::from_micros(if stall > 0 { state.draw() % stall } else { 0 });
+                let ends = state.busy_until.unwrap_or(now).max(now) + self.options.sync + stall;
+                state.busy_until = Some(ends);
+                state.journal.push(Op::Sync { target, ends });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Disk for SimDisk {
+    fn list(&self) -> io::Result<Vec<String>> {
+        let state = self.lock();
+        self.check_process(&state)?;
+        Ok(state.names.keys().cloned().collect())
+    }
+
+    fn create(&self, name: &str) -> io::Result<DiskFile> {
+        let mut state = self.lock();
+        self.check_process(&state)?;
+        state.operate()?;
+        state.check_full()?;
+        let file = state.next_file;
+        state.next_file += 1;
+        state.files.insert(file, Content::default());
+        state.apply(Op::Name { name: name.to_owned(), file });
+        Ok(self.file(&state, file))
+    }
+
+    fn open(&self, name: &str) -> io::Result<DiskFile> {
+        let mut state = self.lock();
+        self.check_process(&state)?;
+        state.opened += 1;
+        let file = state.find(name)?;
+        Ok(self.file(&state, file))
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        let mut state = self.lock();
+        self.check_process(&state)?;
+        state.operate()?;
+        let file = state.find(from)?;
+        // Two steps, so that a torn crash may leave both names, or neither if `to` did not exist. Journaling file
+        // systems do better.
+        state.apply(Op::Name { name: to.to_owned(), file });
+        state.apply(Op::Unname { name: from.to_owned() });
+        Ok(())
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        let mut state = self.lock();
+        self.check_process(&state)?;
+        state.operate()?;
+        state.find(name)?;
+        state.apply(Op::Unname { name: name.to_owned() });
+        Ok(())
+    }
+
+    fn sync_dir(&self) -> io::Result<()> {
+        let mut state = self.lock();
+        self.check_process(&state)?;
+        state.operate()?;
+        self.sync(&mut state, Target::Directory)
+    }
+
+    fn space(&self) -> io::Result<DiskSpace> {
+        let state = self.lock();
+        self.check_process(&state)?;
+        let capacity = state.capacity.unwrap_or(u64::MAX);
+        // The size is large enough for any reserve.
+        Ok(DiskSpace { free_bytes: capacity.saturating_sub(state.used()), total_bytes: u64::MAX })
+    }
+
+    fn len(&self, name: &str) -> io::Result<u64> {
+        let state = self.lock();
+        self.check_process(&state)?;
+        Ok(state.files[&state.find(name)?].live.len() as u64)
+    }
+
+    fn reload(&self, name: &str) -> io::Result<()> {
+        let mut state = self.lock();
+        self.check_process(&state)?;
+        state.operate()?;
+        let file = state.find(name)?;
+        self.sync(&mut state, Target::File(file))?;
+        state.drop_unwritten(file);
+        Ok(())
+    }
+
+    fn settled(&self) -> BoxFuture<'_, io::Result<()>> {
+        Box::pin(async move {
+            while self.hangs() {
+                self.env.sleep(LOOK_EVERY).await;
+            }
+            let (crashes, until) = {
+                let state = self.lock();
+                (state.crashes, state.busy_until)
+            };
+            if let Some(until) = until {
+                self.env.sleep_until(until).await;
+            }
+            let state = self.lock();
+            self.check_process(&state)?;
+            if state.crashes == crashes { Ok(()) } else { Err(io::Error::other("the machine crashed")) }
+        })
+    }
+}
+
+impl std::fmt::Debug for SimDisk {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("SimDisk").field("env", &self.env.name()).finish_non_exhaustive()
+    }
+}
+
+/// An open file of a [`SimDisk`].
+#[derive(Debug)]
+struct SimFile {
+    disk: SimDisk,
+    file: u64,
+    crashes: u64,
+}
+
+impl SimFile {
+    fn state(&self) -> io::Result<MutexGuard<'_, State>> {
+        let state = self.disk.lock();
+        state.powered()?;
+        let alive = state.crashes == self.crashes && state.files.contains_key(&self.file);
+        if alive { Ok(state) } else { Err(io::Error::other("this file was opened before a crash")) }
+    }
+
+    fn change(&self, op: Op, len: u64) -> io::Result<()> {
+        let mut state = self.state()?;
+        state.operate()?;
+        state.reserve(self.file, len)?;
+        state.apply(op);
+        Ok(())
+    }
+}
+
+impl StorageBackend for SimFile {
+    fn len(&self) -> io::Result<u64> {
+        Ok(self.state()?.files[&self.file].live.len() as u64)
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        let mut state = self.state()?;
+        if let Some(rest) = state.failing_reads.checked_sub(1) {
+            state.failing_reads = rest;
+            return Err(io::Error::other("this disk's reads fail"));
+        }
+        let (live, at) = (&state.files[&self.file].live, offset as usize);
+        out.copy_from_slice(live.get(at..at + out.len()).ok_or(io::ErrorKind::UnexpectedEof)?);
+        Ok(())
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.change(Op::SetLen { file: self.file, len }, len)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        let mut state = self.state()?;
+        state.operate()?;
+        self.disk.sync(&mut state, Target::File(self.file))
+    }
+
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        self.change(Op::Write { file: self.file, at: offset, data: data.to_vec() }, offset + data.len() as u64)
+    }
+}

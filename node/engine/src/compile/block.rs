@@ -1,0 +1,225 @@
+//! The steps of a pattern, and the conditions under which they may be reordered and given bindings from outside.
+//!
+//! A variable that every row binds may be bound early, by anything: the rows that remain agree on it. But FILTER, BIND, OPTIONAL and
+//! MINUS notice whether one of the others is bound. So they run after the earlier steps that mention it, and the pattern is
+//! *sensitive* to it: it is hidden from the pattern, and compared afterwards.
+
+use super::Compiler;
+use crate::Result;
+use crate::batch::Var;
+use crate::bits::Bits;
+use crate::plan::{Action, Join, Node, Role, Step, Subquery};
+use std::ops::Range;
+
+/// The left side of a join becomes a subquery at most once for so many steps that a join may have: 32 times in a query.
+const STEPS_PER_NESTED_JOIN: usize = 8;
+
+/// The variables of the rows around an EXISTS.
+#[derive(Clone, Default)]
+pub struct Outer {
+    /// Every row binds them, so they count as constants.
+    pub certain: Bits,
+    pub maybe: Bits,
+}
+
+#[derive(Default)]
+pub struct Block {
+    pub steps: Vec<Step>,
+    /// Variables that every row binds, and those that some may.
+    pub certain: Bits,
+    pub maybe: Bits,
+    pub sensitive: Bits,
+    /// Each row comes from a fact of the current graph.
+    pub reads_graph: bool,
+    /// It has other rows each time that it is run.
+    pub volatile: bool,
+}
+
+impl Block {
+    pub fn mentions(&self) -> Bits {
+        mentions_of(&self.steps)
+    }
+
+    /// Whether a hint may bind a variable before the steps that do.
+    pub fn may_bind_early(&self, var: Var) -> bool {
+        self.certain.contains(var) && !self.sensitive.contains(var)
+    }
+
+    /// What is known of its rows, without its steps.
+    pub fn outline(&self) -> Block {
+        let [certain, maybe, sensitive] = [&self.certain, &self.maybe, &self.sensitive].map(Bits::clone);
+        Block { steps: Vec::new(), certain, maybe, sensitive, ..*self }
+    }
+
+    /// Joins a block, if neither is sensitive to what the other binds.
+    pub fn append(&mut self, other: Block) {
+        let first = self.steps.len();
+        let moved = |step: Step| Step { after: step.after.iter().map(|i| first + i).collect(), ..step };
+        self.steps.extend(other.steps.into_iter().map(moved));
+        self.certain |= &other.certain;
+        self.maybe |= &other.maybe;
+        self.sensitive |= &other.sensitive;
+        self.reads_graph |= other.reads_graph;
+        self.volatile |= other.volatile;
+    }
+}
+
+impl Compiler<'_> {
+    pub(super) fn step(&mut self, action: Action, mentions: Bits, binds: Bits) -> Step {
+        // What it needs and what it follows are no larger.
+        self.owe(size_of::<Step>() + 2 * (mentions.heap_bytes() + binds.heap_bytes()));
+        Step { number: self.number(), action, mentions, binds, needs: Bits::default(), after: Bits::default() }
+    }
+
+    /// Adds a step that binds these variables in every row.
+    pub(super) fn add(&mut self, block: &mut Block, action: Action, vars: Bits) {
+        block.certain |= &vars;
+        block.maybe |= &vars;
+        block.steps.push(self.step(action, &vars | &self.each_graph, vars));
+    }
+
+    /// Adds a step that notices which of the variables that it `reads` are bound.
+    pub(super) fn add_dependent(&mut self, block: &mut Block, action: Action, reads: &Bits, binds: Bits) {
+        let mut step = self.step(action, reads | &binds, binds);
+        let uncertain = &(&step.mentions - &block.certain) - &self.each_graph;
+        step.needs = reads & &block.certain;
+        if !uncertain.is_empty() {
+            let recent = self.recent(block.steps.len());
+            self.owed_steps += recent.len() * (10 + uncertain.heap_bytes());
+            step.after = recent.filter(|i| block.steps[*i].mentions.meets(&uncertain)).collect();
+        }
+        block.sensitive |= &(reads & &uncertain);
+        block.maybe |= &step.binds;
+        block.steps.push(step);
+    }
+
+    /// The steps before a position that another may have to name in order to follow them. Earlier ones are in earlier
+    /// [parts](super::parts).
+    pub(super) fn recent(&self, position: usize) -> Range<usize> {
+        position.saturating_sub(self.cx.options.join_steps_max)..position
+    }
+
+    /// Compiles a pattern that is evaluated for each of these outer rows.
+    pub(super) fn within(&mut self, rows: Outer, compile: impl FnOnce(&mut Self) -> Result<Block>) -> Result<Block> {
+        self.owed_steps += rows.certain.heap_bytes() + rows.maybe.heap_bytes();
+        let outer = std::mem::replace(&mut self.outer, rows);
+        let block = compile(self);
+        self.outer = outer;
+        block
+    }
+
+    /// Joins two blocks.
+    ///
+    /// If the left one is sensitive to the right one, it becomes a subquery, so that either may run first. A long group could nest a plan
+    /// without bound that way. So after some times the right one simply follows the left one.
+    pub(super) fn join_blocks(&mut self, mut left: Block, right: Block) -> Block {
+        let mut must_follow = false;
+        if left.volatile || !self.hidden(&left, &right.maybe).is_empty() {
+            must_follow = self.nested_joins >= self.cx.options.join_steps_max / STEPS_PER_NESTED_JOIN;
+            if !must_follow {
+                self.nested_joins += 1;
+                left = self.embed(left, &right.maybe);
+            }
+        }
+        let right = self.embed(right, &left.maybe);
+        let first = left.steps.len();
+        left.append(right);
+        if must_follow {
+            let before: Bits = self.recent(first).collect();
+            left.steps[first..].iter_mut().for_each(|step| step.after |= &before);
+        }
+        self.owed_steps += (left.steps.len() - first) * self.recent(left.steps.len()).len();
+        left
+    }
+
+    /// The same rows, also when these variables are bound before.
+    pub(super) fn embed(&mut self, block: Block, outside: &Bits) -> Block {
+        let hidden = self.hidden(&block, outside);
+        if hidden.is_empty() { block } else { self.hide(block, &hidden, Role::Plain) }
+    }
+
+    /// Those of the variables outside that would change the rows of a block if they were bound before it.
+    fn hidden(&self, block: &Block, outside: &Bits) -> Bits {
+        let hidden = if block.volatile { &block.maybe | outside } else { &block.sensitive & outside };
+        &hidden - &self.outer.certain
+    }
+
+    /// A block that runs without some variables.
+    pub(super) fn hide(&mut self, block: Block, hidden: &Bits, role: Role) -> Block {
+        let outline = Block { sensitive: &block.sensitive - hidden, volatile: false, ..block.outline() };
+        let (forced, node) = (&outline.sensitive | &self.each_graph, Box::new(Node::Join(self.join(block))));
+        let pushable = &(&outline.certain - hidden) | &forced;
+        self.subquery(outline, Subquery { node, pushable, forced, role })
+    }
+
+    /// A block with a modifier, which allows that the `pushable` variables are bound below it.
+    pub(super) fn sealed(
+        &mut self,
+        block: Block,
+        pushable: &Bits,
+        modify: impl FnOnce(&mut Self, Node) -> Node,
+    ) -> Block {
+        let allowed = match &block.steps[..] {
+            _ if block.volatile => Bits::default(),
+            [Step { action: Action::Subquery(below), .. }] => &below.pushable & &block.certain,
+            _ => block.certain.clone(),
+        };
+        let pushable = &(pushable & &allowed) - &block.sensitive;
+        // Inside of EXISTS, an outer variable is a constant also where it cannot be pushed, as below a LIMIT. The block then runs for
+        // each outer row by itself, and is sensitive to that variable.
+        let correlated =
+            if self.outer.maybe.is_empty() { Bits::default() } else { &self.outer.maybe & &block.mentions() };
+        let sensitive = if correlated.is_subset(&pushable) { Bits::default() } else { correlated };
+        let forced = &self.each_graph | &sensitive;
+        let (pushable, role) =
+            if forced.is_empty() { (pushable, Role::Plain) } else { (forced.clone(), Role::EachKey) };
+        let outline = Block { sensitive, volatile: false, ..block.outline() };
+        let input = self.node(block);
+        let node = Box::new(modify(self, input));
+        self.subquery(outline, Subquery { node, pushable, forced, role })
+    }
+
+    fn subquery(&mut self, outline: Block, subquery: Subquery) -> Block {
+        let mentions = &outline.maybe | &subquery.forced;
+        let mut step = self.step(Action::Subquery(subquery), mentions, outline.maybe.clone());
+        step.needs = self.each_graph.clone();
+        Block { steps: vec![step], ..outline }
+    }
+
+    pub(super) fn join(&mut self, block: Block) -> Join {
+        let steps = self.in_parts(block.steps);
+        self.join_of(steps)
+    }
+
+    pub(super) fn join_of(&mut self, mut steps: Vec<Step>) -> Join {
+        let mentions = mentions_of(&steps);
+        self.owe(size_of::<Join>() + mentions.heap_bytes());
+        steps.shrink_to_fit();
+        Join {
+            number: self.number(),
+            mentions,
+            steps,
+            releases: false,
+            top: None,
+            is_part: false,
+            choices: Default::default(),
+        }
+    }
+
+    /// Its seed may bind only what is pushable, if the block is one subquery.
+    pub(super) fn node(&mut self, mut block: Block) -> Node {
+        if let [Step { action: Action::Subquery(Subquery { role: Role::Plain | Role::EachKey, .. }), .. }] =
+            &block.steps[..]
+            && let Some(Step { action: Action::Subquery(only), .. }) = block.steps.pop()
+        {
+            return *only.node;
+        }
+        Node::Join(self.join(block))
+    }
+}
+
+fn mentions_of(steps: &[Step]) -> Bits {
+    let mut all = Bits::default();
+    steps.iter().for_each(|step| all |= &step.mentions);
+    all
+}

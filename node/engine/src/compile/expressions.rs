@@ -1,0 +1,310 @@
+//! Compiles FILTER, BIND and their expressions. Each EXISTS becomes a step of its own.
+
+use super::Compiler;
+use super::block::Block;
+use super::hints::equated;
+use crate::QueryError;
+use crate::Result;
+use crate::batch::Var;
+use crate::bits::Bits;
+use crate::expression::{Code, Evaluation, Expression, Uses};
+use crate::piece::filter_text;
+use crate::plan::{Action, Mode};
+use beam_functions::{Cell, List, Value, Volatility};
+use beam_sparql::algebra::{Expression as E, Function, Operator, Pattern};
+use beam_sparql::words;
+use beam_wire::TermId;
+use oxrdf::{Literal, NamedNode, Term, Variable};
+
+/// The work of compiling one operand.
+const OPERAND_STEPS: usize = 200;
+
+impl Compiler<'_> {
+    pub(super) fn filter(&mut self, block: &mut Block, condition: &E) -> Result<()> {
+        let (positive, exists) = if let E::Not(inner) = condition { (&**inner, false) } else { (condition, true) };
+        if let E::Exists(pattern) = positive {
+            let inner = self.exists(block, pattern)?;
+            return self.correlate(block, inner, Mode::Exists(exists));
+        }
+        if let E::And(parts) = condition {
+            return parts.iter().try_for_each(|part| self.filter(block, part));
+        }
+        self.add_hints(block, condition)?;
+        let mut expression = self.expression(block, condition)?;
+        expression.label = self.label(condition);
+        if self.cx.data.pieces().is_some() && !expression.uses.is_local {
+            expression.for_views = filter_text(condition, |variable| self.scope[variable]);
+        }
+        self.add_expression(block, expression, Bits::default(), Action::Filter)
+    }
+
+    /// Compiles the pattern of EXISTS, in which the variables of the outer row count as constants.
+    fn exists(&mut self, outer: &Block, pattern: &Pattern) -> Result<Block> {
+        let mut around = self.outer.clone();
+        around.certain |= &outer.certain;
+        around.maybe |= &outer.maybe;
+        around.maybe |= &self.beside;
+        let beside = std::mem::take(&mut self.beside);
+        let inner = self.within(around, |this| this.pattern(pattern));
+        self.beside = beside;
+        inner
+    }
+
+    pub(super) fn bind(&mut self, block: &mut Block, var: Var, source: &E) -> Result<()> {
+        let expression = self.expression(block, source)?;
+        self.add_expression(block, expression, Bits::from_iter([var]), |expression| Action::Bind(var, expression))
+    }
+
+    /// A variable that has the value of an expression.
+    pub(super) fn computed(&mut self, block: &mut Block, expression: &E) -> Result<Var> {
+        if let E::Variable(variable) = expression {
+            return Ok(self.var(variable));
+        }
+        let var = self.fresh();
+        self.bind(block, var, expression)?;
+        Ok(var)
+    }
+
+    fn add_expression(
+        &mut self,
+        block: &mut Block,
+        expression: Expression,
+        binds: Bits,
+        action: impl FnOnce(Expression) -> Action,
+    ) -> Result<()> {
+        let text_bytes = expression.label.len() + expression.for_views.as_ref().map_or(0, |filter| filter.text.len());
+        self.meter.take(text_bytes)?;
+        let reads = expression.uses.vars.clone();
+        let is_volatile = expression.uses.volatile;
+        self.add_dependent(block, action(expression), &reads, binds);
+        if is_volatile {
+            // Once for each complete row.
+            let position = block.steps.len() - 1;
+            block.steps[position].after = self.recent(position).collect();
+            block.volatile = true;
+        }
+        self.settle()
+    }
+
+    fn expression(&mut self, block: &mut Block, source: &E) -> Result<Expression> {
+        let mut uses = Uses::default();
+        let code = match self.code(block, &mut uses, source)? {
+            Code::Call(call, operands) => match kernel_input(source).filter(|_| call.kernel().is_some()) {
+                Some((variable, is_str)) => Code::Kernel { call, var: self.var(variable), is_str },
+                None => Code::Call(call, operands),
+            },
+            code => code,
+        };
+        Ok(Expression { code, uses, label: String::new(), for_views: None })
+    }
+
+    fn code(&mut self, block: &mut Block, uses: &mut Uses, expression: &E) -> Result<Code> {
+        self.meter.take(size_of::<(Operator, Code)>())?;
+        self.meter.spend(OPERAND_STEPS)?;
+        if let Some(code) = self.on_ids(uses, expression)? {
+            return Ok(code);
+        }
+        if let Some(("STR", [E::Variable(variable)])) = expression.as_call() {
+            let var = self.used(uses, variable);
+            uses.texts.insert(var);
+            return Ok(Code::Text(var));
+        }
+        Ok(match expression {
+            E::Variable(variable) => {
+                let var = self.used(uses, variable);
+                uses.texts.insert(var);
+                Code::Variable(var)
+            }
+            E::Iri(_) | E::Literal(_) => {
+                let term = self.term_of(expression)?.expect("it is a constant");
+                self.constant_code(term)?
+            }
+            E::Or(operands) => Code::Or(self.codes(block, uses, operands)?),
+            E::And(operands) => Code::And(self.codes(block, uses, operands)?),
+            E::Not(operand) => Code::Not(Box::new(self.code(block, uses, operand)?)),
+            E::Plus(operand) => Code::Plus(Box::new(self.code(block, uses, operand)?)),
+            E::Minus(operand) => Code::Minus(Box::new(self.code(block, uses, operand)?)),
+            E::Compare(operator, operands) => {
+                let left = Box::new(self.code(block, uses, &operands[0])?);
+                Code::Binary(left, vec![(*operator, self.code(block, uses, &operands[1])?)])
+            }
+            E::Arithmetic(first, rest) => {
+                let first = Box::new(self.code(block, uses, first)?);
+                let rest = rest.iter().map(|(operator, operand)| Ok((*operator, self.code(block, uses, operand)?)));
+                Code::Binary(first, rest.collect::<Result<_>>()?)
+            }
+            E::In(operand, list) => self.membership(block, uses, operand, list)?,
+            E::Exists(pattern) => {
+                let inner = self.exists(block, pattern)?;
+                let mark = self.fresh();
+                self.correlate(block, inner, Mode::Mark(mark))?;
+                uses.vars.insert(mark);
+                uses.varying += 1;
+                uses.is_local = true;
+                Code::Is(mark, self.id(Literal::from(true))?)
+            }
+            E::Call(function, arguments) => self.call(block, uses, function, arguments)?,
+            E::Unknown(iri, arguments) => return Err(unknown_function(iri, arguments.len())),
+        })
+    }
+
+    fn codes(&mut self, block: &mut Block, uses: &mut Uses, operands: &[E]) -> Result<Vec<Code>> {
+        let mut codes = Vec::with_capacity(operands.len());
+        for operand in operands {
+            codes.push(self.code(block, uses, operand)?);
+        }
+        Ok(codes)
+    }
+
+    /// The expressions for which ids are enough.
+    fn on_ids(&mut self, uses: &mut Uses, expression: &E) -> Result<Option<Code>> {
+        if let Some([E::Variable(variable), E::Iri(iri)] | [E::Iri(iri), E::Variable(variable)]) = equated(expression) {
+            return Ok(Some(Code::Is(self.used(uses, variable), self.id(iri.clone())?)));
+        }
+        Ok(match (expression, expression.as_call()) {
+            (E::Compare(Operator::Equal, operands), _) => variable_pair(&operands[..]).map(|variables| {
+                let vars = variables.map(|variable| self.used(uses, variable));
+                uses.values |= &vars.into_iter().collect();
+                Code::Equal(vars)
+            }),
+            (E::Not(operand), _) => match operand.as_call() {
+                Some(("sameTerm", operands)) => {
+                    variable_pair(operands).map(|variables| Code::Differ(variables.map(|v| self.used(uses, v))))
+                }
+                _ => None,
+            },
+            (_, Some(("BOUND", [E::Variable(v)]))) => Some(Code::Bound(self.used(uses, v))),
+            (_, Some(("isIRI", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_iri)),
+            (_, Some(("isBLANK", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_blank)),
+            (_, Some(("isLITERAL", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_literal)),
+            _ => None,
+        })
+    }
+
+    fn used(&mut self, uses: &mut Uses, variable: &Variable) -> Var {
+        let var = self.var(variable);
+        uses.vars.insert(var);
+        uses.varying += 1;
+        var
+    }
+
+    fn membership(&mut self, block: &mut Block, uses: &mut Uses, operand: &E, list: &[E]) -> Result<Code> {
+        let operand = Box::new(self.code(block, uses, operand)?);
+        if list.is_empty() {
+            // The standard defines IN as `||` of its comparisons. Without any, an operand that fails does no harm.
+            return Ok(Code::Or(Vec::new()));
+        }
+        if !list.iter().all(|item| matches!(item, E::Iri(_) | E::Literal(_))) {
+            return Ok(Code::In(operand, self.codes(block, uses, list)?));
+        }
+        let terms = list.iter().filter_map(|item| self.term_of(item).transpose()).collect::<Result<_>>()?;
+        self.meter.take(size_of::<List>())?;
+        Ok(Code::OneOf(operand, Box::new(List::new(terms, self.meter).map_err(|error| self.failure(error))?)))
+    }
+
+    fn call(
+        &mut self,
+        block: &mut Block,
+        uses: &mut Uses,
+        function: &'static Function,
+        arguments: &[E],
+    ) -> Result<Code> {
+        match function.name.as_str() {
+            "COALESCE" => return Ok(Code::Coalesce(self.codes(block, uses, arguments)?)),
+            "IF" => {
+                let operands = self.codes(block, uses, arguments)?;
+                return Ok(Code::If(operands.try_into().ok().expect("the parser has counted them")));
+            }
+            _ => {}
+        }
+        let operands = self.arguments(block, uses, arguments)?;
+        uses.varying += usize::from(function.volatility == Volatility::Volatile);
+        uses.volatile |= function.volatility == Volatility::Volatile;
+        uses.is_local |= function.volatility != Volatility::Immutable;
+        let constants: Vec<Option<&Term>> = operands
+            .iter()
+            .map(|code| if let Code::Constant(constant) = code { Some(&constant.0) } else { None })
+            .collect();
+        let on = Evaluation { cx: self.cx, meter: self.meter };
+        self.meter.take(size_of::<beam_functions::Call>())?;
+        let call = function.prepare(&constants, &on).map_err(|error| self.failure(error))?;
+        if operands.is_empty()
+            && function.volatility != Volatility::Volatile
+            && let Ok(term) = call.evaluate(Default::default(), &on).map(Cell::into_term)
+        {
+            return self.constant_code(term);
+        }
+        Ok(Code::Call(Box::new(call), operands))
+    }
+
+    /// Arguments after the first are computed now if they are the same in all rows. So a function can prepare for them, and refuses a
+    /// pattern that is put together from constants as it refuses a literal.
+    fn arguments(&mut self, block: &mut Block, uses: &mut Uses, arguments: &[E]) -> Result<Vec<Code>> {
+        let mut codes = Vec::with_capacity(arguments.len());
+        for argument in arguments {
+            let varying = uses.varying;
+            let mut code = self.code(block, uses, argument)?;
+            let is_computed = !codes.is_empty() && uses.varying == varying && !matches!(code, Code::Constant(_));
+            if is_computed && let Some(term) = code.constant_value(Evaluation { cx: self.cx, meter: self.meter })? {
+                code = self.constant_code(term)?;
+            }
+            codes.push(code);
+        }
+        Ok(codes)
+    }
+
+    /// A copy of a constant; none for other expressions.
+    fn term_of(&self, expression: &E) -> Result<Option<Term>> {
+        let term = match expression {
+            E::Iri(iri) => iri.as_ref().into(),
+            E::Literal(literal) => literal.as_ref().into(),
+            _ => return Ok(None),
+        };
+        self.meter.take(size_of::<Term>() + beam_functions::term_bytes(term))?;
+        self.meter.spend(OPERAND_STEPS + Cell::Borrowed(term).steps())?;
+        Ok(Some(term.into_owned()))
+    }
+
+    fn constant_code(&self, term: Term) -> Result<Code> {
+        self.meter.take(size_of::<Option<Value>>())?;
+        let value = Value::of(&term);
+        Ok(Code::Constant(Box::new((term, value))))
+    }
+
+    fn failure(&self, error: beam_functions::Error) -> QueryError {
+        let message = error.to_string();
+        self.meter.failure(error).unwrap_or(QueryError::Invalid(message))
+    }
+}
+
+fn variable_pair(operands: &[E]) -> Option<[&Variable; 2]> {
+    if let [E::Variable(a), E::Variable(b)] = operands { Some([a, b]) } else { None }
+}
+
+/// The variable of a call whose first argument is `?x` or `STR(?x)`, and whether it is the latter.
+fn kernel_input(call: &E) -> Option<(&Variable, bool)> {
+    let first = call.as_call()?.1.first()?;
+    match (first, first.as_call()) {
+        (E::Variable(variable), _) => Some((variable, false)),
+        (_, Some(("STR", [E::Variable(variable)]))) => Some((variable, true)),
+        _ => None,
+    }
+}
+
+/// Says how many arguments the function takes, or which one may have been meant.
+fn unknown_function(iri: &NamedNode, arguments: usize) -> QueryError {
+    let iri = iri.as_str();
+    if let Some(function) = beam_functions::by_iri(iri) {
+        return QueryError::Unsupported(format!(
+            "<{iri}> takes {}, not {arguments}",
+            words::arguments(&function.arity)
+        ));
+    }
+    let (namespace, name) = iri.split_at(iri.rfind(['#', '/']).map_or(0, |end| end + 1));
+    let names = beam_functions::all().filter_map(|function| function.name.as_str().strip_prefix(namespace));
+    let advice = match words::nearest(name, names).filter(|_| !namespace.is_empty()) {
+        Some(similar) => format!("did you mean <{namespace}{similar}>?"),
+        None => "docs/sparql.md lists the functions that Beam has".into(),
+    };
+    QueryError::Unsupported(format!("unknown function <{iri:.200}>: {advice}"))
+}

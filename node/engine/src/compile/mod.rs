@@ -1,0 +1,323 @@
+//! Turns the algebra of a query into a plan.
+//!
+//! SPARQL defines its operators bottom-up; the engine passes bindings sideways and reorders steps. [`block`] keeps track of where that
+//! makes no difference.
+
+mod block;
+mod expressions;
+mod hints;
+mod modifiers;
+mod parts;
+mod paths;
+mod patterns;
+
+use super::Result;
+use super::batch::{KEY, Var, rows_for};
+use super::bits::Bits;
+use super::context::{Context, Cx};
+use super::cost::Statistics;
+use super::data::Graphs;
+use super::ids::Id;
+use super::memory::Held;
+use super::plan::{Action, Modifier, Node, Slot, Sort, Step};
+use crate::Rights;
+use crate::meter::Meter;
+use crate::rights::only;
+use beam_sparql::algebra::{Expression, Form, Pattern, Query, TermPattern, TriplePattern};
+use beam_wire::fact::GraphPattern as In;
+use beam_wire::message::api::Shape;
+use beam_wire::message::query::Wanted;
+use beam_wire::{Term, TermId};
+use block::{Block, Outer};
+use foldhash::HashMap;
+use oxrdf::{NamedNode, Variable};
+use std::fmt::{self, Display, Write};
+
+/// The work of adding a step or a variable to the plan, and of numbering a constant, in nanoseconds.
+const OPERATOR_STEPS: usize = 500;
+const CONSTANT_STEPS: usize = 1000;
+
+/// An expression or a path in a plan is cut off after so many bytes.
+const LABEL_BYTES_MAX: usize = 1000;
+
+/// A plan.
+pub struct Compiled {
+    pub root: Node,
+    /// That of ASK is false.
+    pub shape: Shape,
+    pub columns: Vec<Var>,
+    /// Of all variables, for people.
+    pub names: Vec<String>,
+    /// The memory of the plan.
+    _held: Option<Held>,
+}
+
+/// Compiles a query, and gives the context its statistics.
+pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
+    cx.base = query.base.clone();
+    let mut meter = cx.meter("the steps of its plan");
+    let (mut compiled, triples) = meter.run(|meter| Compiler::new(cx, query, meter).compile()).await?;
+    cx.work_steps(meter.take_steps()).await;
+    compiled._held = Some(meter.into_held());
+    cx.batch_rows = rows_for(cx, compiled.names.len());
+    cx.reads_all = cx.is_piece || is_ordered(&compiled.root);
+    cx.statistics = Statistics::of(cx, &triples).await?;
+    Ok(compiled)
+}
+
+/// The default and the named graphs of a query, as far as they may be read.
+pub fn graphs_of(query: &Query, rights: &Rights) -> [Graphs; 2] {
+    let readable = |mut graphs: Vec<TermId>| {
+        graphs.retain(|graph| rights.may_read(only(*graph)));
+        graphs.sort_unstable();
+        graphs.dedup();
+        Graphs::Only(graphs)
+    };
+    let ids = |graphs: &[NamedNode]| graphs.iter().map(|iri| TermId::of(&Term::Iri(iri.as_str().into()))).collect();
+    let named = match query.dataset.as_ref().and_then(|dataset| dataset.named.as_ref()) {
+        Some(named) => readable(ids(named)),
+        None if rights.may_read(In::AnyNamed) => Graphs::Named,
+        None => {
+            let id = |graph| if let In::Named(id) = graph { Some(id) } else { None };
+            readable(rights.expand(In::AnyNamed).into_iter().filter_map(id).collect())
+        }
+    };
+    [
+        readable(query.dataset.as_ref().map_or_else(|| vec![TermId::DEFAULT_GRAPH], |dataset| ids(&dataset.default))),
+        named,
+    ]
+}
+
+struct Compiler<'a> {
+    cx: Cx<'a>,
+    query: &'a Query,
+    names: Vec<String>,
+    /// The variables of the current sub-select.
+    scope: HashMap<Variable, Var>,
+    /// Of the innermost GRAPH.
+    graph: Option<Slot>,
+    /// Its variable, if its pattern is run for each graph by itself. It then counts as a constant.
+    each_graph: Bits,
+    /// The variables of the rows for which the current EXISTS is evaluated.
+    outer: Outer,
+    /// Those of the left side of an OPTIONAL, while its filters are compiled.
+    beside: Bits,
+    triples: Vec<[Slot; 3]>,
+    operators: usize,
+    /// How often the left side of a join has become a subquery.
+    nested_joins: usize,
+    meter: &'a Meter<'a>,
+    /// The bytes and the work of what was added since [`Compiler::settle`].
+    owed_bytes: usize,
+    owed_steps: usize,
+}
+
+impl<'a> Compiler<'a> {
+    fn new(cx: Cx<'a>, query: &'a Query, meter: &'a Meter<'a>) -> Compiler<'a> {
+        Compiler {
+            cx,
+            query,
+            names: vec![String::new(); KEY + 1],
+            scope: HashMap::default(),
+            graph: None,
+            each_graph: Bits::default(),
+            outer: Outer::default(),
+            beside: Bits::default(),
+            triples: Vec::new(),
+            operators: 0,
+            nested_joins: 0,
+            meter,
+            owed_bytes: 0,
+            owed_steps: 0,
+        }
+    }
+
+    /// Returns the plan, and its triple patterns.
+    fn compile(mut self) -> Result<(Compiled, Vec<[Slot; 3]>)> {
+        let pattern = &self.query.pattern;
+        let (mut root, shape, columns) = match &self.query.form {
+            Form::Select => {
+                let block = self.pattern(pattern)?;
+                let variables = pattern.projected();
+                let shape = Shape::Solutions { variables: variables.iter().map(|v| v.as_str().into()).collect() };
+                (self.ordered(block), shape, variables.iter().map(|variable| self.var(variable)).collect())
+            }
+            Form::Ask => {
+                let block = self.pattern(pattern)?;
+                (self.node(block), Shape::Boolean(false), Vec::new())
+            }
+            Form::Construct(template) => {
+                let triple = [(); 3].map(|()| self.fresh());
+                (self.construct(pattern, template, triple)?, Shape::Graph, triple.into())
+            }
+            Form::Describe(resources) => {
+                let block = self.described(pattern, resources)?;
+                let facts = self.any_triple()?;
+                let vars = block.maybe.clone();
+                let columns = facts.all_vars().into();
+                let input = self.node(block);
+                let described = self.modified(input, Modifier::Describe { vars, facts });
+                (self.repeatable(described), Shape::Graph, columns)
+            }
+        };
+        let mut top = &mut root;
+        loop {
+            match top {
+                Node::Modified { input, modifier: Modifier::Slice { .. }, .. } => top = input,
+                Node::Modified { .. } => break,
+                Node::Join(join) => break join.releases = !self.cx.is_piece,
+            }
+        }
+        self.settle()?;
+        Ok((Compiled { root, shape, columns, names: self.names, _held: None }, self.triples))
+    }
+
+    /// The rows of DESCRIBE. The resources that it names are described whatever its pattern finds.
+    fn described(&mut self, pattern: &Pattern, resources: &[NamedNode]) -> Result<Block> {
+        let mut branches = Vec::new();
+        if resources.is_empty() || !pattern.projected().is_empty() {
+            branches.push(self.pattern(pattern)?);
+        }
+        if !resources.is_empty() {
+            let var = self.fresh();
+            let ids = resources.iter().map(|iri| self.id(iri.clone())).collect::<Result<_>>()?;
+            branches.push(self.one_of(var, ids));
+        }
+        Ok(if branches.len() == 1 { branches.remove(0) } else { self.union(branches) })
+    }
+
+    fn construct(&mut self, pattern: &Pattern, template: &[TriplePattern], triple: [Var; 3]) -> Result<Node> {
+        let mut block = self.pattern(pattern)?;
+        if self.cx.options.repeatable {
+            block = self.sealed(block, &Bits::default(), Self::repeatable);
+        }
+        let mut templates = Vec::new();
+        for TriplePattern { subject, predicate, object } in template {
+            let mut slot = |term: &TermPattern| match self.template_term(&mut block, term)? {
+                Expression::Iri(iri) => self.constant(iri),
+                Expression::Literal(literal) => self.constant(literal),
+                computed => self.computed(&mut block, &computed).map(Slot::Var),
+            };
+            templates.push([slot(subject)?, slot(&predicate.clone().into())?, slot(object)?]);
+            self.owe(size_of::<[Slot; 3]>());
+            self.settle()?;
+        }
+        let input = self.node(block);
+        let triples = self.modified(input, Modifier::Construct { templates, triple });
+        let (vars, ordered) = (triple.into_iter().collect(), self.cx.options.repeatable);
+        Ok(self.modified(triples, Modifier::Distinct { vars, ordered }))
+    }
+
+    fn template_term(&mut self, block: &mut Block, term: &TermPattern) -> Result<Expression> {
+        Ok(match term {
+            TermPattern::Iri(iri) => Expression::Iri(iri.clone()),
+            TermPattern::Literal(literal) => Expression::Literal(literal.clone()),
+            TermPattern::Variable(variable) => Expression::Variable(variable.clone()),
+            TermPattern::Blank(node) => {
+                let variable = Variable::new_unchecked(format!("_:new {}", node.as_str()));
+                if !self.scope.contains_key(&variable) {
+                    let var = self.var(&variable);
+                    self.bind(block, var, &Expression::call("BNODE", Vec::new()))?;
+                }
+                Expression::Variable(variable)
+            }
+            TermPattern::Triple(triple) => {
+                let parts = [&triple.subject, &triple.predicate.clone().into(), &triple.object];
+                let parts = parts.into_iter().map(|part| self.template_term(block, part)).collect::<Result<_>>()?;
+                Expression::call("TRIPLE", parts)
+            }
+        })
+    }
+
+    fn ordered(&mut self, block: Block) -> Node {
+        let node = self.node(block);
+        self.repeatable(node)
+    }
+
+    /// Gives the rows an order if the result must be repeatable, and they have none.
+    fn repeatable(&mut self, node: Node) -> Node {
+        match self.cx.options.repeatable && !is_ordered(&node) {
+            true => self.modified(node, Modifier::Sort(Sort { keys: Vec::new(), limit: usize::MAX })),
+            false => node,
+        }
+    }
+
+    fn modified(&mut self, input: Node, modifier: Modifier) -> Node {
+        Node::Modified { number: self.number(), input: Box::new(input), modifier }
+    }
+
+    fn number(&mut self) -> usize {
+        self.operators += 1;
+        self.operators
+    }
+
+    fn var(&mut self, variable: &Variable) -> Var {
+        if let Some(var) = self.scope.get(variable) {
+            return *var;
+        }
+        let var = self.fresh();
+        self.owe(size_of::<(Variable, Var)>() + 2 * variable.as_str().len());
+        self.names[var] = variable.as_str().into();
+        self.scope.insert(variable.clone(), var);
+        var
+    }
+
+    fn fresh(&mut self) -> Var {
+        self.owe(size_of::<String>());
+        self.names.push(String::new());
+        self.names.len() - 1
+    }
+
+    fn constant(&self, term: impl Into<oxrdf::Term>) -> Result<Slot> {
+        self.id(term).map(Slot::Constant)
+    }
+
+    fn id(&self, term: impl Into<oxrdf::Term>) -> Result<Id> {
+        let term = term.into();
+        self.meter.spend(CONSTANT_STEPS + 2 * beam_functions::term_bytes(term.as_ref()))?;
+        self.cx.ids.add(term)
+    }
+
+    /// Notes an operator or a variable, with its memory. No more than a few are added before the next [`Compiler::settle`].
+    fn owe(&mut self, bytes: usize) {
+        self.owed_bytes += bytes;
+        self.owed_steps += OPERATOR_STEPS + bytes;
+    }
+
+    /// Counts what was added against the limits of the query.
+    fn settle(&mut self) -> Result<()> {
+        self.meter.take(std::mem::take(&mut self.owed_bytes))?;
+        self.meter.spend(std::mem::take(&mut self.owed_steps))
+    }
+
+    /// The beginning of an expression or a path, if the plan will be shown.
+    fn label(&self, part: &impl Display) -> String {
+        let mut label = Label(String::new());
+        if self.cx.options.wanted != Wanted::Result && write!(label, "{part}").is_err() {
+            label.0.push('…');
+        }
+        label.0
+    }
+}
+
+/// A text that refuses to grow beyond [`LABEL_BYTES_MAX`].
+struct Label(String);
+
+impl Write for Label {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        text.chars().try_for_each(|c| (self.0.len() < LABEL_BYTES_MAX).then(|| self.0.push(c)).ok_or(fmt::Error))
+    }
+}
+
+fn is_ordered(node: &Node) -> bool {
+    match node {
+        Node::Modified { modifier: Modifier::Sort(_), .. } => true,
+        Node::Modified { modifier: Modifier::Slice { .. } | Modifier::Distinct { .. }, input, .. } => is_ordered(input),
+        Node::Modified { .. } => false,
+        // The arguments of aggregates over a sub-select.
+        Node::Join(join) => join.steps.split_first().is_some_and(|(first, rest)| {
+            matches!(&first.action, Action::Subquery(subquery) if is_ordered(&subquery.node))
+                && rest.iter().all(Step::is_expression)
+        }),
+    }
+}

@@ -1,0 +1,141 @@
+//! Compiles SELECT, DISTINCT, ORDER BY, LIMIT and GROUP BY.
+
+use super::block::{Block, Outer};
+use super::{Compiler, is_ordered};
+use crate::QueryError;
+use crate::Result;
+use crate::bits::Bits;
+use crate::plan::{Aggregation, Function, Group, Modifier, Node, Sort};
+use beam_functions::Aggregate;
+use beam_sparql::algebra::{self, AggregateFunction, Expression, OrderKey, Pattern};
+use oxrdf::Variable;
+use std::collections::HashSet;
+
+impl Compiler<'_> {
+    /// A projection is no operator: the variables that it hides get numbers of their own.
+    pub(super) fn project(
+        &mut self,
+        variables: &[Variable],
+        inner: impl FnOnce(&mut Self) -> Result<Block>,
+    ) -> Result<Block> {
+        let mut scope = foldhash::HashMap::default();
+        for variable in variables {
+            scope.insert(variable.clone(), self.var(variable));
+            self.owe(size_of::<(Variable, usize)>() + variable.as_str().len());
+            self.settle()?;
+        }
+        let outer = std::mem::replace(&mut self.scope, scope);
+        let kept: Bits = self.scope.values().copied().collect();
+        let rows = Outer { certain: &self.outer.certain & &kept, maybe: &self.outer.maybe & &kept };
+        let block = self.within(rows, inner)?;
+        self.scope = outer;
+        Ok(Block { certain: &block.certain & &kept, maybe: &block.maybe & &kept, ..block })
+    }
+
+    pub(super) fn distinct(&mut self, pattern: &Pattern) -> Result<Block> {
+        // If only selected variables are sorted, duplicates are dropped first.
+        if let Pattern::Project(inner, variables) = pattern
+            && let Pattern::OrderBy(inner, keys) = &**inner
+            && are_selected(keys, variables)
+        {
+            let block = self.project(variables, |this| this.pattern(inner))?;
+            let block = self.without_duplicates(block)?;
+            return self.sort(block, keys);
+        }
+        self.pattern(pattern).and_then(|block| self.without_duplicates(block))
+    }
+
+    fn without_duplicates(&mut self, mut block: Block) -> Result<Block> {
+        self.bind_graph(&mut block)?;
+        let vars = &block.maybe | &self.each_graph;
+        Ok(self.sealed(block, &vars.clone(), |this, input| {
+            let ordered = is_ordered(&input);
+            this.modified(input, Modifier::Distinct { vars, ordered })
+        }))
+    }
+
+    pub(super) fn sort(&mut self, mut block: Block, order: &[OrderKey]) -> Result<Block> {
+        let (pushable, mut keys) = (block.certain.clone(), Vec::new());
+        for key in order {
+            keys.push((self.computed(&mut block, &key.expression)?, key.descends));
+        }
+        let sort = Modifier::Sort(Sort { keys, limit: usize::MAX });
+        Ok(self.sealed(block, &pushable, |this, input| this.modified(input, sort)))
+    }
+
+    pub(super) fn slice(&mut self, inner: &Pattern, skip: usize, take: usize) -> Result<Block> {
+        let block = self.pattern(inner)?;
+        Ok(self.sealed(block, &Bits::default(), |this, input| {
+            let mut input = this.repeatable(input);
+            if let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input {
+                sort.limit = skip.saturating_add(take);
+                if let Node::Join(join) = &mut **input
+                    && sort.limit <= this.cx.full_rows()
+                    && !this.cx.options.repeatable
+                {
+                    join.top = Some(sort.clone());
+                }
+            }
+            // A piece also returns the rows that it cannot sort.
+            if this.cx.is_piece { input } else { this.modified(input, Modifier::Slice { skip, take }) }
+        }))
+    }
+
+    pub(super) fn group(
+        &mut self,
+        inner: &Pattern,
+        variables: &[Variable],
+        aggregates: &[(Variable, algebra::Aggregate)],
+    ) -> Result<Block> {
+        let mut group = Group { keys: variables.iter().map(|v| self.var(v)).collect(), aggregates: Vec::new() };
+        let results: Vec<_> = aggregates.iter().map(|(result, _)| self.var(result)).collect();
+        let mut block = self.project(variables, |this| {
+            let mut block = this.pattern(inner)?;
+            this.bind_graph(&mut block)?;
+            let solution = block.maybe.clone();
+            for ((_, aggregate), result) in aggregates.iter().zip(results.iter().copied()) {
+                let function = function(&aggregate.function)?;
+                let argument =
+                    aggregate.argument.as_ref().map(|argument| this.computed(&mut block, argument)).transpose()?;
+                let distinct =
+                    aggregate.distinct.then(|| argument.map_or_else(|| solution.clone(), |var| Bits::from_iter([var])));
+                this.owe(size_of::<Aggregation>() + distinct.as_ref().map_or(0, Bits::heap_bytes));
+                this.settle()?;
+                // A variable that is always bound need not be fetched to be counted.
+                let counts_rows = matches!(function, Function::Count) && distinct.is_none();
+                let argument = argument.filter(|var| !counts_rows || !block.certain.contains(*var));
+                group.aggregates.push(Aggregation { function, argument, distinct, result });
+            }
+            Ok(block)
+        })?;
+        block.maybe |= &results.into_iter().collect();
+        block.reads_graph &= !variables.is_empty();
+        Ok(self.sealed(block, &group.keys.clone(), |this, input| {
+            // Even a sum depends on the order of its rows, if they have floating-point numbers.
+            let only_counts = group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
+            let input = if only_counts { input } else { this.repeatable(input) };
+            this.modified(input, Modifier::Group(group))
+        }))
+    }
+}
+
+fn are_selected(keys: &[OrderKey], variables: &[Variable]) -> bool {
+    let selected: HashSet<&Variable> = variables.iter().collect();
+    keys.iter().all(|key| matches!(&key.expression, Expression::Variable(variable) if selected.contains(variable)))
+}
+
+fn function(name: &AggregateFunction) -> Result<Function> {
+    Ok(Function::Other(match name {
+        AggregateFunction::Count => return Ok(Function::Count),
+        AggregateFunction::Sample => return Ok(Function::Sample),
+        AggregateFunction::Sum => Aggregate::Sum,
+        AggregateFunction::Avg => Aggregate::Avg,
+        AggregateFunction::Min => Aggregate::Min,
+        AggregateFunction::Max => Aggregate::Max,
+        AggregateFunction::GroupConcat(separator) => Aggregate::GroupConcat(separator.clone()),
+        AggregateFunction::Unknown(iri) => {
+            let reason = "the aggregates are COUNT, SUM, AVG, MIN, MAX, SAMPLE and GROUP_CONCAT";
+            return Err(QueryError::Unsupported(format!("unknown aggregate <{:.200}>: {reason}", iri.as_str())));
+        }
+    }))
+}

@@ -1,0 +1,103 @@
+//! Compiles property paths with a closure or a negation. The others have been [rewritten](crate::rewrite) as triples.
+
+use super::Compiler;
+use super::block::Block;
+use super::patterns::vars_of;
+use crate::Result;
+use crate::plan::{Action, Edge, Path};
+use beam_sparql::algebra::{Expression, Name, Path as P, TermPattern, TriplePattern};
+use oxrdf::{NamedNode, Variable};
+
+impl Compiler<'_> {
+    pub(super) fn path(&mut self, ends: [&TermPattern; 2], expression: &P) -> Result<Block> {
+        if let P::Except(iris) = expression {
+            return self.other_predicates(ends, iris);
+        }
+        let mut block = Block::default();
+        self.bind_graph(&mut block)?;
+        let first = block.steps.len();
+        let mut path = Path {
+            text: self.label(expression),
+            ends: [self.slot(&mut block, ends[0])?, self.slot(&mut block, ends[1])?],
+            may_be_empty: expression.may_be_empty(),
+            edges: Vec::new(),
+            any: self.any_triple()?,
+            origin: self.fresh(),
+            node: self.fresh(),
+        };
+        self.edges(&mut path, expression, [0, 1], false, &mut 2)?;
+        block.reads_graph = !path.may_be_empty || path.ends.iter().all(|end| end.var().is_some());
+        let vars = vars_of(&path.ends);
+        let graph = vars_of(self.graph.as_slice());
+        self.add(&mut block, Action::Path(path), vars);
+        block.steps[first..].reverse();
+        block.steps[first].mentions |= &graph;
+        block.steps[first].needs = graph;
+        Ok(block)
+    }
+
+    /// A row for each fact with none of these predicates.
+    fn other_predicates(&mut self, ends: [&TermPattern; 2], iris: &[NamedNode]) -> Result<Block> {
+        let predicate = Variable::new_unchecked(format!("_{} ", self.number()));
+        let [subject, object] = ends.map(Clone::clone);
+        let mut block =
+            self.triples(&[TriplePattern { subject, predicate: Name::Variable(predicate.clone()), object }])?;
+        let hidden = self.var(&predicate);
+        let list = iris.iter().cloned().map(Expression::Iri).collect();
+        self.filter(&mut block, &Expression::In(Box::new(Expression::Variable(predicate)), list).negated())?;
+        Ok(Block { certain: block.certain.without(hidden), maybe: block.maybe.without(hidden), ..block })
+    }
+
+    /// Thompson's construction: connects two states by a path. `count` is the number of states.
+    fn edges(
+        &mut self,
+        path: &mut Path,
+        expression: &P,
+        states @ [from, to]: [usize; 2],
+        inverse: bool,
+        count: &mut usize,
+    ) -> Result<()> {
+        self.meter.take(2 * size_of::<Edge>())?;
+        let stay = |states| Edge { states, triple: None, inverse, except: Vec::new() };
+        match expression {
+            P::Iri(iri) => {
+                let triple = self.triple([path.any.slots[0], self.constant(iri.clone())?, path.any.slots[2]])?;
+                path.edges.push(Edge { triple: Some(triple), ..stay(states) });
+            }
+            P::Except(iris) => {
+                let mut except = iris.iter().map(|iri| self.id(iri.clone())).collect::<Result<Vec<_>>>()?;
+                except.sort_unstable();
+                self.pay_for_graphs(&path.any.graphs)?;
+                path.edges.push(Edge { triple: Some(path.any.clone()), except, ..stay(states) });
+            }
+            P::Reverse(inner) => self.edges(path, inner, states, !inverse, count)?,
+            P::Alternative(parts) => {
+                parts.iter().try_for_each(|part| self.edges(path, part, states, inverse, count))?
+            }
+            P::Sequence(parts) => {
+                let mut here = from;
+                for position in 0..parts.len() {
+                    let part = &parts[if inverse { parts.len() - 1 - position } else { position }];
+                    let next = if position + 1 == parts.len() { to } else { new_state(count) };
+                    self.edges(path, part, [here, next], inverse, count)?;
+                    here = next;
+                }
+            }
+            P::ZeroOrOne(inner) => self.edges(path, inner, states, inverse, count)?,
+            P::OneOrMore(inner) | P::ZeroOrMore(inner) => {
+                let [first, last] = [new_state(count), new_state(count)];
+                path.edges.extend([[from, first], [last, first], [last, to]].map(stay));
+                self.edges(path, inner, [first, last], inverse, count)?;
+            }
+        }
+        if matches!(expression, P::ZeroOrOne(_) | P::ZeroOrMore(_)) {
+            path.edges.push(stay(states));
+        }
+        Ok(())
+    }
+}
+
+fn new_state(count: &mut usize) -> usize {
+    *count += 1;
+    *count - 1
+}

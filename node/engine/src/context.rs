@@ -1,0 +1,239 @@
+//! What all operators of a running query share.
+
+use super::Result;
+use super::batch::{Batch, Var};
+use super::cost::{Effort, Statistics};
+use super::data::{Data, Graphs};
+use super::explain::Measurements;
+use super::ids::{Id, Ids, UNBOUND};
+use super::memory::{Held, Memory};
+use super::operators::{Caches, Indexes};
+use super::traversal::Traversed;
+use crate::meter::Meter;
+use crate::{Limits, Reads};
+use beam_disk::budget::Budget;
+use beam_wire::env::{Env, Size, Sizes};
+use beam_wire::message::query::Wanted;
+use beam_wire::{TermId, Version, codec};
+use oxiri::Iri;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::time::Duration;
+
+/// A query lets other tasks run after it has handled this many rows.
+const PAUSE_ROWS: usize = 32_768;
+/// The nanoseconds that count as one row.
+const ROW_STEPS: usize = 64;
+
+/// Planning a join of so many steps takes about a millisecond for each.
+const JOIN_STEPS_MAX: usize = 256;
+
+/// The batches that are on their way through the steps of a query count against its memory beyond this size, which only queries of
+/// hundreds of steps or variables reach.
+const BATCHES_FREE_BYTES: usize = 16 << 20;
+
+/// How a query is run.
+pub struct Options {
+    /// The clock.
+    pub env: Env,
+    /// What it may read and hold.
+    pub limits: Limits,
+    /// What it returns.
+    pub wanted: Wanted,
+    /// The labels of new blank nodes depend on it. Without one they are random.
+    pub version: Option<Version>,
+    /// The rows and their order must not depend on how the facts are stored.
+    pub repeatable: bool,
+    /// The read set that it adds to, in a transaction.
+    pub reads: Option<Reads>,
+    /// A directory for what does not fit into memory, and the budget that those files count against.
+    pub spill: Option<(PathBuf, Budget)>,
+    /// A join of more steps runs in parts, in the order of its text.
+    pub join_steps_max: usize,
+}
+
+impl Options {
+    /// For a result in any order, without a disk.
+    pub fn new(env: &Env, limits: Limits) -> Options {
+        let (env, wanted) = (env.clone(), Wanted::Result);
+        Options {
+            env,
+            limits,
+            wanted,
+            version: None,
+            repeatable: false,
+            reads: None,
+            spill: None,
+            join_steps_max: JOIN_STEPS_MAX,
+        }
+    }
+}
+
+pub type Cx<'a> = &'a Context<'a>;
+
+pub struct Context<'a> {
+    pub data: &'a dyn Data,
+    pub options: Options,
+    pub ids: Ids<'a>,
+    pub memory: Arc<Memory>,
+    /// The graphs that are merged into the default graph, and the named ones, as far as they may be read.
+    pub default_graphs: Graphs,
+    pub named_graphs: Graphs,
+    /// Terms of other partitions are missing.
+    pub is_piece: bool,
+    /// No row is returned before all are found.
+    pub reads_all: bool,
+    /// The most rows that were expected or returned of a piece without keys.
+    pub expected: AtomicUsize,
+    pub statistics: Statistics,
+    pub reads: Option<Mutex<Reads>>,
+    pub caches: Caches,
+    pub indexes: Indexes,
+    pub traversed: Traversed,
+    pub measurements: Measurements,
+    /// Facts that were read.
+    pub facts: AtomicU64,
+    /// What planning may still do for the current decision.
+    pub effort: Effort,
+    /// The rows that a join passes on at a time.
+    pub batch_rows: usize,
+    /// The size of the batches that its joins hold, and what of it counts.
+    batches: Mutex<(usize, Held)>,
+    /// The time of NOW, and the base of IRI.
+    pub now: Duration,
+    pub base: Option<Arc<Iri<String>>>,
+    /// See [`Query::hash`](crate::Query).
+    pub query_hash: [u8; 32],
+    blank_prefix: OnceLock<String>,
+    /// How many blank nodes it has made.
+    pub blanks: AtomicU64,
+    /// Bytes that were written to temporary files.
+    pub spilled: AtomicUsize,
+    worked: AtomicUsize,
+}
+
+impl<'a> Context<'a> {
+    pub fn new(data: &'a dyn Data, mut options: Options, [default_graphs, named_graphs]: [Graphs; 2]) -> Context<'a> {
+        let memory = Memory::new(options.limits.memory_bytes_max, options.limits.pool.clone());
+        Context {
+            data,
+            reads: options.reads.take().map(Mutex::new),
+            now: options.env.unix_time(),
+            base: None,
+            effort: Effort::default(),
+            batch_rows: options.env.sizes().get(Size::BatchRows),
+            batches: Mutex::new((0, memory.hold("the rows between its steps"))),
+            ids: Ids::new(data.dictionary(), memory.hold("its terms")),
+            traversed: Traversed::new(options.env.sizes(), memory.hold("its adjacency lists")),
+            options,
+            memory,
+            default_graphs,
+            named_graphs,
+            is_piece: false,
+            reads_all: false,
+            expected: AtomicUsize::new(0),
+            statistics: Statistics::default(),
+            caches: Caches::default(),
+            indexes: Indexes::default(),
+            measurements: Measurements::default(),
+            facts: AtomicU64::new(0),
+            query_hash: [0; 32],
+            blank_prefix: OnceLock::new(),
+            blanks: AtomicU64::new(0),
+            spilled: AtomicUsize::new(0),
+            worked: AtomicUsize::new(0),
+        }
+    }
+
+    /// The sizes of its node.
+    pub fn sizes(&self) -> &Sizes {
+        self.options.env.sizes()
+    }
+
+    /// The rows to which a batch of few columns grows.
+    pub fn full_rows(&self) -> usize {
+        self.sizes().get(Size::BatchRows)
+    }
+
+    /// Counts work, and pauses if that is due.
+    pub async fn work(&self, rows: usize) {
+        if self.worked.fetch_add(rows + 32, Relaxed) + rows >= PAUSE_ROWS {
+            self.worked.store(0, Relaxed);
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// As [`Context::work`], for work that a [`Meter`] has counted.
+    pub async fn work_steps(&self, steps: usize) {
+        self.work(steps / ROW_STEPS).await
+    }
+
+    /// A budget for work that cannot pause. `what` is the subject of "need more than".
+    pub fn meter(&self, what: &'static str) -> Meter<'_> {
+        Meter::new(&self.options.limits, &self.options.env, &self.memory, what)
+    }
+
+    /// Counts a batch that a step holds, until the result is dropped.
+    pub fn hold_batch(&'a self, batch: &Batch) -> Result<HeldBatch<'a>> {
+        let held = HeldBatch { cx: self, bytes: batch.bytes() };
+        let resized = self.resize_batches(|bytes| bytes + held.bytes);
+        resized.map(|()| held)
+    }
+
+    fn resize_batches(&self, change: impl FnOnce(usize) -> usize) -> Result<()> {
+        let (bytes, held) = &mut *lock(&self.batches);
+        let was_free = *bytes <= BATCHES_FREE_BYTES;
+        *bytes = change(*bytes);
+        if was_free && *bytes <= BATCHES_FREE_BYTES {
+            Ok(())
+        } else {
+            held.resize(bytes.saturating_sub(BATCHES_FREE_BYTES))
+        }
+    }
+
+    /// Whether a term is an IRI or a blank node. These are equal only to themselves.
+    pub fn is_node(&self, id: Id) -> Result<bool> {
+        self.ids.term_id(id).map(|term| term.is_iri() || term.is_blank())
+    }
+
+    /// The rows in which a variable has a term of some kind.
+    pub fn filter_by_kind(&self, batch: Batch, var: Var, is_kept: fn(&TermId) -> bool) -> Result<Batch> {
+        let ids = batch.column(var).into_owned();
+        let batch = batch.filter(|row| ids[row] != UNBOUND);
+        let terms = self.ids.term_ids(&batch.column(var))?;
+        Ok(batch.filter(|row| is_kept(&terms[row])))
+    }
+
+    /// What the labels of new blank nodes begin with.
+    pub fn blank_prefix(&self) -> &str {
+        self.blank_prefix.get_or_init(|| {
+            let seed =
+                self.options.version.map_or_else(|| self.options.env.random::<16>().into(), |at| codec::encode(&at));
+            format!("b{}", &blake3::keyed_hash(&self.query_hash, &seed).to_hex()[..24])
+        })
+    }
+
+    /// Whether a term is, or contains, a blank node that the query has made.
+    pub fn has_new_blank(&self, id: Id) -> bool {
+        let has_it = |text: &[u8]| memchr::memmem::find(text, self.blank_prefix().as_bytes()).is_some();
+        self.blanks.load(Relaxed) > 0 && self.ids.with_texts(|own| own.get(&id).is_some_and(|text| has_it(text)))
+    }
+}
+
+/// A batch that counts against the memory of its query.
+pub struct HeldBatch<'a> {
+    cx: Cx<'a>,
+    bytes: usize,
+}
+
+impl Drop for HeldBatch<'_> {
+    fn drop(&mut self) {
+        self.cx.resize_batches(|bytes| bytes - self.bytes).expect("less memory is always granted");
+    }
+}
+
+/// A query runs on one thread at a time, so its locks are never contended.
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no holder panics")
+}

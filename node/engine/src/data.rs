@@ -1,0 +1,118 @@
+//! What the engine reads.
+
+use super::Result;
+use super::ids::{Id, Ids};
+use super::texts::Texts;
+use crate::rights::only;
+use crate::source::Pieces;
+use beam_wire::TermId;
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::query::Estimate;
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+
+/// Columns of subjects, predicates, objects and graphs.
+pub type Facts = [Vec<Id>; 4];
+
+/// The facts and terms of one version.
+pub trait Data: Send + Sync {
+    /// The ids that it has for terms already. None if it is on other nodes.
+    fn dictionary(&self) -> Option<&dyn Dictionary> {
+        None
+    }
+
+    /// The views that it is on, if these run pieces.
+    fn pieces(&self) -> Option<&dyn Pieces> {
+        None
+    }
+
+    /// Each matching fact once, in any order. Items may be empty: each takes a bounded amount of work.
+    fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>>;
+
+    /// The facts of a predicate in a graph by subject, or by object if `inverse`; none unless that pays for so many keys.
+    fn indexed(&self, _predicate: Id, _graph: &TermId, _inverse: bool, _keys: usize) -> Result<Option<Indexed>> {
+        Ok(None)
+    }
+
+    /// The number of facts in these graphs with a predicate, or with any, if it is known without reading them.
+    fn count(&self, _predicate: Option<TermId>, _graphs: &Graphs) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
+    /// Adds the terms that it has, until `found` is full. `wanted` ascends.
+    fn texts<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut Texts) -> BoxFuture<'a, Result<()>>;
+
+    /// The statistics of each pattern, or of none. The subject of a pattern is a predicate, and stands for all subjects that have it.
+    fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>>;
+}
+
+/// Terms that are numbered from 0.
+pub trait Dictionary: Send + Sync {
+    /// How many.
+    fn ids(&self) -> Id;
+
+    /// The id of each term that has one.
+    fn search(&self, terms: &[TermId]) -> Result<Vec<Option<Id>>>;
+    /// The terms with some ids; anything for ids that are not its own.
+    fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>>;
+
+    /// The term with an id.
+    fn term_id(&self, id: Id) -> Result<TermId>;
+}
+
+/// The facts of a predicate, ready to be joined.
+pub struct Indexed {
+    /// Most of them.
+    pub adjacency: std::sync::Arc<beam_segments::Adjacency>,
+    /// Keys whose lists are not up to date. Their facts must be read.
+    pub changed: Vec<TermId>,
+    /// Only facts with these subjects count; none for all.
+    pub subjects: Option<std::ops::Range<Id>>,
+}
+
+/// Which facts are read.
+pub struct Read {
+    /// Whether keys have a subject, a predicate and an object.
+    pub given: [bool; 3],
+    /// Distinct, at least one.
+    pub keys: Vec<[Id; 3]>,
+    /// Keys have an object, and its facts are read from the object space, in whatever partition their subjects are.
+    pub by_object: bool,
+    /// Where.
+    pub graphs: Graphs,
+}
+
+impl Read {
+    /// The pattern of a key.
+    pub fn pattern(&self, ids: &Ids<'_>, key: &[Id; 3], graph: GraphPattern) -> Result<Pattern> {
+        let term = |i: usize| self.given[i].then(|| ids.term_id(key[i])).transpose();
+        Ok(Pattern { subject: term(0)?, predicate: term(1)?, object: term(2)?, graph })
+    }
+}
+
+/// Some graphs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Graphs {
+    /// These, each once and in ascending order. One may be the default graph.
+    Only(Vec<TermId>),
+    /// All but the default graph.
+    Named,
+}
+
+impl Graphs {
+    /// Whether a graph is one of them.
+    pub fn contains(&self, graph: &TermId) -> bool {
+        match self {
+            Graphs::Only(graphs) => graphs.binary_search(graph).is_ok(),
+            Graphs::Named => *graph != TermId::DEFAULT_GRAPH,
+        }
+    }
+
+    pub(super) fn listed(&self) -> Option<&[TermId]> {
+        if let Graphs::Only(graphs) = self { Some(graphs) } else { None }
+    }
+
+    pub(super) fn patterns(&self) -> Vec<GraphPattern> {
+        self.listed().map_or_else(|| vec![GraphPattern::AnyNamed], |graphs| graphs.iter().copied().map(only).collect())
+    }
+}

@@ -1,0 +1,205 @@
+//! Interprets the code of an expression for one row.
+
+use super::Code;
+use crate::QueryError;
+use crate::Result;
+use crate::batch::{Batch, Var};
+use crate::context::Cx;
+use crate::ids::{Id, UNBOUND};
+use crate::meter::Meter;
+use crate::texts::{Texts, borrow, decode, lexical};
+use beam_functions::{Arguments, Budget, Cell, Operator, Stopped};
+use oxiri::Iri;
+use oxrdf::BlankNode;
+use std::cell::OnceCell;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// The work of visiting one node of the code.
+const NODE_STEPS: usize = 20;
+
+/// What functions see of their query.
+#[derive(Clone, Copy)]
+pub struct Evaluation<'a> {
+    pub cx: Cx<'a>,
+    pub meter: &'a Meter<'a>,
+}
+
+impl Budget for Evaluation<'_> {
+    fn reserve(&self, bytes: usize) -> std::result::Result<(), Stopped> {
+        self.meter.reserve(bytes)
+    }
+
+    fn work(&self, steps: usize) -> std::result::Result<(), Stopped> {
+        self.meter.work(steps)
+    }
+}
+
+impl beam_functions::Context for Evaluation<'_> {
+    fn now(&self) -> Duration {
+        self.cx.now
+    }
+
+    fn base_iri(&self) -> Option<&Iri<String>> {
+        self.cx.base.as_deref()
+    }
+
+    fn random(&self) -> [u8; 16] {
+        self.cx.options.env.random()
+    }
+
+    fn new_blank(&self) -> BlankNode {
+        BlankNode::new_unchecked(format!("{}x{:x}", self.cx.blank_prefix(), self.cx.blanks.fetch_add(1, Relaxed)))
+    }
+}
+
+/// One row. None is an error of SPARQL; what fails the query is noted in `error`.
+pub struct Row<'a> {
+    on: Evaluation<'a>,
+    batch: &'a Batch,
+    number: usize,
+    texts: &'a Texts,
+    lacks_term: std::cell::Cell<bool>,
+    error: OnceCell<QueryError>,
+}
+
+impl<'a> Row<'a> {
+    pub fn new(on: Evaluation<'a>, batch: &'a Batch, number: usize, texts: &'a Texts) -> Row<'a> {
+        Row { on, batch, number, texts, lacks_term: false.into(), error: OnceCell::new() }
+    }
+
+    /// The value of an expression, and whether a term was missing.
+    #[inline]
+    pub fn value(mut self, code: &'a Code) -> Result<(Option<Cell<'a>>, bool)> {
+        let cell = self.evaluate(code);
+        self.error.take().map_or(Ok((cell, self.lacks_term.get())), Err)
+    }
+
+    /// Of what the operands and the function have reserved, only the memory of the result stays so.
+    fn evaluate(&self, code: &'a Code) -> Option<Cell<'a>> {
+        if self.error.get().is_some() {
+            return None;
+        }
+        let meter = self.on.meter;
+        self.checked(meter.spend(NODE_STEPS))?;
+        let before = meter.reserved();
+        let cell = self.compute(code);
+        if meter.reserved() != before {
+            meter.set_reserved(before + cell.as_ref().map_or(0, Cell::heap_bytes));
+        }
+        cell
+    }
+
+    #[inline]
+    fn compute(&self, code: &'a Code) -> Option<Cell<'a>> {
+        let cx = self.on.cx;
+        Some(match code {
+            Code::Variable(var) => self.term(*var)?,
+            Code::Text(var) => str::from_utf8(lexical(self.encoded(*var)?, true)?).ok()?.into(),
+            Code::Constant(constant) => Cell::constant(&constant.0, constant.1.as_ref()),
+            Code::Bound(var) => self.id(*var).is_some().into(),
+            Code::Is(var, id) => (self.id(*var)? == *id).into(),
+            Code::Equal([a, b]) => match [self.id(*a)?, self.id(*b)?] {
+                [a, b] if self.checked(cx.is_node(a))? || self.checked(cx.is_node(b))? => (a == b).into(),
+                _ => self.binary(Operator::Equal, self.term(*a)?, self.term(*b)?)?,
+            },
+            Code::Differ([a, b]) => (self.id(*a)? != self.id(*b)?).into(),
+            Code::Kind(var, is) => is(&self.checked(cx.ids.term_id(self.id(*var)?))?).into(),
+            Code::Or(operands) => decided_by(true, operands.iter().map(|operand| self.truth(operand)))?.into(),
+            Code::And(operands) => decided_by(false, operands.iter().map(|operand| self.truth(operand)))?.into(),
+            Code::Not(operand) => (!self.truth(operand)?).into(),
+            Code::If(operands) => self.evaluate(&operands[if self.truth(&operands[0])? { 1 } else { 2 }])?,
+            Code::Coalesce(operands) => operands.iter().find_map(|operand| self.evaluate(operand))?,
+            Code::In(operand, list) => self.is_in(operand, list)?.into(),
+            Code::OneOf(operand, list) => self.called(list.contains(&self.evaluate(operand)?, self.on.meter))?.into(),
+            Code::Binary(first, rest) => rest.iter().try_fold(self.evaluate(first)?, |left, (operator, right)| {
+                self.binary(*operator, left, self.evaluate(right)?)
+            })?,
+            Code::Plus(operand) => self.called(beam_functions::plus(self.read(operand)?))?,
+            Code::Minus(operand) => self.called(beam_functions::minus(self.read(operand)?))?,
+            Code::Call(call, operands) => {
+                let mut arguments = Arguments::new();
+                for operand in operands {
+                    arguments.push(self.evaluate(operand)?);
+                }
+                self.called(call.evaluate(arguments, &self.on))?
+            }
+            Code::Kernel { .. } => unreachable!("only a whole expression is a kernel"),
+        })
+    }
+
+    /// An operand whose text is read by an operator that has no budget.
+    fn read(&self, code: &'a Code) -> Option<Cell<'a>> {
+        let cell = self.evaluate(code)?;
+        self.checked(self.on.meter.spend(cell.steps()))?;
+        Some(cell)
+    }
+
+    fn truth(&self, code: &'a Code) -> Option<bool> {
+        let before = self.on.meter.reserved();
+        let truth = self.read(code)?.truth();
+        self.on.meter.set_reserved(before);
+        truth
+    }
+
+    fn is_in(&self, operand: &'a Code, list: &'a [Code]) -> Option<bool> {
+        let operand = self.evaluate(operand)?;
+        let before = self.on.meter.reserved();
+        let is_equal = |other| {
+            self.on.meter.set_reserved(before);
+            let other = self.evaluate(other)?;
+            let same = operand.term().map_or_else(|| operand.clone(), Cell::Borrowed);
+            self.binary(Operator::Equal, same, other)?.truth()
+        };
+        decided_by(true, list.iter().map(is_equal))
+    }
+
+    #[inline]
+    fn binary(&self, operator: Operator, left: Cell<'_>, right: Cell<'_>) -> Option<Cell<'a>> {
+        self.called(beam_functions::binary(operator, left, right, self.on.meter))
+    }
+
+    fn id(&self, var: Var) -> Option<Id> {
+        Some(self.batch.cell(var, self.number)).filter(|id| *id != UNBOUND)
+    }
+
+    #[inline]
+    fn encoded(&self, var: Var) -> Option<&'a [u8]> {
+        let Some(encoded) = self.texts.get(self.id(var)?) else {
+            self.lacks_term.set(true);
+            return None;
+        };
+        self.checked(self.on.meter.spend(encoded.len() / 4))?;
+        Some(encoded)
+    }
+
+    fn term(&self, var: Var) -> Option<Cell<'a>> {
+        let encoded = self.encoded(var)?;
+        borrow(encoded).map(Cell::Borrowed).or_else(|| {
+            self.checked(self.on.meter.take(encoded.len()))?;
+            self.checked(decode(encoded)).map(Cell::Owned)
+        })
+    }
+
+    #[inline]
+    fn called<T>(&self, result: std::result::Result<T, beam_functions::Error>) -> Option<T> {
+        result.map_err(|error| self.on.meter.failure(error).map(|error| self.error.set(error))).ok()
+    }
+
+    #[inline]
+    fn checked<T>(&self, result: Result<T>) -> Option<T> {
+        result.map_err(|error| self.error.set(error)).ok()
+    }
+}
+
+/// `||` and `&&`: one operand with the decisive value decides, even if another fails.
+fn decided_by(decisive: bool, values: impl Iterator<Item = Option<bool>>) -> Option<bool> {
+    let mut result = Some(!decisive);
+    for value in values {
+        if value == Some(decisive) {
+            return value;
+        }
+        result = result.and(value);
+    }
+    result
+}

@@ -1,0 +1,114 @@
+//! What queries hold in memory: each by itself, and all of a node together.
+
+use super::Result;
+use crate::QueryError;
+use beam_wire::{CallError, Code};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+/// All queries of a pool may hold this many times the default limit of one, or its own if that is higher.
+const POOL_QUERIES: usize = 4;
+
+/// The memory of all queries of a view or an api node. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub struct Pool(Arc<AtomicUsize>);
+
+/// The memory of one query.
+#[derive(Debug)]
+pub struct Memory {
+    pub max: usize,
+    used: AtomicUsize,
+    pool: Pool,
+}
+
+impl Memory {
+    pub fn new(max: usize, pool: Pool) -> Arc<Memory> {
+        Arc::new(Memory { max, used: AtomicUsize::new(0), pool })
+    }
+
+    /// Counts bytes against this query that the pool has counted already.
+    pub fn include(&self, bytes: usize) {
+        self.used.fetch_add(bytes, Relaxed);
+    }
+
+    pub fn used(&self) -> usize {
+        self.used.load(Relaxed)
+    }
+
+    /// `what` is the subject of "need more than".
+    pub fn hold(self: &Arc<Self>, what: &'static str) -> Held {
+        Held { memory: self.clone(), what, bytes: 0 }
+    }
+
+    /// Whether that much more may be taken by an operator that can do without. Tables grow by doubling, so it leaves most free.
+    pub fn can_spare(&self, bytes: usize) -> bool {
+        let fits = |used: &AtomicUsize, max: usize| used.load(Relaxed).saturating_add(bytes) <= max / 3;
+        fits(&self.used, self.max) && fits(&self.pool.0, self.pool_max())
+    }
+
+    pub fn exceeded(&self, what: &str) -> QueryError {
+        QueryError::TooLarge {
+            what: format!("{what} need more than {} MiB", self.max >> 20),
+            advice: "make it shorter or more selective, add a LIMIT, or raise its own limit or [query] memory_mib",
+        }
+    }
+
+    fn pool_max(&self) -> usize {
+        self.max.max(crate::MEMORY_BYTES).saturating_mul(POOL_QUERIES)
+    }
+}
+
+/// What one operator holds, until this is dropped.
+#[derive(Debug)]
+pub struct Held {
+    memory: Arc<Memory>,
+    what: &'static str,
+    bytes: usize,
+}
+
+impl Held {
+    pub fn resize(&mut self, bytes: usize) -> Result<()> {
+        let grows = bytes > self.bytes;
+        let [query, pool] = self.set(bytes);
+        if grows && query > self.memory.max {
+            return Err(self.memory.exceeded(self.what));
+        }
+        if grows && pool > self.memory.pool_max() {
+            let message = format!("the queries of this node hold {} MiB already. Retry later", pool >> 20);
+            return Err(CallError::later(Code::Overloaded, 500, message).into());
+        }
+        Ok(())
+    }
+
+    /// Returns what the query and the pool hold then.
+    fn set(&mut self, bytes: usize) -> [usize; 2] {
+        let change = bytes.wrapping_sub(std::mem::replace(&mut self.bytes, bytes));
+        [&self.memory.used, &*self.memory.pool.0].map(|used| used.fetch_add(change, Relaxed).wrapping_add(change))
+    }
+}
+
+impl Drop for Held {
+    fn drop(&mut self) {
+        self.set(0);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::MEMORY_BYTES;
+
+    #[test]
+    fn a_query_and_all_queries_together_are_limited() {
+        let pool = Pool::default();
+        let take = |bytes| {
+            let mut held = Memory::new(MEMORY_BYTES, pool.clone()).hold("its rows");
+            held.resize(bytes).map(|()| held).map_err(|error| CallError::from(error).code)
+        };
+        assert_eq!(take(MEMORY_BYTES + 1).err(), Some(Code::QueryTooLarge));
+        let others: Vec<Held> = (0..POOL_QUERIES).map(|_| take(MEMORY_BYTES).unwrap()).collect();
+        assert_eq!(take(1).err(), Some(Code::Overloaded));
+        drop(others);
+        assert!(take(MEMORY_BYTES).is_ok());
+    }
+}

@@ -1,0 +1,142 @@
+//! Steps that run a pattern of their own: OPTIONAL, EXISTS, MINUS, sub-selects, and the parts of a long join.
+
+use super::cache::{Key, Of};
+use crate::Result;
+use crate::batch::{Batch, Rows, Var};
+use crate::bits::Bits;
+use crate::context::Cx;
+use crate::ids::UNBOUND;
+use crate::plan::{Join, Mode, Role, Step, Subquery};
+use crate::table::{KeySet, Table};
+use async_fn_stream::try_fn_stream;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use oxrdf::Literal;
+
+/// Joins a stream with a table. Rows of the stream may leave variables of its key unbound.
+pub fn join_with<'a>(cx: Cx<'a>, mut rows: Rows<'a>, table: Table, needed: Bits) -> Rows<'a> {
+    if table.rows.is_unit() {
+        return rows;
+    }
+    Box::pin(try_fn_stream(move |out| async move {
+        while let Some(batch) = rows.try_next().await? {
+            for part in batch.split(table.on()) {
+                let on = table.on() & &part.vars();
+                let by_fewer = (on != *table.on()).then(|| Table::new(table.rows.clone(), &on));
+                cx.work(part.len / 4 + by_fewer.as_ref().map_or(0, |table| table.rows.len)).await;
+                for joined in by_fewer.as_ref().unwrap_or(&table).join(cx, &part, &needed) {
+                    out.emit(joined).await;
+                }
+            }
+        }
+        Ok(())
+    }))
+}
+
+/// Runs a pattern once for all keys of a table.
+pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode: Mode, needed: Bits) -> Rows<'a> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let (keys, is_optional) = (table.keys(), matches!(mode, Mode::Optional));
+        let (mut matched, mut missing) = (vec![false; keys.len], keys.len);
+        let added = if is_optional { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
+        let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), added.with(tag));
+        while (is_optional || missing > 0)
+            && let Some(batch) = rows.try_next().await?
+        {
+            let keys = batch.column(tag).into_owned();
+            missing -= keys.iter().filter(|key| !std::mem::replace(&mut matched[**key as usize], true)).count();
+            if is_optional {
+                for joined in table.expand(cx, &batch, &keys, &needed) {
+                    out.emit(joined).await;
+                }
+            }
+        }
+        let mut exists = vec![false; table.rows.len];
+        for key in (0..matched.len()).filter(|key| matched[*key]) {
+            table.rows_of(key).iter().for_each(|row| exists[*row as usize] = true);
+        }
+        let rest = match mode {
+            Mode::Optional => table.rows.filter(|row| !exists[row]),
+            Mode::Exists(wanted) => table.rows.filter(|row| exists[row] == wanted),
+            Mode::Mark(var) => {
+                let ids = [cx.ids.add(Literal::from(false))?, cx.ids.add(Literal::from(true))?];
+                table.rows.with(var, exists.into_iter().map(|exists| ids[usize::from(exists)]).collect())
+            }
+        };
+        out.emit(rest.keep(&needed)).await;
+        Ok(())
+    }))
+}
+
+/// Runs some steps of a long join on the columns that they mention. The other columns wait, and rejoin the rows by their numbers.
+pub fn part<'a>(cx: Cx<'a>, batch: Batch, join: &'a Join, tag: Var, needed: Bits) -> Rows<'a> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let len = batch.len;
+        let (own, waiting): (Vec<_>, _) = batch.columns.into_iter().partition(|(var, _)| join.mentions.contains(*var));
+        let mut waiting = Batch { len, columns: waiting }.keep(&needed);
+        let seed = Batch { len, columns: own }.with(tag, (0..len as u32).collect());
+        let mut rows = join.run(cx, seed, (&needed & &join.mentions).with(tag));
+        let mut next = rows.try_next().await?;
+        while let Some(batch) = next {
+            next = rows.try_next().await?;
+            let numbers = batch.column(tag);
+            // Most parts return each row once, and then nothing has to be copied.
+            let is_same = next.is_none() && numbers.iter().copied().eq(0..len as u32);
+            let others = if is_same { std::mem::take(&mut waiting) } else { waiting.gather(&numbers) };
+            cx.work(others.columns.len()).await;
+            out.emit(batch.keep(&needed).beside(others)).await;
+        }
+        Ok(())
+    }))
+}
+
+impl Subquery {
+    pub async fn join<'a>(&'a self, cx: Cx<'a>, step: &Step, batch: Batch, needed: Bits) -> Result<Rows<'a>> {
+        let on = &batch.vars() & &step.mentions;
+        let pushed = &on & &self.pushable;
+        // Without pushed variables all are kept, so that a LIMIT chooses its rows once, whatever is needed of them.
+        let vars = if self.pushable.is_empty() { step.mentions.clone() } else { &(&needed & &step.mentions) | &on };
+        if matches!(self.role, Role::Graphs) && !on.is_empty() {
+            return Ok(batch.into_rows(cx));
+        }
+        // In a transaction, keys make a smaller read set.
+        let by_keys = on.meets(&self.forced) || cx.reads.is_some() && !pushed.is_empty();
+        if !by_keys && !batch.is_unit() {
+            cx.work(cx.effort.renew()).await;
+            let costs =
+                (!self.pushable.is_empty()).then(|| self.costs(cx, &on, batch.len as f64).map(|cost| cost.work));
+            let key = Key { of: Of::Subquery(step.number), on: on.clone(), vars: vars.clone() };
+            if let Some(cached) = cx.caches.get(cx, key, costs, || self.run(cx, Batch::of(1), &on, &vars)).await? {
+                return Ok(cached.join(cx, batch, needed));
+            }
+        }
+        let rows = self.run(cx, KeySet::new(&pushed).unseen(&batch), &on, &vars);
+        Ok(join_with(cx, rows, Table::new(batch, &on), needed))
+    }
+
+    fn run<'a>(&'a self, cx: Cx<'a>, keys: Batch, on: &Bits, vars: &Bits) -> Rows<'a> {
+        let vars = vars.clone();
+        match &self.role {
+            Role::Plain | Role::Graphs => self.node.run(cx, keys, &vars),
+            Role::EachKey => {
+                let count = keys.len;
+                let run = move |row: usize| {
+                    let key = keys.slice(row..row + 1);
+                    // DISTINCT and GROUP BY drop the columns that they don't know.
+                    self.node.run(cx, key.clone(), &vars).map_ok(move |batch| {
+                        let dropped = &key.vars() - &batch.vars();
+                        let same = key.gather_only(&vec![0; batch.len], &dropped);
+                        batch.beside(same)
+                    })
+                };
+                stream::iter(0..count).flat_map(run).boxed()
+            }
+            Role::Overlap(shared) => {
+                let shared = shared & on;
+                let overlapping = move |batch: Batch| {
+                    batch.gather(&batch.rows_where(|row| shared.iter().any(|var| batch.cell(var, row) != UNBOUND)))
+                };
+                self.node.run(cx, keys, &vars).map_ok(overlapping).boxed()
+            }
+        }
+    }
+}

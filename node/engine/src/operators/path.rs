@@ -1,0 +1,220 @@
+//! Follows property paths breadth first, from many nodes at once, and from the cheaper end.
+
+use crate::Result;
+use crate::batch::{Batch, Rows, Var};
+use crate::bits::Bits;
+use crate::context::Cx;
+use crate::memory::Held;
+use crate::plan::{Edge, Path, Slot, Triple};
+use crate::table::KeySet;
+use async_fn_stream::try_fn_stream;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use std::collections::BTreeMap;
+
+/// Walks are made together as long as they find about this many pairs, all of which are remembered.
+const PAIRS: usize = 50_000;
+
+impl Path {
+    /// The connected pairs, each once: at least those that agree with the keys.
+    pub fn pairs<'a>(&'a self, cx: Cx<'a>, keys: Batch) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let given = self.ends.map(|end| end.is_given(&keys.vars()));
+            let walks = |end: usize| KeySet::new(&self.ends[end].var().into_iter().collect()).unseen(&keys).len as f64;
+            let work = |end| walks(end) * self.fanout(cx, end);
+            let from = usize::from(given[1] && (!given[0] || work(1) < work(0)));
+            // A constant is connected with itself in any case, the value of a variable only if the graph has it.
+            let is_checked = self.may_be_empty && given[from] && self.ends.iter().all(|end| end.var().is_some());
+            let (mut seen, mut held) =
+                (KeySet::new(&self.carried()), cx.memory.hold("the nodes at which a path begins"));
+            let (mut candidates, mut together) = (self.origins(cx, keys, given[from].then_some(from)), 16);
+            while let Some(candidates) = candidates.try_next().await? {
+                let origins = seen.unseen(&candidates);
+                held.resize(seen.bytes())?;
+                let mut next = 0;
+                while next < origins.len {
+                    let some = origins.slice(next..origins.len.min(next + together));
+                    let (walks, mut found) = (some.len, 1);
+                    let mut pairs =
+                        if is_checked { self.walk_from_nodes(cx, some, from) } else { self.walk(cx, some, from) };
+                    while let Some(batch) = pairs.try_next().await? {
+                        found += batch.len;
+                        let ends = [(from, self.origin), (1 - from, self.node)];
+                        let ends = ends.map(|(end, var)| (self.ends[end], batch.column(var).into_owned()));
+                        let bound = Slot::bind_all(batch.keep(&self.carried().without(self.origin)), ends);
+                        if bound.len > 0 {
+                            out.emit(bound).await;
+                        }
+                    }
+                    (next, together) = (next + walks, (walks * PAIRS / found).clamp(1, 16 * together).min(PAIRS));
+                }
+            }
+            Ok(())
+        }))
+    }
+
+    /// What stays the same along a walk.
+    fn carried(&self) -> Bits {
+        self.any.graph.and_then(Slot::var).into_iter().chain([self.origin]).collect()
+    }
+
+    /// Where walks begin, with duplicates: at the end that is given, or wherever they can.
+    fn origins<'a>(&'a self, cx: Cx<'a>, keys: Batch, given: Option<usize>) -> Rows<'a> {
+        if let Some(end) = given {
+            let origins = self.ends[end].column(&keys);
+            return keys.with(self.origin, origins).into_rows(cx);
+        }
+        let first: Vec<(&Triple, bool)> = match self.may_be_empty {
+            true => vec![(&self.any, false), (&self.any, true)],
+            false => self.edges.iter().filter_map(|edge| Some((edge.triple.as_ref()?, edge.inverse))).collect(),
+        };
+        let nodes = move |(triple, inverse): (&'a Triple, bool)| {
+            let [node, _] = self.sides(inverse);
+            let facts = triple.join(cx, keys.clone(), self.carried().with(node));
+            facts.map_ok(move |batch| renamed(batch, node, self.origin)).boxed()
+        };
+        stream::iter(first).flat_map(nodes).boxed()
+    }
+
+    /// The variables of a fact that an edge leads from and to.
+    fn sides(&self, inverse: bool) -> [Var; 2] {
+        let [subject, _, object] = self.any.all_vars();
+        if inverse { [object, subject] } else { [subject, object] }
+    }
+
+    /// The origins that are the subject or the object of a fact.
+    async fn nodes_among(&self, cx: Cx<'_>, origins: Batch) -> Result<Batch> {
+        let (mut is_node, mut missing) = (vec![false; origins.len], origins.len);
+        for side in self.sides(false) {
+            let rest = origins.rows_where(|row| !is_node[row]);
+            let keys = renamed(origins.gather(&rest), self.origin, side).with(self.node, rest);
+            let mut facts = self.any.join(cx, keys, Bits::from_iter([self.node]));
+            while missing > 0
+                && let Some(batch) = facts.try_next().await?
+            {
+                let is_new = |row: &&u32| !std::mem::replace(&mut is_node[**row as usize], true);
+                missing -= batch.column(self.node).iter().filter(is_new).count();
+            }
+        }
+        Ok(origins.filter(|row| is_node[row]))
+    }
+
+    /// As [`Path::walk`] for a path that may be empty, but only a node of the graph is connected with itself. An origin from which the
+    /// path leads elsewhere is one, so only the others are looked up.
+    fn walk_from_nodes<'a>(&'a self, cx: Cx<'a>, origins: Batch, from: usize) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let (mut nodes, mut pairs) = (KeySet::new(&self.carried()), self.walk(cx, origins.clone(), from));
+            let with_themselves = |nodes: Batch| {
+                let same = nodes.column(self.origin).into_owned();
+                nodes.keep(&self.carried()).with(self.node, same)
+            };
+            while let Some(batch) = pairs.try_next().await? {
+                let [origin, node] = [self.origin, self.node].map(|var| batch.column(var).into_owned());
+                let others = batch.filter(|row| origin[row] != node[row]);
+                out.emit(with_themselves(nodes.unseen(&others))).await;
+                out.emit(others).await;
+            }
+            let rest = nodes.unseen(&origins);
+            if rest.len > 0 {
+                out.emit(with_themselves(self.nodes_among(cx, rest).await?)).await;
+            }
+            Ok(())
+        }))
+    }
+
+    /// The nodes at the other end, for origins at the end `from`.
+    fn walk<'a>(&'a self, cx: Cx<'a>, origins: Batch, from: usize) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let mut edges: Vec<&Edge> = self.edges.iter().collect();
+            edges.sort_by_key(|edge| edge.states[from]);
+            cx.work(edges.len()).await;
+            let edges = &edges[..];
+            let mut walk =
+                Walk { path: self, from, edges, visited: BTreeMap::new(), frontiers: BTreeMap::new(), bytes: 0 };
+            let (nodes, mut held) = (origins.column(self.origin).into_owned(), cx.memory.hold("the nodes of a path"));
+            walk.arrive(cx, &mut held, from, &origins.with(self.node, nodes)).await?;
+            while !walk.frontiers.is_empty() {
+                for (state, frontier) in std::mem::take(&mut walk.frontiers) {
+                    let mut batches = frontier.into_rows(cx);
+                    while let Some(batch) = batches.try_next().await? {
+                        cx.work(batch.len).await;
+                        for edge in leaving(edges, from, state) {
+                            let Some(mut reached) = self.follow(cx, edge, from, &batch) else { continue };
+                            while let Some(reached) = reached.try_next().await? {
+                                walk.arrive(cx, &mut held, edge.states[1 - from], &reached).await?;
+                            }
+                        }
+                        if state == 1 - from {
+                            out.emit(batch).await;
+                        }
+                    }
+                }
+            }
+            Ok(())
+        }))
+    }
+
+    /// The nodes that an edge leads to; none unless it follows a fact.
+    fn follow<'a>(&'a self, cx: Cx<'a>, edge: &'a Edge, from: usize, at: &Batch) -> Option<Rows<'a>> {
+        let triple = edge.triple.as_ref()?;
+        let ([here, there], [_, predicate, _]) = (self.sides(edge.inverse != (from == 1)), self.any.all_vars());
+        let facts = triple.join(cx, renamed(at.clone(), self.node, here), self.carried().with(there).with(predicate));
+        Some(Box::pin(facts.map_ok(move |batch| {
+            let predicates = batch.column(predicate).into_owned();
+            renamed(batch.filter(|row| edge.except.binary_search(&predicates[row]).is_err()), there, self.node)
+        })))
+    }
+}
+
+/// Walks that are under way.
+struct Walk<'a> {
+    path: &'a Path,
+    from: usize,
+    /// In the order of the states that they leave.
+    edges: &'a [&'a Edge],
+    /// Of `visited`.
+    bytes: usize,
+    /// By state.
+    visited: BTreeMap<usize, KeySet>,
+    frontiers: BTreeMap<usize, Batch>,
+}
+
+impl Walk<'_> {
+    /// Adds nodes to a state, and to those that follow without a fact. Only states in which something happens keep them.
+    async fn arrive(&mut self, cx: Cx<'_>, held: &mut Held, state: usize, nodes: &Batch) -> Result<()> {
+        let mut states = vec![state];
+        let mut passed = Bits::from_iter([state]);
+        while let Some(state) = states.pop() {
+            let leaving = leaving(self.edges, self.from, state);
+            for next in leaving.iter().filter(|edge| edge.triple.is_none()).map(|edge| edge.states[1 - self.from]) {
+                if !passed.contains(next) {
+                    passed.insert(next);
+                    states.push(next);
+                }
+            }
+            if state == 1 - self.from || leaving.iter().any(|edge| edge.triple.is_some()) {
+                let vars = self.path.carried().with(self.path.node);
+                let visited = self.visited.entry(state).or_insert_with(|| KeySet::new(&vars));
+                let before = visited.bytes();
+                let new = visited.unseen(nodes);
+                self.bytes += visited.bytes() - before;
+                held.resize(2 * self.bytes)?;
+                if new.len > 0 {
+                    self.frontiers.entry(state).or_default().append(new);
+                }
+            }
+            cx.work(nodes.len / 4 + leaving.len() / 8).await;
+        }
+        Ok(())
+    }
+}
+
+/// The edges that leave a state, of those that are sorted by the end `from`.
+fn leaving<'a>(edges: &'a [&'a Edge], from: usize, state: usize) -> &'a [&'a Edge] {
+    let rest = &edges[edges.partition_point(|edge| edge.states[from] < state)..];
+    &rest[..rest.partition_point(|edge| edge.states[from] == state)]
+}
+
+fn renamed(mut batch: Batch, from: Var, to: Var) -> Batch {
+    batch.columns.iter_mut().filter(|(var, _)| *var == from).for_each(|(var, _)| *var = to);
+    Batch::of_columns(batch.len, batch.columns)
+}

@@ -1,0 +1,154 @@
+//! Runs a query, and encodes its result.
+
+use super::Result;
+use super::batch::{Batch, Var};
+use super::compile::{compile, graphs_of};
+use super::context::{Context, Cx, Options, lock};
+use super::data::Data;
+use super::explain::explain;
+use super::texts::{Slices, Texts};
+use crate::{Query, QueryError, Reads};
+use async_fn_stream::try_fn_stream;
+use beam_wire::message::api::Shape;
+use beam_wire::message::query::{Operator, Wanted};
+use beam_wire::quic::REPLY_BYTES_MAX;
+use beam_wire::{Term, codec};
+use bytes::Bytes;
+use foldhash::HashMap;
+use futures::stream::{BoxStream, TryStreamExt};
+use std::ops::Range;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The size at which a part of a result is sent: far below the frame limit, and large enough that the overhead of a frame is
+/// negligible.
+pub const CHUNK_BYTES: usize = 128 << 10;
+
+/// The maximum size of a row. Together with a part that was not sent yet, it fits into one frame.
+const ROW_BYTES_MAX: usize = REPLY_BYTES_MAX - CHUNK_BYTES - 4096;
+
+/// Encoding so many bytes counts as the work of one row.
+const CHUNK_BYTES_PER_ROW: usize = 256;
+
+/// What a query returns, in this order. If a plan is wanted, only the end.
+#[derive(Debug)]
+pub enum Event {
+    /// It comes when the first rows are ready.
+    Head(Shape),
+    /// An encoded `QueryReply` with rows or triples.
+    Rows(Bytes),
+    /// Nothing follows.
+    End(Summary),
+}
+
+/// What a query has done.
+#[derive(Debug, Default)]
+pub struct Summary {
+    /// Facts that were read, and rows of pieces.
+    pub facts: u64,
+    /// Empty unless it was wanted.
+    pub plan: Vec<Operator>,
+    /// Empty unless [`Options::reads`] was given.
+    pub reads: Reads,
+}
+
+/// Runs a query.
+pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let graphs = graphs_of(&query.algebra, &options.limits.rights);
+        let wanted = options.wanted;
+        let began = options.env.now();
+        let mut cx = Context::new(data, options, graphs);
+        cx.memory.include(query.footprint.bytes);
+        cx.query_hash = *query.hash.as_bytes();
+        let compiled = compile(&mut cx, &query.algebra).await?;
+        let (cx, mut head, mut count) = (&cx, Some(compiled.shape.clone()).filter(|_| wanted == Wanted::Result), 0);
+        let (vars, is_graph) = (compiled.columns.iter().copied().collect(), compiled.shape == Shape::Graph);
+        let mut encoder = Encoder { cx, columns: &compiled.columns, is_graph, labels: HashMap::default() };
+        let mut rows = compiled.root.run(cx, Batch::of(1), &vars);
+        while wanted != Wanted::Plan
+            && let Some(batch) = rows.try_next().await?
+        {
+            if let Shape::Boolean(_) = compiled.shape {
+                (head, count) = (head.map(|_| Shape::Boolean(true)), 1);
+                break;
+            }
+            count += batch.len as u64;
+            let mut slices = Slices::new(&batch, vars.clone());
+            while let Some((mut slice, texts)) = slices.next(cx).await? {
+                while !slice.is_empty() {
+                    let chunk = encoder.chunk(&batch, &mut slice, &texts)?;
+                    // Few terms may fill many rows, and a reader that is always ready makes no pause.
+                    cx.work(chunk.len() / CHUNK_BYTES_PER_ROW).await;
+                    if let Some(shape) = head.take() {
+                        out.emit(Event::Head(shape)).await;
+                    }
+                    if wanted == Wanted::Result {
+                        out.emit(Event::Rows(chunk)).await;
+                    }
+                }
+            }
+        }
+        drop(rows);
+        if let Some(shape) = head {
+            out.emit(Event::Head(shape)).await;
+        }
+        let plan = if wanted == Wanted::Result { Vec::new() } else { explain(cx, &compiled, count, began).await? };
+        let reads = cx.reads.as_ref().map(|reads| std::mem::take(&mut *lock(reads))).unwrap_or_default();
+        out.emit(Event::End(Summary { facts: cx.facts.load(Relaxed), plan, reads })).await;
+        Ok(())
+    }))
+}
+
+/// Writes the postcard of a `QueryReply` around terms that are encoded already.
+struct Encoder<'a> {
+    cx: Cx<'a>,
+    columns: &'a [Var],
+    is_graph: bool,
+    /// In a repeatable result, new blank nodes are numbered in the order in which they appear.
+    labels: HashMap<String, usize>,
+}
+
+impl Encoder<'_> {
+    /// Takes rows until they fill a chunk.
+    fn chunk(&mut self, batch: &Batch, rows: &mut Range<usize>, texts: &Texts) -> Result<Bytes> {
+        /// Room for the variant and the number of rows.
+        const HEADER: usize = 8;
+        let (first, width, mut bytes) = (rows.start, codec::encode(&self.columns.len()), vec![0; HEADER]);
+        bytes.reserve((64 * rows.len() * self.columns.len()).min(CHUNK_BYTES + 4096));
+        while bytes.len() < CHUNK_BYTES
+            && let Some(row) = rows.next()
+        {
+            let start = bytes.len();
+            bytes.extend(width.iter().filter(|_| !self.is_graph));
+            for id in self.columns.iter().map(|var| batch.cell(*var, row)) {
+                let text = texts.get(id);
+                bytes.extend((!self.is_graph).then_some(u8::from(text.is_some())));
+                match text {
+                    Some(text) if self.cx.options.repeatable && self.cx.has_new_blank(id) => {
+                        let term = codec::decode(text).map_err(|_| QueryError::term_missing())?;
+                        bytes.extend(codec::encode(&self.relabel(term)));
+                    }
+                    text => bytes.extend_from_slice(text.unwrap_or_default()),
+                }
+                if bytes.len() - start > ROW_BYTES_MAX {
+                    let what = format!("one row of the result has more than {ROW_BYTES_MAX} bytes");
+                    return Err(QueryError::TooLarge { what, advice: "select fewer variables" });
+                }
+            }
+        }
+        let header = codec::encode(&(1 + u8::from(self.is_graph), rows.start - first));
+        bytes[HEADER - header.len()..HEADER].copy_from_slice(&header);
+        Ok(Bytes::from(bytes).slice(HEADER - header.len()..))
+    }
+
+    fn relabel(&mut self, term: Term) -> Term {
+        let (prefix, next) = (self.cx.blank_prefix(), self.labels.len());
+        match term {
+            Term::Blank(label) if label.starts_with(prefix) => {
+                Term::Blank(format!("{prefix}x{:x}", self.labels.entry(label).or_insert(next)))
+            }
+            Term::Triple(parts) => Term::Triple(Box::new(parts.map(|part| self.relabel(part)))),
+            other => other,
+        }
+    }
+}

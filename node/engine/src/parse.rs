@@ -1,0 +1,130 @@
+//! Turns a text into what the engine runs: parses it, and [rewrites](super::rewrite) it, within the limits of its request.
+
+use super::meter::Meter;
+use super::rewrite::Rewrite;
+use super::{Limits, QueryError};
+use crate::{Held, Memory};
+use beam_rdf::convert::check_iri;
+use beam_rdf::prefixes::COMMON;
+use beam_sparql::algebra::{self, Operation};
+use beam_wire::env::Env;
+use beam_wire::message::scope::Dataset;
+
+/// A query that can be evaluated.
+#[derive(Debug)]
+pub struct Query {
+    pub(super) algebra: algebra::Query,
+    /// Of the text and the base. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
+    pub(super) hash: blake3::Hash,
+    pub(super) footprint: Footprint,
+}
+
+/// An update that can be planned.
+#[derive(Debug)]
+pub struct Update {
+    pub(super) operations: Vec<Operation>,
+    pub(super) footprint: Footprint,
+}
+
+/// The memory of a parsed text.
+#[derive(Debug)]
+pub struct Footprint {
+    /// They count against the limit of the query that runs it.
+    pub bytes: usize,
+    /// They count against the pool of the node meanwhile, unless they are in a cache.
+    pub held: Option<Held>,
+}
+
+/// SPARQL, and what its request says beside it.
+#[derive(Clone, Copy)]
+pub struct Text<'a> {
+    /// A query or an update.
+    pub sparql: &'a str,
+    /// For relative IRIs.
+    pub base: Option<&'a str>,
+    /// It stands for FROM, or for USING, as in the SPARQL 1.1 Protocol (sections 2.1.4 and 2.2.3).
+    pub dataset: Option<&'a Dataset>,
+}
+
+impl<'a> Text<'a> {
+    /// Without a base and a dataset.
+    pub fn new(sparql: &'a str) -> Text<'a> {
+        Text { sparql, base: None, dataset: None }
+    }
+
+    /// Parses a query. An error of syntax names the mistake, its place and the remedy.
+    pub async fn query(self, limits: &Limits, env: &Env) -> Result<Query, QueryError> {
+        let (algebra, footprint) = metered(limits, env, |meter| {
+            let mut query =
+                beam_sparql::parse_query(self.sparql, &self.options(meter)).map_err(|e| refusal(e, meter))?;
+            Rewrite::new(meter).pattern(&mut query.pattern)?;
+            query.dataset = self.given_dataset(meter)?.or(query.dataset);
+            Ok(query)
+        })
+        .await?;
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(self.base.unwrap_or_default().as_bytes()).update(b"\n").update(self.sparql.as_bytes());
+        Ok(Query { algebra, hash: hasher.finalize(), footprint })
+    }
+
+    /// Parses an update, as [`Text::query`] does a query.
+    pub async fn update(self, limits: &Limits, env: &Env) -> Result<Update, QueryError> {
+        let (operations, footprint) = metered(limits, env, |meter| {
+            let update = beam_sparql::parse_update(self.sparql, &self.options(meter)).map_err(|e| refusal(e, meter))?;
+            let mut operations = Vec::with_capacity(update.operations.len());
+            for mut operation in update.operations {
+                self.give_dataset(&mut operation, meter)?;
+                Rewrite::new(meter).operation(operation, &mut operations)?;
+            }
+            Ok(operations)
+        })
+        .await?;
+        Ok(Update { operations, footprint })
+    }
+
+    fn options<'m>(&'m self, meter: &'m Meter<'_>) -> beam_sparql::Options<'m> {
+        beam_sparql::Options { base: self.base, prefixes: &[], suggestions: COMMON, budget: meter }
+    }
+
+    fn give_dataset(&self, operation: &mut Operation, meter: &Meter<'_>) -> Result<(), QueryError> {
+        let conflict = match operation {
+            _ if self.dataset.is_none() => return Ok(()),
+            // With another dataset, MOVE would drop facts that it has not copied.
+            Operation::Transfer { .. } => {
+                "ADD, COPY and MOVE name their own graphs: send them without using-graph-uri and using-named-graph-uri"
+            }
+            Operation::Modify(modify) if modify.using.is_some() => {
+                "the update has USING or WITH, and the request names a dataset, too: keep only one"
+            }
+            Operation::Modify(modify) => return self.given_dataset(meter).map(|given| modify.using = given),
+            _ => return Ok(()),
+        };
+        Err(QueryError::Invalid(conflict.into()))
+    }
+
+    fn given_dataset(&self, meter: &Meter<'_>) -> Result<Option<algebra::Dataset>, QueryError> {
+        let Some(dataset) = self.dataset else { return Ok(None) };
+        let graph = |iri: &String| {
+            meter.take(size_of::<String>() + iri.len())?;
+            meter.spend(8 * iri.len())?;
+            check_iri(iri).map_err(QueryError::Invalid)
+        };
+        let graphs = |iris: &[String]| iris.iter().map(graph).collect::<Result<Vec<_>, _>>();
+        Ok(Some(algebra::Dataset { default: graphs(&dataset.default)?, named: Some(graphs(&dataset.named)?) }))
+    }
+}
+
+async fn metered<T>(
+    limits: &Limits,
+    env: &Env,
+    parse: impl FnMut(&Meter<'_>) -> Result<T, QueryError>,
+) -> Result<(T, Footprint), QueryError> {
+    let memory = Memory::new(limits.memory_bytes_max, limits.pool.clone());
+    let mut meter = Meter::new(limits, env, &memory, "the terms and patterns of its text");
+    let parsed = meter.run(parse).await?;
+    Ok((parsed, Footprint { bytes: meter.reserved(), held: Some(meter.into_held()) }))
+}
+
+fn refusal(error: beam_sparql::Error, meter: &Meter<'_>) -> QueryError {
+    if error == beam_sparql::Error::Stopped { meter.refusal() } else { error.into() }
+}

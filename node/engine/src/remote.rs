@@ -1,0 +1,126 @@
+//! Data on other nodes, read by look-ups.
+
+use super::Result;
+use super::data::{Data, Facts, Read};
+use super::ids::{Id, Ids, UNBOUND};
+use super::texts::Texts;
+use crate::QueryError;
+use crate::source::{BATCH_MAX, Pieces, Source};
+use async_fn_stream::try_fn_stream;
+use beam_wire::env::{Size, Sizes};
+use beam_wire::fact::Pattern;
+use beam_wire::message::query::Estimate;
+use beam_wire::{TermId, codec};
+use bytes::BytesMut;
+use foldhash::{HashMap, HashSet};
+use futures::future::BoxFuture;
+use futures::stream::{BoxStream, TryStreamExt};
+
+/// The data of a source.
+pub struct Remote<'a> {
+    /// The source.
+    pub source: &'a dyn Source,
+    /// The most facts of one look-up.
+    pub facts_max: usize,
+    /// The sizes of its node.
+    pub sizes: Sizes,
+}
+
+impl Remote<'_> {
+    fn too_many(&self) -> QueryError {
+        QueryError::TooLarge {
+            what: format!("one look-up has more than {} facts", self.facts_max),
+            advice: "upgrade all views",
+        }
+    }
+}
+
+impl Data for Remote<'_> {
+    fn pieces(&self) -> Option<&dyn Pieces> {
+        self.source.pieces()
+    }
+
+    fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let graphs = read.graphs.patterns();
+            let pattern = |i: usize| read.pattern(ids, &read.keys[i / graphs.len()], graphs[i % graphs.len()]);
+            let (mut rest, mut together, mut returned) =
+                (0..read.keys.len() * graphs.len(), BATCH_MAX, HashSet::default());
+            let first_facts = self.sizes.get(Size::FirstFacts);
+            let batch_rows = self.sizes.get(Size::BatchRows);
+            let mut limit = if rest.len() == 1 { first_facts.min(self.facts_max) } else { self.facts_max };
+            while !rest.is_empty() {
+                together = together.min(rest.len());
+                let patterns = rest.clone().take(together).map(pattern).collect::<Result<_>>()?;
+                let mut found = self.source.lookup(patterns, limit).await?;
+                found.facts.retain(|fact| !returned.contains(fact));
+                if !found.complete && limit == first_facts {
+                    self.sizes.note_reached(Size::FirstFacts);
+                }
+                if found.complete {
+                    rest.start += together;
+                } else if together == 1
+                    && let Some(mut pages) = self.source.scan(pattern(rest.start)?)
+                {
+                    found.facts.truncate(first_facts);
+                    let first: HashSet<_> = found.facts.iter().copied().collect();
+                    out.emit(ids.facts(&std::mem::take(&mut found.facts))?).await;
+                    while let Some(mut page) = pages.try_next().await? {
+                        page.retain(|fact| !first.contains(fact));
+                        for facts in page.chunks(batch_rows) {
+                            out.emit(ids.facts(facts)?).await;
+                        }
+                    }
+                    rest.start += 1;
+                } else if limit < self.facts_max {
+                    (limit, returned) = (self.facts_max, found.facts.iter().copied().collect());
+                } else if together > 1 {
+                    together = together.div_ceil(8);
+                    continue;
+                } else {
+                    return Err(self.too_many());
+                }
+                for facts in found.facts.chunks(batch_rows) {
+                    out.emit(ids.facts(facts)?).await;
+                }
+            }
+            Ok(())
+        }))
+    }
+
+    fn texts<'a>(&'a self, mut wanted: Vec<(Id, TermId)>, found: &'a mut Texts) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            self.source.cached_terms(&Vec::from_iter(wanted.iter().map(|(_, term)| *term)), &mut |i, text| {
+                if !found.is_full() {
+                    found.add(std::mem::replace(&mut wanted[i].0, UNBOUND), text);
+                }
+            });
+            if found.is_full() {
+                return Ok(());
+            }
+            wanted.retain(|(id, _)| *id != UNBOUND);
+            let mut encoded = BytesMut::new();
+            for wanted in wanted.chunks(BATCH_MAX) {
+                let ids: HashMap<TermId, Id> = wanted.iter().map(|(id, term)| (*term, *id)).collect();
+                for (term_id, term) in self.source.terms(wanted.iter().map(|(_, term)| *term).collect()).await? {
+                    encoded.clear();
+                    codec::append(&term, &mut encoded);
+                    found.add(ids[&term_id], &encoded);
+                    if found.is_full() {
+                        return Ok(());
+                    }
+                }
+            }
+            Ok(())
+        })
+    }
+
+    fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>> {
+        Box::pin(async move {
+            match self.pieces() {
+                Some(views) => Ok(views.estimates(patterns).await?),
+                None => Ok(Vec::new()),
+            }
+        })
+    }
+}

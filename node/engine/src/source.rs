@@ -1,0 +1,83 @@
+//! Where facts come from: the only interface between a query and the cluster.
+
+use beam_wire::error::CallError;
+use beam_wire::fact::{Fact, Pattern};
+use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal};
+use beam_wire::message::view::KEYS_MAX;
+use beam_wire::{Term, TermId};
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+
+/// Patterns in one look-up of facts, and ids in one look-up of terms: what a view accepts in one call.
+pub const BATCH_MAX: usize = KEYS_MAX;
+
+/// Facts, a bounded number at a time.
+pub type FactPages<'a> = BoxStream<'a, Result<Vec<Fact>, CallError>>;
+
+/// Facts and terms of one version of the database.
+///
+/// All calls read the same version. Each takes at most [`BATCH_MAX`] items, and several may run at once.
+pub trait Source: Send + Sync {
+    /// Returns each fact that matches any of the patterns once. It may stop after `limit` facts, with [`Found::complete`] false; it
+    /// never keeps many more than `limit` in memory.
+    fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>>;
+
+    /// Resolves term ids, in any order. Unknown ids are omitted.
+    fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>>;
+
+    /// Each fact of one pattern once, however many they are. None if it can only look them up.
+    fn scan(&self, _pattern: Pattern) -> Option<FactPages<'_>> {
+        None
+    }
+
+    /// Gives `found` the position and the encoding of each term that is at hand without a call.
+    fn cached_terms(&self, _ids: &[TermId], _found: &mut dyn FnMut(usize, &[u8])) {}
+
+    /// The views behind it, if they run pieces and have exactly its facts.
+    fn pieces(&self) -> Option<&dyn Pieces> {
+        None
+    }
+}
+
+/// Views that run pieces of a query, and traversals.
+pub trait Pieces: Send + Sync {
+    /// The rows from all partitions of its subjects; none if they fill more than `chunks_max` replies. Its keys are numbered from 0.
+    fn run<'a>(
+        &'a self,
+        piece: &'a Piece,
+        subjects: Subjects,
+        chunks_max: usize,
+    ) -> BoxFuture<'a, Result<Option<Vec<PieceRows>>, CallError>>;
+
+    /// Whether each view holds the same points as subjects and as objects.
+    fn can_traverse(&self) -> bool;
+
+    /// What the views of its nodes have read.
+    fn traverse<'a>(&'a self, traversal: &'a Traversal) -> BoxFuture<'a, Result<Vec<AdjacencyLists>, CallError>>;
+
+    /// The statistics of each pattern.
+    fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>, CallError>>;
+
+    /// The calls since this was last asked, if they are recorded.
+    fn take_traffic(&self) -> Vec<Traffic>;
+}
+
+/// The subjects of a piece.
+#[derive(Clone, Copy)]
+pub enum Subjects {
+    /// Any.
+    All,
+    /// A constant.
+    One(TermId),
+    /// Those at this position of its keys.
+    Given(usize),
+}
+
+/// The result of a look-up.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Found {
+    /// Facts that match, each once.
+    pub facts: Vec<Fact>,
+    /// Whether these are all matches. If not, there are at least as many as the limit.
+    pub complete: bool,
+}

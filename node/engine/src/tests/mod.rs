@@ -1,0 +1,6 @@
+//! Whole queries and updates over facts in memory.
+
+mod expressions;
+mod extremes;
+mod paths;
+mod stories;

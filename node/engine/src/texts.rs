@@ -1,0 +1,181 @@
+//! The terms of some ids, encoded as on the disk and on the wire.
+
+use super::Result;
+use super::batch::Batch;
+use super::bits::Bits;
+use super::context::Context;
+use super::ids::{Id, UNBOUND};
+use crate::QueryError;
+use beam_rdf::convert::to_oxrdf;
+use beam_wire::codec;
+use beam_wire::env::Size;
+use foldhash::HashMap;
+use oxrdf::vocab::xsd;
+use oxrdf::{BlankNodeRef, LiteralRef, NamedNodeRef, Term, TermRef};
+use std::ops::Range;
+
+/// Reading so many bytes of terms counts as the work of one row.
+const BYTES_PER_ROW: usize = 128;
+
+/// Encoded terms by their ids.
+#[derive(Default)]
+pub struct Texts {
+    bytes: Vec<u8>,
+    spans: HashMap<Id, Range<u32>>,
+    bytes_max: usize,
+}
+
+impl Texts {
+    /// Adds an encoded term.
+    pub fn add(&mut self, id: Id, term: &[u8]) {
+        self.spans.insert(id, self.bytes.len() as u32..(self.bytes.len() + term.len()) as u32);
+        self.bytes.extend_from_slice(term);
+    }
+
+    /// Whether it has too much. Fewer terms are then asked for.
+    pub fn is_full(&self) -> bool {
+        self.bytes.len() > self.bytes_max
+    }
+
+    #[inline]
+    pub(super) fn get(&self, id: Id) -> Option<&[u8]> {
+        self.spans.get(&id).map(|span| &self.bytes[span.start as usize..span.end as usize])
+    }
+
+    pub(super) fn term(&self, id: Id) -> Result<Term> {
+        decode(self.get(id).ok_or_else(QueryError::term_missing)?)
+    }
+}
+
+pub fn decode(encoded: &[u8]) -> Result<Term> {
+    let term = borrow(encoded).map(TermRef::into_owned).or_else(|| to_oxrdf(&codec::decode(encoded).ok()?).ok());
+    term.ok_or_else(QueryError::term_missing)
+}
+
+/// Reads an encoded term without copying it. None for triple terms and texts with a direction.
+#[inline]
+pub fn borrow(encoded: &[u8]) -> Option<TermRef<'_>> {
+    let (variant, mut rest) = encoded.split_first()?;
+    let text = str::from_utf8(take_text(&mut rest)?).ok()?;
+    // The first variants of `beam_wire::Term`.
+    Some(match (variant, take_text(&mut rest)) {
+        (0, _) => NamedNodeRef::new_unchecked(text).into(),
+        (1, _) => BlankNodeRef::new_unchecked(text).into(),
+        (2, Some(kind)) if kind == xsd::STRING.as_str().as_bytes() => LiteralRef::new_simple_literal(text).into(),
+        (2, Some(kind)) => {
+            LiteralRef::new_typed_literal(text, NamedNodeRef::new_unchecked(str::from_utf8(kind).ok()?)).into()
+        }
+        (3, Some(tag)) if rest == [0] => {
+            LiteralRef::new_language_tagged_literal_unchecked(text, str::from_utf8(tag).ok()?).into()
+        }
+        _ => return None,
+    })
+}
+
+/// The UTF-8 of an encoded string, with or without a language. With `any`, also that of another literal or an IRI.
+#[inline]
+pub fn lexical(encoded: &[u8], any: bool) -> Option<&[u8]> {
+    let (variant, mut rest) = encoded.split_first()?;
+    let text = take_text(&mut rest)?;
+    let is_text = match variant {
+        0 => any,
+        2 => any || take_text(&mut rest)? == xsd::STRING.as_str().as_bytes(),
+        _ => *variant == 3,
+    };
+    is_text.then_some(text)
+}
+
+#[inline]
+fn take_text<'a>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let length;
+    (length, *input) = match input.split_first()? {
+        (short @ ..128, rest) => (usize::from(*short), rest),
+        _ => codec::take(input).ok()?,
+    };
+    input.split_off(..length)
+}
+
+/// Goes through a batch in slices whose texts fit into memory.
+pub struct Slices<'a> {
+    batch: &'a Batch,
+    vars: Bits,
+    /// Variables whose IRIs and blank nodes are not needed.
+    values: Bits,
+    next: usize,
+    rows: usize,
+}
+
+impl<'a> Slices<'a> {
+    pub fn new(batch: &'a Batch, vars: Bits) -> Slices<'a> {
+        Slices { batch, vars, values: Bits::default(), next: 0, rows: batch.len }
+    }
+
+    /// Also the literals and triple terms of these variables.
+    pub fn and_values(self, vars: &Bits) -> Slices<'a> {
+        Slices { values: vars - &self.vars, ..self }
+    }
+
+    pub async fn next(&mut self, cx: &Context<'_>) -> Result<Option<(Range<usize>, Texts)>> {
+        while self.next < self.batch.len {
+            let rows = self.next..self.batch.len.min(self.next + self.rows.min(cx.full_rows()));
+            let bytes_max =
+                if rows.len() == 1 { cx.memory.max.min(1 << 30) } else { cx.sizes().get(Size::QueryTermBytes) };
+            let texts = load(cx, self.ids(cx, rows.clone())?, bytes_max).await?;
+            cx.work(8 * rows.len() + texts.bytes.len() / BYTES_PER_ROW).await;
+            if !texts.is_full() {
+                self.next = rows.end;
+                return Ok(Some((rows, texts)));
+            }
+            if rows.len() == 1 {
+                return Err(cx.memory.exceeded("the terms of one row"));
+            }
+            cx.sizes().note_reached(Size::QueryTermBytes);
+            self.rows = rows.len().div_ceil(8);
+        }
+        Ok(None)
+    }
+
+    fn ids(&self, cx: &Context<'_>, rows: Range<usize>) -> Result<Vec<Id>> {
+        let mut ids = Vec::new();
+        for var in self.vars.iter().chain(self.values.iter()) {
+            let Some(column) = self.batch.get(var) else { continue };
+            let bound = column[rows.clone()].iter().copied().filter(|id| *id != UNBOUND);
+            if self.vars.contains(var) {
+                ids.extend(bound);
+            } else {
+                for id in bound {
+                    ids.extend((!cx.is_node(id)?).then_some(id));
+                }
+            }
+        }
+        ids.sort_unstable();
+        ids.dedup();
+        Ok(ids)
+    }
+}
+
+async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<Texts> {
+    let (mut texts, mut wanted) = (Texts { bytes: Vec::new(), spans: HashMap::default(), bytes_max }, Vec::new());
+    texts.spans.reserve(ids.len());
+    texts.bytes.reserve(64 * ids.len());
+    let terms = cx.ids.term_ids(&ids)?;
+    cx.ids.with_texts(|own| {
+        for (id, term) in ids.iter().copied().zip(terms) {
+            let start = texts.bytes.len() as u32;
+            if texts.is_full() {
+                break;
+            } else if term.is_inline() && term.encode_inline(&mut texts.bytes) {
+                texts.spans.insert(id, start..texts.bytes.len() as u32);
+            } else if let Some(text) = own.get(&id) {
+                texts.add(id, text);
+            } else {
+                wanted.push((id, term));
+            }
+        }
+    });
+    if !wanted.is_empty() && !texts.is_full() {
+        cx.data.texts(wanted, &mut texts).await?;
+    }
+    let is_missing = texts.spans.len() < ids.len() && !texts.is_full() && !cx.is_piece;
+    if is_missing { Err(QueryError::term_missing()) } else { Ok(texts) }
+}

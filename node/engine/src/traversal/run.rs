@@ -1,0 +1,87 @@
+//! Runs a traversal on the data of a view, breadth first.
+
+use super::automaton::{Automaton, Key, Lists};
+use crate::Result;
+use crate::context::Options;
+use crate::data::{Data, Graphs, Read};
+use crate::ids::{Id, Ids, UNBOUND};
+use crate::memory::Memory;
+use beam_wire::TermId;
+use beam_wire::env::Size;
+use beam_wire::message::query::{AdjacencyLists, Traversal};
+use futures::TryStreamExt;
+
+/// It stops before it has more lists and neighbours than this, for each node that a traversal may begin at.
+const SIZE_PER_NODE: usize = 4;
+
+/// The lists of the nodes that it reaches. `holds` tells the nodes of which `data` has all facts, as subjects and as objects.
+pub async fn execute_traversal(
+    traversal: &Traversal,
+    data: &dyn Data,
+    holds: impl Fn(&TermId) -> bool,
+    options: Options,
+) -> Result<AdjacencyLists> {
+    let size_max = SIZE_PER_NODE * options.env.sizes().get(Size::TraversalNodes);
+    let memory = Memory::new(options.limits.memory_bytes_max, options.limits.pool);
+    let ids = Ids::new(data.dictionary(), memory.hold("its terms"));
+    let (mut automaton, mut lists, mut read) = (Automaton::new(traversal, &ids)?, Lists::default(), Vec::new());
+    'levels: loop {
+        automaton.advance(&lists);
+        let mut nodes = ids.term_ids(&Vec::from_iter(automaton.frontier.iter().map(|(_, node)| *node)))?.into_iter();
+        automaton.frontier.retain(|_| nodes.next().is_some_and(|node| holds(&node)));
+        let mut missing: Vec<_> = automaton.frontier.iter().flat_map(|at| automaton.missing(*at, &lists)).collect();
+        missing.sort_unstable();
+        missing.dedup_by_key(|(key, _)| *key);
+        if missing.is_empty() {
+            break;
+        }
+        for keys in missing.chunk_by(|(a, _), (b, _)| a.inverse == b.inverse) {
+            let Some(room) = size_max.checked_sub(lists.size() + keys.len()) else { break 'levels };
+            let Some(facts) = facts(data, &ids, traversal.graph, keys, room).await? else { break 'levels };
+            let mut rest = &facts[..];
+            for (key, _) in keys {
+                let own;
+                (own, rest) = rest.split_at(rest.iter().take_while(|(of, _)| of == key).count());
+                lists.insert(*key, own.iter().map(|(_, neighbour)| *neighbour));
+            }
+            read.extend_from_slice(keys);
+        }
+    }
+    let (mut heads, mut all) = (Vec::with_capacity(read.len()), Vec::with_capacity(lists.size()));
+    for (key, position) in read {
+        let neighbours = lists.get(&key).expect("it was read");
+        heads.push((position as u32, neighbours.len() as u32));
+        all.push(key.node);
+        all.extend(neighbours);
+    }
+    let terms: Vec<_> = ids.term_ids(&all)?.into_iter().map(|term| term.0).collect();
+    Ok(AdjacencyLists { lists: heads, ids: terms.into_flattened().into() })
+}
+
+/// The neighbours for keys of one direction, ascending; none if there are more than `max`.
+async fn facts<'a>(
+    data: &'a dyn Data,
+    ids: &'a Ids<'a>,
+    graph: TermId,
+    keys: &[(Key, usize)],
+    max: usize,
+) -> Result<Option<Vec<(Key, Id)>>> {
+    let inverse = keys[0].0.inverse;
+    let pattern = |(Key { node, predicate, .. }, _): &(Key, usize)| match inverse {
+        true => [UNBOUND, *predicate, *node],
+        false => [*node, *predicate, UNBOUND],
+    };
+    let (keys, graphs) = (keys.iter().map(pattern).collect(), Graphs::Only(vec![graph]));
+    let mut columns = data.facts(ids, Read { given: [!inverse, true, inverse], keys, by_object: inverse, graphs });
+    let mut facts = Vec::new();
+    while let Some([subjects, predicates, objects, _]) = columns.try_next().await? {
+        let (nodes, neighbours) = if inverse { (objects, subjects) } else { (subjects, objects) };
+        let keys = nodes.into_iter().zip(predicates).map(|(node, predicate)| Key { inverse, node, predicate });
+        facts.extend(keys.zip(neighbours));
+        if facts.len() > max {
+            return Ok(None);
+        }
+    }
+    facts.sort_unstable();
+    Ok(Some(facts))
+}

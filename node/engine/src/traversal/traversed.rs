@@ -1,0 +1,123 @@
+//! The adjacency lists that a query has fetched by traversals, and joins with them.
+
+use super::NEXT_STEP_WITHIN;
+use super::automaton::{Automaton, Key, Lists};
+use crate::Result;
+use crate::batch::Batch;
+use crate::context::{Cx, lock};
+use crate::ids::Id;
+use crate::memory::Held;
+use crate::plan::{Slot, Triple};
+use beam_wire::TermId;
+use beam_wire::env::{Size, Sizes};
+use beam_wire::message::query::{AdjacencyLists, Traversal};
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// A query that needs more lists and neighbours, or more round trips, is not small. It traverses no further.
+const SIZE_PER_NODE: usize = 8;
+const ROUNDS_MAX: usize = 32;
+
+/// The memory that must be free for another round trip.
+const ROUND_BYTES: usize = 1 << 20;
+
+/// The rows of one join with the lists.
+const ROWS_PER_NODE: usize = 64;
+
+pub struct Traversed(Mutex<State>);
+
+struct State {
+    by_graph: BTreeMap<TermId, Lists>,
+    rounds: usize,
+    has_ended: bool,
+    rows_max: usize,
+    held: Held,
+}
+
+impl Traversed {
+    pub fn new(sizes: &Sizes, held: Held) -> Traversed {
+        let rows_max = ROWS_PER_NODE * sizes.get(Size::TraversalNodes);
+        Traversed(Mutex::new(State { by_graph: BTreeMap::new(), rounds: 0, has_ended: false, rows_max, held }))
+    }
+
+    pub fn has_ended(&self) -> bool {
+        lock(&self.0).has_ended
+    }
+
+    /// Forgets all ids.
+    pub fn clear(&self) -> Result<()> {
+        let state = &mut *lock(&self.0);
+        (state.by_graph, state.has_ended) = (BTreeMap::new(), true);
+        state.held.resize(0)
+    }
+
+    /// Asks views in turn, until all lists are there or a limit is reached.
+    pub async fn fetch(&self, cx: Cx<'_>, mut traversal: Traversal) -> Result<()> {
+        let views = cx.data.pieces().expect("a traversal is planned only if there are");
+        let mut automaton = Automaton::new(&traversal, &cx.ids)?;
+        loop {
+            {
+                let state = &mut *lock(&self.0);
+                automaton.advance(state.by_graph.entry(traversal.graph).or_default());
+                state.has_ended |= cx.sizes().is_exceeded(Size::TraversalNodes, automaton.frontier.len())
+                    || state.rounds >= ROUNDS_MAX
+                    || !cx.memory.can_spare(ROUND_BYTES);
+                if automaton.frontier.is_empty() || state.has_ended {
+                    return Ok(());
+                }
+                state.rounds += 1;
+            }
+            let node = |(state, node): &(u32, Id)| Ok((*state, cx.ids.term_id(*node)?));
+            traversal.nodes = automaton.frontier.iter().map(node).collect::<Result<_>>()?;
+            cx.options.env.busy_poll(NEXT_STEP_WITHIN);
+            let replies = views.traverse(&traversal).await?;
+            lock(&self.0).add(cx, traversal.graph, &automaton, replies)?;
+        }
+    }
+
+    /// Whether it has the facts of a pattern for all rows.
+    pub fn covers(&self, triple: &Triple, batch: &Batch) -> bool {
+        lock(&self.0).lists(triple, batch).is_some()
+    }
+
+    /// None unless it covers the rows.
+    pub fn join(&self, triple: &Triple, batch: &Batch) -> Option<Batch> {
+        let state = lock(&self.0);
+        let (other, lists) = state.lists(triple, batch)?;
+        let rows: Vec<u32> = (0..).zip(&lists).flat_map(|(row, list)| std::iter::repeat_n(row, list.len())).collect();
+        Some(Slot::bind_all(batch.gather(&rows), [(other, lists.concat())]))
+    }
+}
+
+impl State {
+    /// Adds what views have read for the frontier of an automaton.
+    fn add(&mut self, cx: Cx<'_>, graph: TermId, automaton: &Automaton, replies: Vec<AdjacencyLists>) -> Result<()> {
+        let lists = self.by_graph.entry(graph).or_default();
+        for reply in replies {
+            let mut ids = cx.ids.number(reply.ids.as_chunks().0.iter().copied().map(TermId))?.into_iter();
+            for (position, length) in reply.lists {
+                let key = ids.next().and_then(|node| automaton.key(position as usize, node));
+                lists.insert(key.expect("the reply was checked"), ids.by_ref().take(length as usize));
+                cx.facts.fetch_add(length.into(), Relaxed);
+            }
+        }
+        // A view leaves out what is too large for it.
+        self.has_ended |= automaton.frontier.iter().any(|at| automaton.missing(*at, lists).next().is_some());
+        let size: usize = self.by_graph.values().map(Lists::size).sum();
+        self.has_ended |= cx.sizes().is_exceeded(Size::TraversalNodes, size.div_ceil(SIZE_PER_NODE));
+        self.held.resize(self.by_graph.values().map(Lists::bytes).sum())
+    }
+
+    /// The list of each row, and the slot that has its neighbours.
+    fn lists(&self, triple: &Triple, batch: &Batch) -> Option<(Slot, Vec<&[Id]>)> {
+        let (graph, predicate) = triple.property()?;
+        let (lists, bound) = (self.by_graph.get(&graph)?, batch.vars());
+        [0, 2].into_iter().filter(|end| triple.slots[*end].is_given(&bound)).find_map(|end| {
+            let list = |node| lists.get(&Key { inverse: end == 2, node, predicate });
+            let found: Vec<_> = triple.slots[end].column(batch).into_iter().map(list).collect::<Option<_>>()?;
+            (found.iter().map(|list| list.len()).sum::<usize>() <= self.rows_max)
+                .then_some((triple.slots[2 - end], found))
+        })
+    }
+}

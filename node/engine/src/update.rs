@@ -1,0 +1,439 @@
+//! Turns an update into the facts that it deletes and inserts, and the access paths that it has read.
+//!
+//! Operations are planned in order; each sees what those before it changed, through an overlay on the
+//! source. The result is one set of changes, to be written by one transaction: a fact that is deleted
+//! and inserted again is only inserted.
+//!
+//! Blank nodes of an INSERT template are new in every solution, those of INSERT DATA in every update;
+//! their labels are drawn here, before the log, so that every view stores the same.
+//!
+//! Graphs exist while they contain facts: CREATE changes nothing and fails if its graph has facts; DROP equals CLEAR, and never fails.
+//!
+//! Changes that do not fit into one entry of the log are [`Large`]. A large graph is then cleared by its name, and an operation that maps
+//! facts one by one is left to the caller ([`FactMap`]), who reads them as a stream. A small graph is cleared fact by fact, so that only
+//! transactions that have read these facts are in conflict with it.
+
+mod fact_map;
+mod template;
+
+pub use fact_map::FactMap;
+
+use super::Limits;
+use super::answer::{Answer, evaluate};
+use super::error::QueryError;
+use super::meter::Meter;
+pub use super::overlay::Changes as Planned;
+use super::overlay::{FACT_BYTES, INDEXED_BYTES, Overlay};
+use super::parse::{Footprint, Query, Update};
+use super::reads::Reads;
+use super::rights::{graph_name, only};
+use super::source::Source;
+use crate::{Memory, Options};
+use beam_rdf::read::Quad;
+use beam_sparql::algebra::{self, Form, Graphs, Modify, Operation, Quads};
+use beam_wire::command::{FactRef, Transact};
+use beam_wire::env::Env;
+use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
+use beam_wire::{Term, TermId};
+use oxrdf::NamedNode;
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use template::{Blanks, Row, bytes_of};
+
+/// The work of adding a fact to the changes, and of planning an operation, in nanoseconds.
+const FACT_STEPS: usize = 500;
+const OPERATION_STEPS: usize = 20_000;
+
+/// Facts that are larger together, each with copies of its terms, are [`Large`] changes, which have each term once.
+const QUADS_BYTES_MAX: usize = 32 << 20;
+
+/// The changes of an update.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Changes {
+    /// Facts to delete, before the inserts.
+    pub deletes: Vec<Quad>,
+    /// Facts to insert.
+    pub inserts: Vec<Quad>,
+    /// All changes, if they are too many: then `deletes` and `inserts` are empty.
+    pub large: Option<Large>,
+    /// Hashes of the access paths that were read, sorted, each once. Empty for an unconditional update.
+    pub reads: Vec<u64>,
+}
+
+/// Changes that do not fit into one entry of the log: first the graphs are cleared, then all facts are deleted, then all are inserted.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Large {
+    /// Facts to delete and to insert one by one, and the graphs to clear.
+    pub planned: Planned,
+    /// Operations that map each fact of the source, and how many of the clears came before each.
+    pub maps: Vec<(FactMap, usize)>,
+}
+
+impl Large {
+    /// The changes of a transaction that is too large for an entry.
+    pub fn of(transact: &Transact) -> Large {
+        let ids = transact.term_ids();
+        let facts = |facts: &[FactRef]| facts.iter().map(|fact| fact.fact(&ids)).collect();
+        let terms = ids.iter().copied().zip(transact.terms.iter().cloned()).collect();
+        let (deletes, inserts) = (facts(&transact.deletes), facts(&transact.inserts));
+        Large { planned: Planned { deletes, inserts, terms, ..Planned::default() }, maps: Vec::new() }
+    }
+}
+
+impl Update {
+    /// Whether planning reads the source. INSERT DATA and DELETE DATA don't.
+    pub fn needs_read(&self) -> bool {
+        self.operations.iter().any(reads)
+    }
+}
+
+/// Plans an update at the source's version.
+pub async fn plan_update(
+    update: &Update,
+    source: &dyn Source,
+    limits: Limits,
+    env: &Env,
+) -> Result<Changes, QueryError> {
+    let source = &limits.rights.restrict(source);
+    let plan = async {
+        let memory = Memory::new(limits.memory_bytes_max, limits.pool.clone());
+        memory.include(update.footprint.bytes);
+        let mut plan = Plan {
+            meter: Meter::new(&limits, env, &memory, "its changes"),
+            memory,
+            source,
+            limits: &limits,
+            env,
+            planned: Planned::default(),
+            maps: Vec::new(),
+            reads: Reads::default(),
+        };
+        plan.update(update).await?;
+        plan.finish().await
+    };
+    match limits.deadline {
+        Some(deadline) => env.timeout_at(deadline, plan).await.unwrap_or(Err(QueryError::Deadline)),
+        None => plan.await,
+    }
+}
+
+struct Plan<'p> {
+    source: &'p dyn Source,
+    limits: &'p Limits,
+    env: &'p Env,
+    memory: Arc<Memory>,
+    /// It has reserved the memory of `planned`.
+    meter: Meter<'p>,
+    planned: Planned,
+    /// See [`Large::maps`].
+    maps: Vec<(FactMap, usize)>,
+    reads: Reads,
+}
+
+impl Plan<'_> {
+    async fn update(&mut self, update: &Update) -> Result<(), QueryError> {
+        let mut data_blanks = Blanks::new();
+        for operation in &update.operations {
+            if !self.maps.is_empty() && !self.is_independent(operation) {
+                return Err(QueryError::TooLarge {
+                    what: "an operation changes many facts, and a later one may depend on them".into(),
+                    advice: "send them as separate updates",
+                });
+            }
+            self.meter.prepare_for(OPERATION_STEPS).await?;
+            if reads(operation) && self.planned.index.is_none() && !self.planned.inserts.is_empty() {
+                self.build_index().await?;
+            }
+            self.operation(operation, &mut data_blanks).await?;
+            self.planned.within(self.limits.facts_max)?;
+        }
+        self.planned.deletes.iter().chain(&self.planned.inserts).try_for_each(|fact| self.check_write(only(fact.graph)))
+    }
+
+    fn check_write(&self, graphs: In) -> Result<(), QueryError> {
+        Err(QueryError::Denied(match graphs {
+            _ if self.limits.rights.may_write(graphs) => return Ok(()),
+            In::Default => graph_name(None),
+            In::Named(id) => {
+                self.planned.terms.get(&id).map_or("one of its graphs".into(), |graph| graph_name(Some(graph)))
+            }
+            In::AnyNamed | In::Any => "all graphs".into(),
+        }))
+    }
+
+    async fn operation<'u>(
+        &mut self,
+        operation: &'u Operation,
+        data_blanks: &mut Blanks<'u>,
+    ) -> Result<(), QueryError> {
+        match operation {
+            Operation::InsertData(data) => {
+                let facts = self.fill(data, &HashMap::new(), &[], data_blanks).await?;
+                self.change(facts, Planned::insert).await
+            }
+            Operation::DeleteData(data) => {
+                let facts = self.fill(data, &HashMap::new(), &[], data_blanks).await?;
+                self.change(facts, Planned::delete).await
+            }
+            Operation::Modify(modify) => {
+                match FactMap::of(modify).filter(|(map, _)| map.is_within(&self.limits.rights)) {
+                    Some((map, terms)) => {
+                        terms.into_iter().try_for_each(|term| keep(&mut self.planned, &self.meter, term).map(drop))?;
+                        match map.clears() {
+                            Some(graphs) => self.clear(graphs).await,
+                            None => self.map_facts(map).await,
+                        }
+                    }
+                    None => self.modify(modify).await,
+                }
+            }
+            Operation::Clear(graphs) => self.clear(graphs_of(graphs)).await,
+            Operation::Create { silent: false, graph } => self.create(graph).await,
+            // LOAD without SILENT was refused when the update was read.
+            Operation::Create { .. } | Operation::Load { .. } => Ok(()),
+            Operation::Transfer { .. } => unreachable!("it has been rewritten"),
+        }
+    }
+
+    async fn build_index(&mut self) -> Result<(), QueryError> {
+        self.meter.take(self.planned.inserts.len() * INDEXED_BYTES)?;
+        let inserted: Vec<Fact> = self.planned.inserts.iter().copied().collect();
+        for facts in inserted.chunks(super::BATCH_MAX) {
+            self.meter.prepare_for(3 * FACT_STEPS * facts.len()).await?;
+            self.planned.add_to_index(facts);
+        }
+        Ok(())
+    }
+
+    /// The facts of a template for one row. Their terms are kept.
+    async fn fill<'u>(
+        &mut self,
+        template: &'u [Quads],
+        columns: &HashMap<&oxrdf::Variable, usize>,
+        values: &[Option<Term>],
+        blanks: &mut Blanks<'u>,
+    ) -> Result<Vec<Fact>, QueryError> {
+        let (env, planned) = (self.env, &mut self.planned);
+        let mut facts = Vec::new();
+        for Quads { graph, triples } in template {
+            let graph = match graph {
+                Some(name) => {
+                    let term = self.meter.transient(|meter| Row { columns, values, env, meter }.graph(name)).await?;
+                    let Some(term) = term else { continue };
+                    keep(planned, &self.meter, term)?
+                }
+                None => TermId::DEFAULT_GRAPH,
+            };
+            for triple in triples {
+                let terms =
+                    self.meter.transient(|meter| Row { columns, values, env, meter }.triple(triple, blanks)).await?;
+                let Some([subject, predicate, object]) = terms else { continue };
+                let mut id = |term| keep(planned, &self.meter, term);
+                facts.push(Fact { subject: id(subject)?, predicate: id(predicate)?, object: id(object)?, graph });
+                self.meter.take(FACT_BYTES)?;
+            }
+        }
+        Ok(facts)
+    }
+
+    /// Inserts or deletes facts, whose own memory has been reserved.
+    async fn change(&mut self, facts: Vec<Fact>, change: fn(&mut Planned, Fact)) -> Result<(), QueryError> {
+        for facts in facts.chunks(super::BATCH_MAX) {
+            self.meter.prepare_for(FACT_STEPS * facts.len()).await?;
+            let before = self.planned.inserts.len();
+            facts.iter().for_each(|fact| change(&mut self.planned, *fact));
+            if self.planned.index.is_some() {
+                self.meter.take(self.planned.inserts.len().saturating_sub(before) * INDEXED_BYTES)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn modify(&mut self, modify: &Modify) -> Result<(), QueryError> {
+        let variables = template::variables(modify.delete.iter().chain(&modify.insert));
+        let columns: HashMap<_, _> = variables.iter().copied().zip(0..).collect();
+        let pattern =
+            algebra::Pattern::Project(Box::new(modify.pattern.clone()), variables.into_iter().cloned().collect());
+        let algebra =
+            algebra::Query { form: Form::Select, dataset: modify.using.clone(), pattern, base: modify.base.clone() };
+        let footprint = Footprint { bytes: self.memory.used(), held: None };
+        let query = Query { algebra, hash: blake3::hash(&[]), footprint };
+        let overlay = Overlay::new(self.source, &self.planned);
+        let options =
+            Options { reads: Some(std::mem::take(&mut self.reads)), ..Options::new(self.env, self.limits.clone()) };
+        let Answer { rows, reads, .. } = evaluate(&query, &overlay, options).await?;
+        self.reads = reads;
+        // Every solution's deletes come before any solution's inserts.
+        let mut inserts = vec![];
+        for row in rows {
+            let deletes = self.fill(&modify.delete, &columns, &row, &mut Blanks::new()).await?;
+            self.change(deletes, Planned::delete).await?;
+            inserts.extend(self.fill(&modify.insert, &columns, &row, &mut Blanks::new()).await?);
+            self.planned.within(self.limits.facts_max.saturating_sub(inserts.len()))?;
+        }
+        self.change(inserts, Planned::insert).await
+    }
+
+    /// Fails if the graph has a fact (SPARQL 1.1 Update, 3.2.1).
+    async fn create(&mut self, graph: &NamedNode) -> Result<(), QueryError> {
+        let pattern = Pattern { subject: None, predicate: None, object: None, graph: named(graph) };
+        self.reads.record(&pattern);
+        if Overlay::new(self.source, &self.planned).lookup(vec![pattern], 1).await?.facts.is_empty() {
+            return Ok(());
+        }
+        let advice = "write CREATE SILENT GRAPH to go on in that case. Nothing was changed";
+        Err(QueryError::Invalid(format!("the graph <{:.200}> exists already: {advice}", graph.as_str())))
+    }
+
+    async fn clear(&mut self, graphs: In) -> Result<(), QueryError> {
+        for graph in self.limits.rights.expand(graphs) {
+            self.check_write(graph)?;
+            self.clear_permitted(graph).await?;
+        }
+        Ok(())
+    }
+
+    async fn clear_permitted(&mut self, graph: In) -> Result<(), QueryError> {
+        let pattern = Pattern { subject: None, predicate: None, object: None, graph };
+        match self.look_up(pattern).await? {
+            Some(facts) => {
+                self.reads.record(&pattern);
+                self.meter.take(facts.len() * FACT_BYTES)?;
+                self.change(facts, Planned::delete).await?;
+            }
+            // This needs no read set: whatever the graph holds then is deleted.
+            None => self.planned.clear(graph),
+        }
+        Ok(())
+    }
+
+    async fn map_facts(&mut self, map: FactMap) -> Result<(), QueryError> {
+        self.reads.record(&map.pattern);
+        let (facts, streamed) = match self.look_up(map.pattern).await? {
+            Some(facts) => (facts, false),
+            // The caller reads the facts of the source. Those that earlier operations have inserted are here.
+            None => (self.planned.inserted(map.pattern).collect(), true),
+        };
+        self.meter.take(facts.len() * map.changes() * FACT_BYTES)?;
+        self.change(facts.iter().flat_map(|fact| map.deletes(fact)).collect(), Planned::delete).await?;
+        self.change(facts.iter().flat_map(|fact| map.inserts(fact)).collect(), Planned::insert).await?;
+        if streamed {
+            self.maps.push((map, self.planned.clears.len()));
+        }
+        Ok(())
+    }
+
+    /// All facts that match a pattern; none if they are too many for one entry, and the cluster can write more.
+    async fn look_up(&mut self, pattern: Pattern) -> Result<Option<Vec<Fact>>, QueryError> {
+        let max = self.limits.entry_facts_max.unwrap_or(self.limits.facts_max);
+        let found = Overlay::new(self.source, &self.planned).lookup(vec![pattern], max).await?;
+        match found.complete {
+            true => Ok(Some(found.facts)),
+            false if self.limits.entry_facts_max.is_some() => Ok(None),
+            false => Err(QueryError::TooLarge {
+                what: format!("it changes more than {max} facts"),
+                advice: "put command format 2 in force with `beam log upgrade 2`, or split the update",
+            }),
+        }
+    }
+
+    /// Whether an operation neither reads nor changes what the maps insert.
+    fn is_independent(&self, operation: &Operation) -> bool {
+        let graphs = match operation {
+            Operation::Clear(graphs) => graphs_of(graphs),
+            Operation::Create { silent: true, .. } => return true,
+            Operation::Create { graph, .. } => named(graph),
+            _ => return false,
+        };
+        self.maps.iter().all(|(map, _)| !map.inserts_into(&graphs))
+    }
+
+    async fn finish(mut self) -> Result<Changes, QueryError> {
+        let reads = self.reads.hashes();
+        self.planned.index = None;
+        let facts = self.planned.deletes.len() + self.planned.inserts.len();
+        let too_many = self.limits.entry_facts_max.is_some_and(|max| facts > max);
+        let mut is_large = too_many || !self.maps.is_empty() || !self.planned.clears.is_empty();
+        if !is_large {
+            self.fetch_terms().await?;
+            let bytes = self.quads_bytes();
+            let is_too_much = bytes > QUADS_BYTES_MAX || !self.memory.can_spare(bytes);
+            is_large = is_too_much && self.limits.entry_facts_max.is_some();
+            if !is_large {
+                self.meter.take(bytes)?;
+                // The caller encodes them, too.
+                self.meter.prepare_for(4 * bytes).await?;
+            }
+        }
+        if is_large {
+            let large = Some(Large { planned: self.planned, maps: self.maps });
+            return Ok(Changes { large, reads, ..Changes::default() });
+        }
+        let terms = &self.planned.terms;
+        let text = |id: TermId| terms.get(&id).cloned().or_else(|| id.inline()).expect("every changed term is known");
+        let quad = |fact: &Fact| Quad {
+            fact: [fact.subject, fact.predicate, fact.object].map(text),
+            graph: (fact.graph != TermId::DEFAULT_GRAPH).then(|| text(fact.graph)),
+        };
+        Ok(Changes {
+            deletes: self.planned.deletes.iter().map(quad).collect(),
+            inserts: self.planned.inserts.iter().map(quad).collect(),
+            large: None,
+            reads,
+        })
+    }
+
+    /// The memory of the changes, if each fact has copies of its terms.
+    fn quads_bytes(&self) -> usize {
+        let facts = self.planned.deletes.iter().chain(&self.planned.inserts);
+        let term = |id: TermId| size_of::<Term>() + self.planned.terms.get(&id).map_or(0, bytes_of);
+        facts.flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph]).map(term).sum()
+    }
+
+    /// Fetches the terms of facts that were read by their ids only.
+    async fn fetch_terms(&mut self) -> Result<(), QueryError> {
+        let facts = self.planned.deletes.iter().chain(&self.planned.inserts);
+        let ids: BTreeSet<TermId> = facts.flat_map(|f| [f.subject, f.predicate, f.object, f.graph]).collect();
+        let is_unknown =
+            |id: &TermId| *id != TermId::DEFAULT_GRAPH && !self.planned.terms.contains_key(id) && id.inline().is_none();
+        let unknown: Vec<TermId> = ids.into_iter().filter(is_unknown).collect();
+        for batch in unknown.chunks(super::BATCH_MAX) {
+            let fetched = self.source.terms(batch.to_vec()).await?;
+            if fetched.len() < batch.len() {
+                return Err(QueryError::term_missing());
+            }
+            self.meter.take(fetched.iter().map(|(_, term)| bytes_of(term)).sum())?;
+            self.planned.terms.extend(fetched);
+        }
+        Ok(())
+    }
+}
+
+/// Keeps a term with the changes, and returns its id.
+fn keep(planned: &mut Planned, meter: &Meter<'_>, term: Term) -> Result<TermId, QueryError> {
+    let bytes = size_of::<(TermId, Term)>() + bytes_of(&term);
+    let before = planned.terms.len();
+    let id = planned.id(term);
+    if planned.terms.len() > before {
+        meter.take(bytes)?;
+    }
+    Ok(id)
+}
+
+/// Whether an operation depends on the facts before it.
+fn reads(operation: &Operation) -> bool {
+    matches!(operation, Operation::Modify(_) | Operation::Clear(_) | Operation::Create { silent: false, .. })
+}
+
+fn named(graph: &NamedNode) -> In {
+    In::Named(TermId::of(&Term::Iri(graph.as_str().into())))
+}
+
+fn graphs_of(graphs: &Graphs) -> In {
+    match graphs {
+        Graphs::One(graph) => named(graph),
+        Graphs::Default => In::Default,
+        Graphs::Named => In::AnyNamed,
+        Graphs::All => In::Any,
+    }
+}

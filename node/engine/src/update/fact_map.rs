@@ -1,0 +1,170 @@
+//! Operations whose WHERE is one triple pattern: `DELETE WHERE { ?s :p ?o }`, and what COPY, MOVE and ADD mean.
+//!
+//! Each fact is mapped on its own, by the ids of its terms. So nothing is evaluated, no term is looked up, and the facts need not be
+//! in memory all at once.
+
+use super::template::constant;
+use crate::rights::{Rights, only};
+use beam_sparql::algebra::{Modify, Name, Pattern as Where, Quads, TermPattern};
+use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
+use beam_wire::{Term, TermId};
+use oxrdf::Variable;
+
+/// Templates with more triples or bytes are filled row by row, which counts against the limits of the update.
+const TRIPLES_MAX: usize = 64;
+const BYTES_MAX: usize = 64 << 10;
+
+/// What an operation makes of each fact that matches a pattern.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FactMap {
+    /// The facts.
+    pub pattern: Pattern,
+    deletes: Vec<[Place; 4]>,
+    inserts: Vec<[Place; 4]>,
+}
+
+/// A term of a template.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    Given(TermId),
+    Subject,
+    Predicate,
+    Object,
+    Graph,
+}
+
+/// The variables of the triple pattern, by their places.
+struct Variables<'u>([Option<&'u Variable>; 4]);
+
+impl FactMap {
+    /// The map of an operation, and the terms of its templates; none if it needs more than one triple pattern.
+    pub(super) fn of(modify: &Modify) -> Option<(FactMap, Vec<Term>)> {
+        let Modify { delete, insert, using: None, pattern, .. } = modify else { return None };
+        let (graph, graph_variable, inner) = match pattern {
+            Where::Graph(Name::Iri(iri), inner) => {
+                (In::Named(TermId::of(&Term::Iri(iri.as_str().into()))), None, &**inner)
+            }
+            Where::Graph(Name::Variable(variable), inner) => (In::AnyNamed, Some(variable), &**inner),
+            other => (In::Default, None, other),
+        };
+        let Where::Triples(triples) = inner else { return None };
+        let [triple] = &triples[..] else { return None };
+        let templates = || delete.iter().chain(insert).flat_map(|quads| quads.triples.iter().map(move |t| (quads, t)));
+        let bytes = || templates().map(|(quads, t)| t.bytes() + quads.graph.as_ref().map_or(0, |g| g.as_str().len()));
+        if templates().nth(TRIPLES_MAX).is_some() || bytes().sum::<usize>() > BYTES_MAX {
+            return None;
+        }
+        let predicate = triple.predicate.clone().into();
+        let (subject, s) = matched(&triple.subject)?;
+        let (predicate, p) = matched(&predicate)?;
+        let (object, o) = matched(&triple.object)?;
+        let variables = Variables([s, p, o, graph_variable]);
+        if !variables.differ() {
+            return None;
+        }
+        let mut terms = Vec::new();
+        let deletes = variables.places(delete, &mut terms)?;
+        let inserts = variables.places(insert, &mut terms)?;
+        Some((FactMap { pattern: Pattern { subject, predicate, object, graph }, deletes, inserts }, terms))
+    }
+
+    /// Whether it stays within these rights, whatever the facts are. They are not checked one by one.
+    pub(super) fn is_within(&self, rights: &Rights) -> bool {
+        let mut written = self.deletes.iter().chain(&self.inserts).map(|[.., graph]| match graph {
+            Place::Given(id) => only(*id),
+            _ => In::Any,
+        });
+        rights.may_read(self.pattern.graph) && written.all(|graphs| rights.may_write(graphs))
+    }
+
+    /// The graphs that it clears, if it deletes exactly all of their facts and does nothing else.
+    pub fn clears(&self) -> Option<In> {
+        let Pattern { subject: None, predicate: None, object: None, graph } = self.pattern else { return None };
+        let itself = match graph {
+            In::Named(id) => Place::Given(id),
+            In::Default => Place::Given(TermId::DEFAULT_GRAPH),
+            In::AnyNamed | In::Any => Place::Graph,
+        };
+        let all = [Place::Subject, Place::Predicate, Place::Object, itself];
+        (self.inserts.is_empty() && self.deletes == [all]).then_some(graph)
+    }
+
+    /// How many facts it changes for each that matches.
+    pub(super) fn changes(&self) -> usize {
+        self.deletes.len() + self.inserts.len()
+    }
+
+    /// The facts to delete for a fact that matches.
+    pub fn deletes(&self, fact: &Fact) -> impl Iterator<Item = Fact> {
+        self.deletes.iter().filter_map(|template| fill(template, fact))
+    }
+
+    /// The facts to insert for a fact that matches.
+    pub fn inserts(&self, fact: &Fact) -> impl Iterator<Item = Fact> {
+        self.inserts.iter().filter_map(|template| fill(template, fact))
+    }
+
+    /// Whether it may insert facts into one of these graphs.
+    pub fn inserts_into(&self, graphs: &In) -> bool {
+        self.inserts.iter().any(|[.., graph]| match graph {
+            Place::Given(id) => graphs.matches(id),
+            _ => true,
+        })
+    }
+}
+
+/// The fact that a template makes of another one; none if a term is not allowed at its place.
+fn fill(template: &[Place; 4], fact: &Fact) -> Option<Fact> {
+    let [subject, predicate, object, graph] = template.map(|place| match place {
+        Place::Given(id) => id,
+        Place::Subject => fact.subject,
+        Place::Predicate => fact.predicate,
+        Place::Object => fact.object,
+        Place::Graph => fact.graph,
+    });
+    let is_node = |id: &TermId| id.is_iri() || id.is_blank();
+    let valid = is_node(&subject) && predicate.is_iri() && (graph == TermId::DEFAULT_GRAPH || is_node(&graph));
+    valid.then_some(Fact { subject, predicate, object, graph })
+}
+
+/// The term that a pattern gives, or its variable; none for a triple term.
+fn matched(term: &TermPattern) -> Option<(Option<TermId>, Option<&Variable>)> {
+    match term {
+        TermPattern::Variable(variable) => Some((None, Some(variable))),
+        _ => Some((Some(TermId::of(&constant(term)?)), None)),
+    }
+}
+
+impl Variables<'_> {
+    fn differ(&self) -> bool {
+        let names: Vec<&Variable> = self.0.iter().flatten().copied().collect();
+        names.iter().enumerate().all(|(i, name)| !names[..i].contains(name))
+    }
+
+    /// The places of each triple of a template. Adds its constants to `terms`.
+    fn places(&self, template: &[Quads], terms: &mut Vec<Term>) -> Option<Vec<[Place; 4]>> {
+        let mut places = Vec::new();
+        for Quads { graph, triples } in template {
+            let graph = match graph {
+                Some(name) => self.place(&name.clone().into(), terms)?,
+                None => Place::Given(TermId::DEFAULT_GRAPH),
+            };
+            for triple in triples {
+                let subject = self.place(&triple.subject, terms)?;
+                let predicate = self.place(&triple.predicate.clone().into(), terms)?;
+                places.push([subject, predicate, self.place(&triple.object, terms)?, graph]);
+            }
+        }
+        Some(places)
+    }
+
+    /// None for a blank node, a triple term, and a variable that the pattern doesn't bind.
+    fn place(&self, term: &TermPattern, terms: &mut Vec<Term>) -> Option<Place> {
+        if let TermPattern::Variable(variable) = term {
+            let position = self.0.iter().position(|own| *own == Some(variable))?;
+            return Some([Place::Subject, Place::Predicate, Place::Object, Place::Graph][position]);
+        }
+        terms.push(constant(term)?);
+        terms.last().map(|term| Place::Given(TermId::of(term)))
+    }
+}

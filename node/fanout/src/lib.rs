@@ -1,0 +1,161 @@
+//! Asks views: assigns the points of a question to views, follows each part until it is answered, and collects the answers.
+//!
+//! [`cover`] decides which view is asked for what, [`choose`] which of several replicas, [`hedge`] when another one is asked as well, and
+//! [`eject`] which views get no requests for now. These four do no I/O. [`part`] sends and cancels requests as they decide, and
+//! [`outcomes`] reports the results back to them. At most one answer is used for each part.
+//!
+//! On top of that, [`lookup`] is the source of facts and terms for one query, and [`snapshot`] reads a whole version. [`position`] tells
+//! which versions the views have, and [`exposure`] limits the views that the text of one query may reach.
+
+mod choose;
+mod cover;
+mod eject;
+pub mod exposure;
+mod hedge;
+pub mod lookup;
+mod offers;
+mod outcomes;
+mod part;
+pub mod position;
+mod request;
+pub mod snapshot;
+mod tally;
+#[cfg(test)]
+mod tests;
+
+pub use cover::ranges_of;
+pub use part::is_final;
+pub use tally::Tally;
+
+use crate::exposure::Exposure;
+use beam_remote::view::{Asking, View, Views};
+use beam_wire::env::{Env, Sizes};
+use beam_wire::message::Call;
+use beam_wire::resilience::{Budget, Ejector};
+use beam_wire::{CallError, Name, Range, Space, Version};
+use part::Asked;
+use std::sync::{Arc, Mutex, MutexGuard};
+use tokio::time::Instant;
+
+/// What is asked of views.
+pub trait Question: Send + Sync {
+    /// The call that asks it.
+    type Call: Call + Clone;
+    /// What an answer consists of.
+    type Found: Send + 'static;
+
+    /// The kind of request, for its latency.
+    fn asking(&self) -> Asking;
+    /// The version that is read.
+    fn at(&self) -> Version;
+    /// The space whose points are asked for; none if any view can answer.
+    fn space(&self) -> Option<Space>;
+    /// The points that are asked for, ascending and disjoint.
+    fn wanted(&self) -> &[Range];
+    /// The request for the points of one range.
+    fn request(&self, range: Range) -> Self::Call;
+    /// The number of results that are wanted. The search may stop when it has found one more.
+    fn limit(&self) -> usize {
+        usize::MAX
+    }
+    /// Whether a view that serves the points can answer it.
+    fn accepts(&self, _view: &View) -> bool {
+        true
+    }
+    /// The request whose text the views run, if they do. They need one of its places then.
+    fn exposure(&self) -> Option<&Exposure> {
+        None
+    }
+    /// Whether that text may go to the views of all parts at once.
+    fn is_harmless(&self) -> bool {
+        false
+    }
+
+    /// Lets a result note which view has sent it.
+    fn came_from(&self, _view: &Name, _found: &mut Self::Found) {}
+    /// Checks a reply and extracts what was asked for.
+    fn take(&self, request: &Self::Call, reply: <Self::Call as Call>::Reply) -> Result<Vec<Self::Found>, CallError>;
+    /// The number of results that a view should return, if that is known; else 0. With fewer, other views are asked, too. If none has more,
+    /// the rest does not exist.
+    fn expects(&self, _request: &Self::Call) -> usize {
+        0
+    }
+}
+
+/// An answer to a question.
+#[derive(Debug)]
+pub struct Answer<F> {
+    /// The results, without duplicates.
+    pub found: Vec<F>,
+    /// Whether these are all results. If not, there are more than the limit.
+    pub complete: bool,
+}
+
+/// Asks views, for all queries of one api node.
+pub struct Fanout<V> {
+    env: Env,
+    views: V,
+    started: Instant,
+    hedging: bool,
+    /// The node on which it runs, if that may be a view.
+    node: Option<Name>,
+    health: Arc<Mutex<ViewHealth>>,
+    /// Since the start of the node.
+    pub total: Tally,
+}
+
+/// The health of the views, and the budget for extra requests.
+struct ViewHealth {
+    ejector: Ejector,
+    /// For hedges, and for probes of ejected views.
+    extra: Budget,
+}
+
+impl<V: Views> Fanout<V> {
+    /// Without `hedging`, a request goes to a second view only when the first has failed, and no view is ejected.
+    pub fn new(env: Env, views: V, hedging: bool) -> Fanout<V> {
+        let health = ViewHealth { ejector: Ejector::new(eject::HEALTH), extra: Budget::new(hedge::BUDGET) };
+        let (started, health) = (env.now(), Arc::new(Mutex::new(health)));
+        Fanout { env, views, started, hedging, node: None, health, total: Tally::default() }
+    }
+
+    /// It runs on this node.
+    pub fn on(self, node: Name) -> Fanout<V> {
+        Fanout { node: Some(node), ..self }
+    }
+
+    /// The sizes of its node.
+    pub fn sizes(&self) -> &Sizes {
+        self.env.sizes()
+    }
+
+    /// The views that it asks.
+    pub fn views(&self) -> &V {
+        &self.views
+    }
+
+    /// The ejected views, without those that DNS no longer names. Probes are copies of requests, so an idle node cannot tell
+    /// whether a view has recovered, and does not name it.
+    pub fn ejected(&self) -> Vec<Name> {
+        let ejector = &mut self.health().ejector;
+        ejector.retain(|view| self.views.names(view));
+        let now = self.env.now() - self.started;
+        let is_probed =
+            |view: &&Name| ejector.probe_at(view).is_some_and(|due| now < due + eject::HEALTH.probe_after_max);
+        ejector.ejected().filter(is_probed).cloned().collect()
+    }
+
+    fn health(&self) -> MutexGuard<'_, ViewHealth> {
+        self.health.lock().expect("no holder panics")
+    }
+
+    /// The answer to a question, or why there is none. Requests are counted in `tally` too.
+    pub async fn ask<Q: Question>(
+        &self,
+        q: &Q,
+        deadline: Instant,
+        tally: &Tally,
+    ) -> Result<Answer<Q::Found>, CallError> {
+        Asked::new(self, q, tally, deadline.saturating_duration_since(self.started)).answer().await
+    }
+}

@@ -1,0 +1,93 @@
+//! Looks up facts and terms for one query at one version, by asking views.
+
+mod facts;
+mod pieces;
+mod scan;
+mod term_cache;
+mod terms;
+mod traversals;
+
+pub use pieces::{Estimates, HarmlessPieces};
+pub use term_cache::{TermCache, text_bytes};
+
+use crate::exposure::Exposure;
+use crate::{Fanout, Tally};
+use beam_engine::{FactPages, Found, Pieces, Source};
+use beam_remote::view::Views;
+use beam_wire::fact::Pattern;
+use beam_wire::{CallError, Fact, Point, Range, Term, TermId, Version};
+use facts::Keys;
+use futures::future::{BoxFuture, try_join_all};
+use terms::TermsById;
+use tokio::time::Instant;
+
+/// Looks up what one query needs.
+pub struct Lookups<'a, V> {
+    /// The views that are asked.
+    pub fanout: &'a Fanout<V>,
+    /// Terms that any query has asked for before.
+    pub terms: &'a TermCache,
+    /// The version that every question is about.
+    pub at: Version,
+    /// Statistics that any query has asked for before.
+    pub estimates: &'a Estimates,
+    /// All views run pieces.
+    pub runs_pieces: bool,
+    /// The deadline of the query.
+    pub deadline: Instant,
+    /// Its limit of memory.
+    pub memory_bytes_max: usize,
+    /// Its requests to views.
+    pub tally: Tally,
+    /// The query or update; none if no text of a client is evaluated.
+    pub exposure: Option<&'a Exposure>,
+    /// Pieces that have run without harm, for any query.
+    pub harmless: &'a HarmlessPieces,
+}
+
+impl<V: Views> Source for Lookups<'_, V> {
+    fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
+        Box::pin(async move {
+            let keys = Keys::sort(patterns);
+            let questions = keys.questions(self.at, limit);
+            let asked = questions.iter().map(|q| self.fanout.ask(q, self.deadline, &self.tally));
+            let answers = try_join_all(asked).await?;
+            let complete = answers.iter().all(|a| a.complete);
+            let mut facts: Vec<Fact> = answers.into_iter().flat_map(|a| a.found).collect();
+            // Views answer in any order, and not always the same ones answer.
+            facts.sort_unstable();
+            Ok(Found { facts, complete })
+        })
+    }
+
+    fn scan(&self, pattern: Pattern) -> Option<FactPages<'_>> {
+        self.runs_pieces.then(|| scan::scan(self, pattern))
+    }
+
+    fn cached_terms(&self, ids: &[TermId], found: &mut dyn FnMut(usize, &[u8])) {
+        self.terms.encoded(ids, found)
+    }
+
+    fn pieces(&self) -> Option<&dyn Pieces> {
+        if self.runs_pieces { Some(self) } else { None }
+    }
+
+    fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
+        Box::pin(async move {
+            let (mut known, unknown) = self.terms.find(ids);
+            let questions = TermsById::split(unknown, self.at);
+            let asked = questions.iter().map(|q| self.fanout.ask(q, self.deadline, &self.tally));
+            let found: Vec<(TermId, Term)> = try_join_all(asked).await?.into_iter().flat_map(|a| a.found).collect();
+            self.terms.keep(&found);
+            known.extend(found);
+            Ok(known)
+        })
+    }
+}
+
+/// The keys (ascending by points) whose points lie in a range.
+fn in_range<K>(keys: &[K], range: Range, point: impl Fn(&K) -> Point) -> &[K] {
+    let first = keys.partition_point(|k| point(k) < range.first);
+    let end = keys.partition_point(|k| point(k) <= range.last);
+    &keys[first..end]
+}

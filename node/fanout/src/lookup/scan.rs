@@ -1,0 +1,68 @@
+//! Reads the facts of one pattern page by page. A page is named by its first fact, so any replica can send it.
+
+use super::Lookups;
+use crate::{Question, ranges_of};
+use async_fn_stream::try_fn_stream;
+use beam_engine::FactPages;
+use beam_remote::view::{Asking, Views};
+use beam_segments::Order;
+use beam_wire::env::Size;
+use beam_wire::fact::Pattern;
+use beam_wire::message::query::ViewScan;
+use beam_wire::message::view::LookupChunk;
+use beam_wire::{CallError, Code, Fact, Range, Space, Version};
+
+pub fn scan<'a, V: Views>(source: &'a Lookups<'_, V>, pattern: Pattern) -> FactPages<'a> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let space = if pattern.subject.is_none() && pattern.object.is_some() { Space::Object } else { Space::Subject };
+        let range = pattern.subject.or(pattern.object).map_or(Range::ALL, |key| ranges_of([key.point()])[0]);
+        let sizes = source.fanout.sizes();
+        let page_facts = sizes.get(Size::PageFacts);
+        let mut page = ViewScan { at: source.at, space, range, pattern, from: None, limit: page_facts as u32 + 1 };
+        let order = Order::of(&pattern, space);
+        loop {
+            // Each partition sends its first facts, so the first of all are among them.
+            let mut facts = source.fanout.ask(&page, source.deadline, &source.tally).await?.found;
+            facts.sort_by_key(|fact| order.arrange(fact));
+            page.from = facts.get(page_facts).copied();
+            facts.truncate(page_facts);
+            out.emit(facts).await;
+            if page.from.is_none() {
+                return Ok(());
+            }
+            sizes.note_reached(Size::PageFacts);
+        }
+    }))
+}
+
+impl Question for ViewScan {
+    type Call = ViewScan;
+    type Found = Fact;
+
+    fn asking(&self) -> Asking {
+        Asking::Scan
+    }
+
+    fn at(&self) -> Version {
+        self.at
+    }
+
+    fn space(&self) -> Option<Space> {
+        Some(self.space)
+    }
+
+    fn wanted(&self) -> &[Range] {
+        std::slice::from_ref(&self.range)
+    }
+
+    fn request(&self, range: Range) -> ViewScan {
+        ViewScan { range, ..*self }
+    }
+
+    fn take(&self, _: &ViewScan, chunk: LookupChunk) -> Result<Vec<Fact>, CallError> {
+        let facts: Option<_> =
+            chunk.facts.into_iter().map(|(_, fact)| self.pattern.matches(&fact).then_some(fact)).collect();
+        facts
+            .ok_or_else(|| CallError::elsewhere(Code::Internal, "the view sent a fact that does not match the pattern"))
+    }
+}

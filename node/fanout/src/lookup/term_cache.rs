@@ -1,0 +1,150 @@
+//! Terms that were looked up recently. The term of an id never changes, so nothing is ever invalidated.
+//!
+//! Queries read many thousand terms at once, and a cache that tracks each use would take most of their time. This one has two
+//! generations, which readers do not change. When the younger is full, the older is dropped.
+
+use beam_segments::numbering::Numbering;
+use beam_wire::{Term, TermId, codec};
+use bytes::BytesMut;
+use foldhash::fast::FixedState;
+use std::hash::BuildHasher;
+use std::hint::black_box;
+use std::ops::Range;
+use std::sync::RwLock;
+
+/// The size of an entry without its id and its term: a span, and four slots of the index.
+const ENTRY_BYTES: usize = 40;
+
+/// Terms for which the processor waits at the same time.
+const TOGETHER: usize = 64;
+
+/// Terms by their ids.
+pub struct TermCache {
+    generation_bytes: usize,
+    /// The younger comes first.
+    generations: RwLock<[Generation; 2]>,
+}
+
+/// Of ids with the same hash, it has only the first.
+#[derive(Default)]
+struct Generation {
+    numbering: Numbering,
+    /// By number, where an id and its term are in `bytes`.
+    spans: Vec<Range<u32>>,
+    bytes: Vec<u8>,
+}
+
+impl Generation {
+    /// Sets the terms of the ids that it has. Each loop is one in which the processor waits for many addresses at once.
+    fn find<'a>(&'a self, ids: &[TermId], terms: &mut [Option<&'a [u8]>]) {
+        let mut numbers: Vec<u32> = ids.iter().map(hash).collect();
+        self.numbering.find(&mut numbers, |_, _| true);
+        let span =
+            |number: &u32| self.spans.get(*number as usize).map_or(0..0, |span| span.start as usize..span.end as usize);
+        let entries: Vec<&[u8]> = numbers.iter().map(|number| &self.bytes[span(number)]).collect();
+        black_box(entries.iter().fold(0, |all, entry| all ^ entry.first().unwrap_or(&0) ^ entry.last().unwrap_or(&0)));
+        for ((id, entry), term) in ids.iter().zip(entries).zip(terms) {
+            *term = entry.strip_prefix(&id.0).or(*term);
+        }
+    }
+
+    fn insert(&mut self, id: &TermId, term: &[u8]) {
+        let add = |bytes: &mut Vec<u8>, _| {
+            let start = bytes.len() as u32;
+            bytes.extend_from_slice(&id.0);
+            bytes.extend_from_slice(term);
+            self.spans.push(start..bytes.len() as u32);
+        };
+        self.numbering.insert(&mut [hash(id)], &mut self.bytes, |_, _, _| true, add);
+    }
+
+    fn size(&self) -> usize {
+        self.spans.len() * ENTRY_BYTES + self.bytes.len()
+    }
+}
+
+/// Without a random seed, so that simulations are reproducible.
+fn hash(id: &TermId) -> u32 {
+    FixedState::default().hash_one(id.0) as u32
+}
+
+impl TermCache {
+    /// A cache for about this many bytes of terms.
+    pub fn new(bytes: usize) -> TermCache {
+        TermCache { generation_bytes: (bytes / 2).min(u32::MAX as usize), generations: RwLock::default() }
+    }
+
+    /// The terms that are in the cache, and the ids that are not.
+    pub fn find(&self, ids: Vec<TermId>) -> (Vec<(TermId, Term)>, Vec<TermId>) {
+        let mut terms: Vec<Option<Term>> = ids.iter().map(TermId::inline).collect();
+        self.encoded(&ids, |i, term| terms[i] = Some(codec::decode(term).expect("it was encoded here")));
+        let unknown = ids.iter().zip(&terms).filter(|(_, term)| term.is_none()).map(|(id, _)| *id).collect();
+        (ids.into_iter().zip(terms).filter_map(|(id, term)| Some((id, term?))).collect(), unknown)
+    }
+
+    /// Gives `found` the position of each id that is in the cache, and its term as it is in results.
+    pub fn encoded(&self, ids: &[TermId], mut found: impl FnMut(usize, &[u8])) {
+        let [younger, older] = &*self.generations.read().expect("no holder panics");
+        for (first, ids) in (0..).step_by(TOGETHER).zip(ids.chunks(TOGETHER)) {
+            let terms = &mut [None; TOGETHER][..ids.len()];
+            younger.find(ids, terms);
+            if terms.contains(&None) {
+                older.find(ids, terms);
+            }
+            (first..).zip(terms).filter_map(|(i, term)| Some((i, (*term)?))).for_each(|(i, term)| found(i, term));
+        }
+    }
+
+    /// Adds terms that were looked up.
+    pub fn keep(&self, terms: &[(TermId, Term)]) {
+        let ([younger, older], mut encoded) =
+            (&mut *self.generations.write().expect("no holder panics"), BytesMut::new());
+        for (id, term) in terms {
+            encoded.clear();
+            codec::append(term, &mut encoded);
+            if encoded.len() > self.generation_bytes / 8 {
+                continue;
+            }
+            if younger.size() + ENTRY_BYTES + size_of::<TermId>() + encoded.len() > self.generation_bytes {
+                *older = std::mem::take(younger);
+            }
+            younger.insert(id, &encoded);
+        }
+    }
+}
+
+/// What a term takes on the heap.
+pub fn text_bytes(term: &Term) -> usize {
+    match term {
+        Term::Iri(text) | Term::Blank(text) => text.len(),
+        Term::Literal { lexical, datatype } => lexical.len() + datatype.len(),
+        Term::LangLiteral { lexical, language, .. } => lexical.len() + language.len(),
+        Term::Triple(terms) => terms.iter().map(|term| size_of::<Term>() + text_bytes(term)).sum(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_holds_recent_terms_within_its_size() {
+        let cache = TermCache::new(1 << 20);
+        let terms: Vec<(TermId, Term)> = (0..10_000)
+            .map(|n| Term::Iri(format!("urn:a-name-that-is-too-long-to-be-in-its-id:{n}")))
+            .map(|term| (TermId::of(&term), term))
+            .collect();
+        cache.keep(&terms[..100]);
+        let ids = |terms: &[(TermId, Term)]| terms.iter().map(|(id, _)| *id).collect::<Vec<_>>();
+        assert_eq!(cache.find(ids(&terms[..100])), (terms[..100].to_vec(), vec![]));
+        cache.keep(&terms);
+        assert!(cache.generations.read().unwrap().iter().map(Generation::size).sum::<usize>() <= 1 << 20);
+        let (known, unknown) = cache.find(ids(&terms));
+        assert!(known.len() > 1000 && !unknown.is_empty(), "{} are known", known.len());
+        // A term too large for the cache is not kept, and evicts nothing.
+        let large = Term::Iri("x".repeat(2 << 20));
+        cache.keep(&[(TermId::of(&large), large.clone())]);
+        assert_eq!(cache.find(vec![TermId::of(&large)]).0, vec![]);
+        assert_eq!(cache.find(ids(&terms)).0.len(), known.len());
+    }
+}

@@ -1,0 +1,153 @@
+//! Copies the facts of one version from views, as a stream.
+
+use super::plan::{ALL_FACTS, no_views, plan};
+use super::{Progress, Wanted};
+use beam_remote::copy::error::BootstrapError;
+use beam_remote::copy::progress::Unfinished;
+use beam_remote::copy::receive::Bootstrap;
+pub use beam_remote::copy::target::FactVersion;
+use beam_remote::copy::target::Target;
+use beam_remote::view::Views;
+use beam_wire::env::Env;
+use beam_wire::{CallError, Code, Fact, LogIndex, Name, Space, TermId, Version};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::sync::{Semaphore, mpsc};
+
+/// Batches of up to 10 MB that wait for their terms to be looked up.
+const WAITING_MAX: usize = 2;
+
+/// Begins to copy the facts of the wanted graphs. They arrive while the returned future runs.
+pub async fn copy<V: Views>(
+    env: &Env,
+    views: V,
+    wanted: Wanted,
+    report: impl Fn(Progress) + Send + Sync + 'static,
+) -> Result<(impl Future<Output = Result<LogIndex, CallError>>, Facts), CallError> {
+    let live = move |versions: &[FactVersion]| {
+        let live = versions.iter().filter(|(fact, _, deleted)| deleted.is_none() && wanted.graphs.matches(&fact.graph));
+        live.map(|(fact, ..)| *fact).collect()
+    };
+    copy_versions(env, views, wanted, live, report).await
+}
+
+/// As [`copy`], with a choice of facts from their versions up to the wanted one. All versions of a fact are in one slice, one after the
+/// other. When the returned future ends, versions that were deleted at or before its index may have been missing.
+pub async fn copy_versions<V: Views>(
+    env: &Env,
+    views: V,
+    wanted: Wanted,
+    select: impl Fn(&[FactVersion]) -> Vec<Fact> + Send + Sync + 'static,
+    report: impl Fn(Progress) + Send + Sync + 'static,
+) -> Result<(impl Future<Output = Result<LogIndex, CallError>>, Facts), CallError> {
+    let at = wanted.at;
+    let (copy, all) = plan(env, &views, wanted).await?;
+    let room = Arc::new(Semaphore::new(WAITING_MAX));
+    let (batches, receiver) = mpsc::unbounded_channel();
+    let read = AtomicU64::new(0);
+    let report = Box::new(move |read| report(Progress { read, all }));
+    let (select, oldest) = (Box::new(select), AtomicU64::new(0));
+    let sink = Sink(Arc::new(Shared { copy, select, batches, room: room.clone(), read, oldest, report }));
+    let shared = sink.0.clone();
+    let refused = move |error: BootstrapError<Infallible>| match error {
+        BootstrapError::Storage(never) => match never {},
+        BootstrapError::TooOld { .. } => {
+            let why = "the export took longer than the views keep it. Export a newer version; if it happens again, raise \
+                       [view] history in topology.toml";
+            CallError::never(Code::TooOld, format!("version {at} is no longer kept: {why}"))
+        }
+        BootstrapError::NoReplicas => no_views(),
+    };
+    // The caller is no view: any name that no view has will do.
+    let me = Name::new("export").expect("a valid name");
+    let bootstrap = Bootstrap::begin(env.clone(), me, views, sink, &[ALL_FACTS], LogIndex(0)).await.map_err(refused)?;
+    let copying = async move {
+        bootstrap.finish().await.map_err(refused)?;
+        Ok(LogIndex(shared.oldest.load(Ordering::Relaxed)))
+    };
+    Ok((copying, Facts { batches: receiver, room, taken: false }))
+}
+
+/// Batches of facts.
+pub struct Facts {
+    batches: mpsc::UnboundedReceiver<Vec<Fact>>,
+    room: Arc<Semaphore>,
+    taken: bool,
+}
+
+impl Facts {
+    /// The next batch; none after the last one, or when the copy has failed. The previous batch is done with.
+    pub async fn next(&mut self) -> Option<Vec<Fact>> {
+        if std::mem::take(&mut self.taken) {
+            self.room.add_permits(1);
+        }
+        let batch = self.batches.recv().await;
+        self.taken = batch.is_some();
+        batch
+    }
+}
+
+/// Chooses facts from their versions.
+type Select = Box<dyn Fn(&[FactVersion]) -> Vec<Fact> + Send + Sync>;
+
+/// Passes on what is copied.
+#[derive(Clone)]
+struct Sink(Arc<Shared>);
+
+struct Shared {
+    copy: Unfinished,
+    select: Select,
+    /// Bounded by `room`, which can be awaited before a batch is complete.
+    batches: mpsc::UnboundedSender<Vec<Fact>>,
+    /// A permit for each batch that may be sent.
+    room: Arc<Semaphore>,
+    read: AtomicU64,
+    /// Versions that were deleted at or before this index may be missing.
+    oldest: AtomicU64,
+    report: Box<dyn Fn(u64) + Send + Sync>,
+}
+
+impl Target for Sink {
+    type Error = Infallible;
+
+    /// The copy begins as if it had been interrupted before: so it needs no verdict checkpoint.
+    fn unfinished_copy(&self) -> Result<Option<Unfinished>, Infallible> {
+        Ok(Some(self.0.copy.clone()))
+    }
+
+    fn save_unfinished_copy(&self, _: &Unfinished) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn remove_checkpoint(&self) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn put_checkpoint(&self, _: &[(Bytes, Bytes)]) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn ready(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async { self.0.room.acquire().await.expect("it is never closed").forget() })
+    }
+
+    fn put(&self, _: Space, versions: &[FactVersion], _: Vec<(TermId, Bytes)>) -> Result<(), Infallible> {
+        let Shared { select, batches, room, read, report, .. } = &*self.0;
+        let facts = select(versions);
+        // Without a receiver, the export has failed, and this copy ends soon.
+        if facts.is_empty() || batches.send(facts).is_err() {
+            room.add_permits(1);
+        }
+        let count = versions.iter().filter(|(_, _, deleted)| deleted.is_none()).count() as u64;
+        report(read.fetch_add(count, Ordering::Relaxed) + count);
+        Ok(())
+    }
+
+    fn finish_copy(&self, _: Version, oldest: LogIndex) -> Result<(), Infallible> {
+        self.0.oldest.store(oldest.0, Ordering::Relaxed);
+        Ok(())
+    }
+}

@@ -1,0 +1,233 @@
+//! Who makes a request, what they may do, and how much of it.
+
+use super::body::header;
+use super::problem::Problem;
+use super::tokens::{self, Credential, Token, TokensError};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use beam_client::GraphSet;
+use beam_engine::graph_name;
+use beam_wire::env::{Env, Task};
+use beam_wire::{ClientRole, Code, Name, Term};
+use hyper::header::{AUTHORIZATION, WWW_AUTHENTICATE};
+use hyper::{HeaderMap, StatusCode};
+use std::collections::HashMap;
+use std::num::NonZero;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// How soon a change of the tokens holds.
+const READ_EVERY: Duration = Duration::from_secs(1);
+
+/// What one token may use on one gateway. Without tokens, all clients share them.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// Requests at once. The default, 256, is the length of an api node's queue.
+    pub queries: u32,
+    /// The time of a query or an update.
+    pub timeout: Duration,
+    /// The time in which a whole graph is read or written.
+    pub transfer_timeout: Duration,
+    /// The memory of a query; none for the limit of the api node, which always holds.
+    pub memory_bytes: Option<u64>,
+    /// The size of a body, before and after decompression.
+    pub body_bytes: u64,
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        let (timeout, transfer_timeout) = (Duration::from_secs(30), Duration::from_secs(3600));
+        Limits { queries: 256, timeout, transfer_timeout, memory_bytes: None, body_bytes: 1 << 30 }
+    }
+}
+
+impl Limits {
+    /// The time for views to reach their verdict on an upload, even at a thousand facts a second.
+    pub(super) fn commit_timeout(&self, facts: u64) -> Duration {
+        (self.timeout + Duration::from_millis(facts)).min(self.transfer_timeout)
+    }
+}
+
+/// The sender of a request.
+pub(super) struct Caller {
+    /// None if the gateway has no tokens.
+    pub token: Option<Name>,
+    pub role: ClientRole,
+    pub read: Option<GraphSet>,
+    pub write: Option<GraphSet>,
+    pub limits: Limits,
+    running: Arc<AtomicU32>,
+}
+
+/// Counts a request as running while this exists.
+pub(super) struct Slot(Arc<AtomicU32>);
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+impl Caller {
+    fn of(token: Token, defaults: Limits, running: Arc<AtomicU32>) -> Caller {
+        let Token { name, role, read, write, limits: own, .. } = token;
+        let timeout = own.timeout_ms.map(|ms| Duration::from_millis(ms.get().into()));
+        let limits = Limits {
+            queries: own.queries.map_or(defaults.queries, NonZero::get),
+            timeout: timeout.unwrap_or(defaults.timeout),
+            transfer_timeout: timeout.unwrap_or(defaults.transfer_timeout),
+            memory_bytes: own.memory_bytes.map(NonZero::get).or(defaults.memory_bytes),
+            body_bytes: own.body_bytes.map_or(defaults.body_bytes, NonZero::get),
+        };
+        Caller { token: Some(name), role, read, write, limits, running }
+    }
+
+    /// Admits a request, or refuses it at once.
+    pub fn enter(&self) -> Result<Slot, Problem> {
+        let (running, slot) = (self.running.fetch_add(1, Ordering::Relaxed), Slot(self.running.clone()));
+        if running < self.limits.queries {
+            return Ok(slot);
+        }
+        let detail =
+            format!("too many requests: {self} runs at most {} at once. Retry when one has ended", self.limits.queries);
+        Err(Problem::new(StatusCode::TOO_MANY_REQUESTS, "too_many_requests", detail))
+    }
+
+    pub fn require(&self, role: ClientRole) -> Result<(), Problem> {
+        if self.role >= role {
+            return Ok(());
+        }
+        Err(Problem::denied(format!("this needs the role {role}, and {self} has the role {}", self.role)))
+    }
+
+    /// The state of the cluster tells of all graphs.
+    pub fn may_monitor(&self) -> Result<(), Problem> {
+        if self.read.is_none() { Ok(()) } else { self.require(ClientRole::Admin) }
+    }
+
+    pub fn may_read(&self, graph: Option<&Term>) -> Result<(), Problem> {
+        self.check("read", self.read.as_ref(), graph)
+    }
+
+    pub fn may_write(&self, graph: Option<&Term>) -> Result<(), Problem> {
+        self.check("write", self.read.as_ref(), graph)?;
+        self.check("write", self.write.as_ref(), graph)
+    }
+
+    fn check(&self, verb: &str, allowed: Option<&GraphSet>, graph: Option<&Term>) -> Result<(), Problem> {
+        if allowed.is_none_or(|allowed| allowed.contains(graph)) {
+            return Ok(());
+        }
+        Err(Problem::denied(format!("{self} may not {verb} {}", graph_name(graph))))
+    }
+}
+
+impl std::fmt::Display for Caller {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.token {
+            Some(name) => write!(f, "the token {name}"),
+            None => f.write_str("this gateway"),
+        }
+    }
+}
+
+type Callers = HashMap<Credential, Arc<Caller>>;
+
+/// Knows all callers.
+pub(super) enum Access {
+    Open(Arc<Caller>),
+    Tokens {
+        /// None while the file is unusable: it may revoke a token, so all are refused.
+        callers: watch::Receiver<Option<Callers>>,
+        _reading: Task,
+    },
+}
+
+impl Access {
+    /// Follows a file of tokens. Without one, every request may do everything.
+    pub fn start(env: &Env, file: Option<PathBuf>, limits: Limits) -> Result<Access, TokensError> {
+        let Some(file) = file else {
+            let role = ClientRole::Admin;
+            return Ok(Access::Open(Arc::new(Caller {
+                token: None,
+                role,
+                read: None,
+                write: None,
+                limits,
+                running: Arc::default(),
+            })));
+        };
+        let (sender, callers) = watch::channel(Some(callers_of(tokens::read(&file)?, limits, None)));
+        Ok(Access::Tokens {
+            callers,
+            _reading: env.tasks().serve("http.tokens", follow(env.clone(), file, limits, sender)),
+        })
+    }
+
+    /// The caller with the token in these headers, or else with this certificate.
+    pub fn identify(&self, headers: &HeaderMap, certificate: Option<&Credential>) -> Result<Arc<Caller>, Problem> {
+        let callers = match self {
+            Access::Open(caller) => return Ok(caller.clone()),
+            Access::Tokens { callers, .. } => callers.borrow(),
+        };
+        let unusable = || Problem::of_code(Code::Unavailable, "the gateway cannot read its tokens: see its log");
+        let callers = callers.as_ref().ok_or_else(unusable)?;
+        let (caller, otherwise) = match (header(headers, AUTHORIZATION), certificate) {
+            (Some(value), _) => {
+                (secret_in(value).and_then(|secret| callers.get(&secret)), "the token is unknown or revoked")
+            }
+            (None, Some(certificate)) => (callers.get(certificate), "the client certificate is unknown or revoked"),
+            (None, None) => (None, "a token is needed, in the header `Authorization: Bearer TOKEN`"),
+        };
+        caller.cloned().ok_or_else(|| {
+            let detail = format!("{otherwise}. An operator makes one with `beam token create`");
+            let problem = Problem::new(StatusCode::UNAUTHORIZED, "unauthenticated", detail);
+            // For Basic, browsers would open a dialog over the page that asks. Jena 4 fails on a header that begins with Bearer.
+            let is_page = headers.contains_key("x-requested-with");
+            problem.with(
+                WWW_AUTHENTICATE,
+                if is_page { r#"Bearer realm="beam""# } else { r#"Basic realm="beam", Bearer realm="beam""# },
+            )
+        })
+    }
+}
+
+/// A bearer token, or the password of any user: many clients know only that.
+fn secret_in(authorization: &str) -> Option<Credential> {
+    let (scheme, value) = authorization.split_once(' ')?;
+    if scheme.eq_ignore_ascii_case("basic") {
+        let pair = BASE64_STANDARD.decode(value.trim()).ok()?;
+        return pair.splitn(2, |byte| *byte == b':').nth(1).map(Credential::of_secret);
+    }
+    scheme.eq_ignore_ascii_case("bearer").then(|| Credential::of_secret(value.trim().as_bytes()))
+}
+
+async fn follow(env: Env, file: PathBuf, limits: Limits, callers: watch::Sender<Option<Callers>>) {
+    let mut failures = 0_u64;
+    loop {
+        env.sleep(READ_EVERY).await;
+        let file = file.clone();
+        let read = env.blocking(move || tokens::read(&file)).await;
+        failures = if read.is_ok() { 0 } else { failures + 1 };
+        match read {
+            Ok(tokens) => callers.send_modify(|callers| *callers = Some(callers_of(tokens, limits, callers.as_ref()))),
+            // The first time, a copy may be under way.
+            Err(error) if failures == 2 => {
+                tracing::error!("all tokens are refused: {error}");
+                callers.send_replace(None);
+            }
+            Err(_) => {}
+        }
+    }
+}
+
+/// Requests that are running go on counting.
+fn callers_of(tokens: Vec<Token>, limits: Limits, before: Option<&Callers>) -> Callers {
+    let caller = |token: Token| {
+        let running = before.and_then(|before| before.get(&token.credential)).map(|caller| caller.running.clone());
+        (token.credential.clone(), Arc::new(Caller::of(token, limits, running.unwrap_or_default())))
+    };
+    tokens.into_iter().map(caller).collect()
+}

@@ -1,0 +1,33 @@
+//! The SPARQL 1.1 Service Description of the endpoint.
+
+use super::body::Response;
+use super::encoding::Coding;
+use super::negotiate::{GRAPHS, choose};
+use super::problem::Problem;
+use beam_rdf::write::Triples;
+use beam_wire::Term;
+use hyper::HeaderMap;
+
+const SD: &str = "http://www.w3.org/ns/sparql-service-description#";
+const RDF_TYPE: &str = "http://www.w3.org/1999/02/22-rdf-syntax-ns#type";
+const LANGUAGES: [&str; 3] = ["SPARQL10Query", "SPARQL11Query", "SPARQL11Update"];
+const ROW_FORMATS: [&str; 4] =
+    ["SPARQL_Results_JSON", "SPARQL_Results_XML", "SPARQL_Results_CSV", "SPARQL_Results_TSV"];
+const RDF_FORMATS: [&str; 6] = ["Turtle", "N-Triples", "N-Quads", "TriG", "RDF_XML", "JSON-LD"];
+
+/// Describes the endpoint at this URL.
+pub fn respond(headers: &HeaderMap, endpoint: &str) -> Result<Response, Problem> {
+    let sd = |name: &str| format!("{SD}{name}");
+    let mut properties = vec![(RDF_TYPE.to_owned(), sd("Service")), (sd("endpoint"), endpoint.to_owned())];
+    properties.extend(LANGUAGES.map(|language| (sd("supportedLanguage"), sd(language))));
+    let formats = ROW_FORMATS.iter().chain(&RDF_FORMATS);
+    properties.extend(formats.map(|name| (sd("resultFormat"), format!("http://www.w3.org/ns/formats/{name}"))));
+    properties.push((sd("defaultEntailmentRegime"), "http://www.w3.org/ns/entailment/Simple".to_owned()));
+
+    let (media_type, format) = choose(headers, GRAPHS)?;
+    let mut triples = Triples::start(format, Vec::new());
+    for (predicate, object) in properties {
+        triples.write(&[[endpoint.to_owned(), predicate, object].map(Term::Iri)])?;
+    }
+    Coding::accepted(headers).respond(media_type, triples.finish()?)
+}

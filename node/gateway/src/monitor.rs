@@ -1,0 +1,163 @@
+//! The state of the whole cluster, for Prometheus and the cluster page.
+
+use super::body::Response;
+use super::encoding::Coding;
+use super::exchange::Exchange;
+use super::problem::Problem;
+use super::tls::Tls;
+use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, Client, ClientError, Suspect};
+use beam_control::expiry::Expiring;
+use beam_control::health::{Health, Reports, diagnose};
+use beam_control::telemetry::prometheus::{Exposition, MEDIA_TYPE};
+use beam_control::telemetry::{activity, metrics};
+use beam_wire::Name;
+use beam_wire::env::Env;
+use beam_wire::message::api::NodeStatus;
+use beam_wire::message::metrics::{ApiMetricsReply, Histogram};
+use beam_wire::topology::{Node, Topology};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Longer than api nodes wait for dead nodes, and shorter than Prometheus waits by default.
+const TIMEOUT: Duration = Duration::from_secs(6);
+/// For how long a report is used again: the cluster is not asked more often for many pages than for one.
+const FRESH_FOR: Duration = Duration::from_millis(300);
+
+/// What api nodes report for the findings.
+type Status = (ApiStatusReply, (Name, ApiLoadReply), Option<ApiHealthReply>, Vec<Suspect>);
+
+/// See the top of this file.
+pub struct Monitor {
+    client: Client,
+    metrics_client: Client,
+    pub topology: Topology,
+    status: Latest<Status>,
+    /// With the Unix time at which they were read.
+    metrics: Latest<(Duration, ApiMetricsReply)>,
+    /// The gateway's own responses, by route and status.
+    responses: Mutex<BTreeMap<(&'static str, u16), Histogram>>,
+}
+
+impl Monitor {
+    pub fn new(client: Client, metrics_client: Client, topology: Topology) -> Monitor {
+        let (status, metrics) = (Latest(None.into()), Latest(None.into()));
+        Monitor {
+            client: client.within(TIMEOUT),
+            metrics_client: metrics_client.within(TIMEOUT),
+            topology,
+            status,
+            metrics,
+            responses: Mutex::default(),
+        }
+    }
+
+    /// Counts a response.
+    pub fn count(&self, route: &'static str, status: u16, took: Duration) {
+        self.responses.lock().unwrap_or_else(PoisonError::into_inner).entry((route, status)).or_default().record(took);
+    }
+
+    /// All metrics. That the cluster does not answer is one of them.
+    pub async fn prometheus(&self, exchange: &Exchange<'_>, tls: Option<&Tls>) -> Result<Response, Problem> {
+        exchange.caller.may_monitor()?;
+        let (health, nodes) = futures::join!(self.health(|_, health| health), self.metrics());
+        let mut exposition = Exposition::new(&self.topology.cluster);
+        let unknown = |problem: &Problem| tracing::warn!("metrics of the cluster are missing: {problem}");
+        metrics::of_cluster(&mut exposition, health.inspect_err(unknown).ok().as_ref());
+        if let Ok(nodes) = nodes.inspect_err(unknown) {
+            metrics::of_nodes(&mut exposition, &nodes.1.nodes);
+        }
+        metrics::of_certificate(&mut exposition, "client", self.client.certificate_expiry());
+        if let Some(tls) = tls {
+            metrics::of_certificate(&mut exposition, "https", tls.expiry());
+        }
+        metrics::of_gateway(&mut exposition, &self.responses.lock().unwrap_or_else(PoisonError::into_inner));
+        Coding::accepted(&exchange.head.headers).respond(MEDIA_TYPE, exposition.to_string().into())
+    }
+
+    /// The document of `beam status --output json`.
+    pub async fn status(&self) -> Result<Value, Problem> {
+        self.health(|reports, health| beam_control::health::document(reports.status, reports.load, &health)).await
+    }
+
+    /// Nodes, round trips and counters.
+    pub async fn activity(&self) -> Result<Value, Problem> {
+        let (time, reply) = &*self.metrics().await?;
+        Ok(activity::document(&self.topology, &reply.nodes, *time))
+    }
+
+    /// The same if no node runs.
+    pub fn no_activity(&self) -> Value {
+        let stopped = |node: &Node| NodeStatus {
+            node: node.name.clone(),
+            datacenter: node.datacenter.clone(),
+            status: Err("stopped".into()),
+        };
+        let nodes: Vec<_> = self.topology.nodes.iter().map(stopped).collect();
+        activity::document(&self.topology, &nodes, self.client.env().unix_time())
+    }
+
+    async fn metrics(&self) -> Shared<(Duration, ApiMetricsReply)> {
+        let env = self.client.env();
+        let asking = async {
+            let reply = self.metrics_client.metrics().await?;
+            Ok((env.unix_time().saturating_sub(reply.age), reply))
+        };
+        self.metrics.get(env, asking).await
+    }
+
+    async fn health<T>(&self, then: impl FnOnce(&Reports<'_>, Health) -> T) -> Result<T, Problem> {
+        let quarantined = async {
+            match self.client.quarantined().await {
+                Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
+                found => found,
+            }
+        };
+        let checks = async {
+            match self.client.health().await {
+                Err(ClientError::NodeTooOld { .. }) => Ok(None),
+                found => found.map(Some),
+            }
+        };
+        let asking =
+            async { Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined)?) };
+        let (status, metrics) = futures::join!(self.status.get(self.client.env(), asking), self.metrics());
+        let (status, (node, load), checks, quarantined) = &*status?;
+        // Api nodes of earlier releases have no metrics. Findings about disks and certificates are missing then.
+        let nodes = metrics.iter().flat_map(|metrics| &metrics.1.nodes);
+        let nodes = nodes.filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
+        let log: Vec<_> = nodes.clone().filter_map(|(_, report)| report.log.clone()).collect();
+        let now = self.client.env().unix_time();
+        let expiring: Vec<_> =
+            nodes.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
+        let reports = Reports {
+            status,
+            load: Some((node, load)),
+            checks: checks.as_ref(),
+            log: &log,
+            expiring: &expiring,
+            quarantined,
+            topology: &self.topology,
+        };
+        Ok(then(&reports, diagnose(&reports)))
+    }
+}
+
+type Shared<T> = Result<Arc<T>, Problem>;
+
+/// The newest report of a kind, and when it arrived. Requests at the same time share one.
+struct Latest<T>(tokio::sync::Mutex<Option<(Instant, Shared<T>)>>);
+
+impl<T> Latest<T> {
+    async fn get(&self, env: &Env, asking: impl Future<Output = Result<T, Problem>>) -> Shared<T> {
+        let mut latest = self.0.lock().await;
+        if let Some((_, report)) = latest.as_ref().filter(|(arrived, _)| env.now() < *arrived + FRESH_FOR) {
+            return report.clone();
+        }
+        let report = asking.await.map(Arc::new);
+        *latest = Some((env.now(), report.clone()));
+        report
+    }
+}

@@ -1,0 +1,122 @@
+//! Content negotiation by quality values (RFC 9110, section 12).
+
+use super::problem::Problem;
+use beam_rdf::format::Format;
+use beam_rdf::write::RowFormat;
+use hyper::HeaderMap;
+use hyper::header::{ACCEPT, HeaderName};
+
+/// Values of Content-Type with their formats. Of equally acceptable ones, the first is used.
+pub type Offers<F> = [(&'static str, F)];
+
+/// For SELECT and ASK.
+pub const ROWS: &Offers<RowFormat> = &[
+    ("application/sparql-results+json", RowFormat::Json),
+    ("application/sparql-results+xml", RowFormat::Xml),
+    ("text/tab-separated-values; charset=utf-8", RowFormat::Tsv),
+    ("text/csv; charset=utf-8", RowFormat::Csv),
+    ("application/json", RowFormat::Json),
+    ("application/xml", RowFormat::Xml),
+];
+
+/// For graphs, in both directions.
+pub const GRAPHS: &Offers<Format> = &[
+    ("text/turtle; charset=utf-8", Format::Turtle),
+    ("application/n-triples", Format::NTriples),
+    ("application/n-quads", Format::NQuads),
+    ("application/trig", Format::TriG),
+    ("application/rdf+xml", Format::RdfXml),
+    ("application/ld+json", Format::JsonLd),
+    ("application/x-turtle", Format::Turtle),
+    ("text/plain; charset=utf-8", Format::NTriples),
+    ("application/json", Format::JsonLd),
+    ("application/xml", Format::RdfXml),
+];
+
+/// The offer that the Accept header prefers.
+pub fn choose<F: Copy>(headers: &HeaderMap, offers: &Offers<F>) -> Result<(&'static str, F), Problem> {
+    // Programs mostly name one type.
+    let mut values = headers.get_all(ACCEPT).into_iter();
+    if let (Some(only), None) = (values.next(), values.next())
+        && let Some(offer) = offers.iter().find(|(media_type, _)| only == media_type)
+    {
+        return Ok(*offer);
+    }
+    let mut ranges = qualities(headers, ACCEPT);
+    if ranges.is_empty() {
+        ranges.push(("*/*", 1000));
+    }
+    best(&ranges, offers).ok_or_else(|| {
+        Problem::not_acceptable(format!(
+            "the Accept header allows no format of this result: use one of {}",
+            list(offers)
+        ))
+    })
+}
+
+/// The offer with the highest quality above 0. Each has that of the most specific range that matches it.
+pub fn best<F: Copy>(ranges: &[(&str, u16)], offers: &Offers<F>) -> Option<(&'static str, F)> {
+    let rated = offers.iter().rev().filter_map(|offer| {
+        let matching =
+            ranges.iter().filter_map(|(range, quality)| Some((specificity(range, essence(offer.0))?, *quality)));
+        let (specificity, quality) = matching.max().filter(|(_, quality)| *quality > 0)?;
+        Some(((quality, specificity), *offer))
+    });
+    rated.max_by_key(|(rating, _)| *rating).map(|(_, offer)| offer)
+}
+
+/// The elements of a header, with their qualities in thousandths.
+pub fn qualities(headers: &HeaderMap, name: HeaderName) -> Vec<(&str, u16)> {
+    let elements =
+        headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(','));
+    let quality = |element: &str| {
+        let mut parameters = element.split(';').filter_map(|parameter| parameter.split_once('='));
+        let given = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("q"));
+        let quality = given.and_then(|(_, value)| value.trim().parse::<f32>().ok()).unwrap_or(1.0);
+        (quality.clamp(0.0, 1.0) * 1000.0).round() as u16
+    };
+    elements.map(|element| (essence(element), quality(element))).filter(|(range, _)| !range.is_empty()).collect()
+}
+
+/// None if the range does not match.
+fn specificity(range: &str, offer: &str) -> Option<u8> {
+    match range.strip_suffix("/*") {
+        _ if matches!(range, "*" | "*/*") => Some(0),
+        Some(kind) => offer.split_once('/').is_some_and(|(own, _)| own.eq_ignore_ascii_case(kind)).then_some(1),
+        None => range.eq_ignore_ascii_case(offer).then_some(2),
+    }
+}
+
+/// A media type without its parameters.
+pub fn essence(media_type: &str) -> &str {
+    media_type.split(';').next().unwrap_or_default().trim()
+}
+
+/// The media types, for a message.
+pub fn list<F>(offers: &Offers<F>) -> String {
+    offers.iter().map(|(media_type, _)| essence(media_type)).collect::<Vec<_>>().join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quality_decides_then_specificity() {
+        let table = [
+            ("", Some(RowFormat::Json)),
+            ("*/*", Some(RowFormat::Json)),
+            ("*/*, TEXT/CSV", Some(RowFormat::Csv)),
+            ("text/csv;q=0.5, application/sparql-results+xml; Q=0.501", Some(RowFormat::Xml)),
+            ("text/*, text/tab-separated-values;q=0", Some(RowFormat::Csv)),
+            ("text/csv; charset=utf-8; q=0.1, */*;q=0.2", Some(RowFormat::Json)),
+            ("text/html, image/gif, *; q=.2", Some(RowFormat::Json)),
+            ("text/turtle", None),
+            ("*/*;q=0", None),
+        ];
+        for (accept, expected) in table {
+            let headers = HeaderMap::from_iter([(ACCEPT, accept.parse().unwrap())]);
+            assert_eq!(choose(&headers, ROWS).ok().map(|(_, format)| format), expected, "{accept}");
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! The web page: its files, and what it asks the gateway besides SPARQL.
+
+mod assets;
+
+use super::body::{Incoming, Response, empty, json};
+use super::encoding::Coding;
+use super::exchange::Exchange;
+use super::monitor::Monitor;
+use super::problem::Problem;
+use super::sparql;
+use assets::ASSETS;
+use beam_rdf::prefixes::COMMON;
+use beam_wire::{ClientRole, Code, Name};
+use hyper::header::{CONTENT_SECURITY_POLICY, HeaderValue, REFERRER_POLICY};
+use hyper::http::request::Parts;
+use hyper::{Method, StatusCode};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use tokio::sync::{mpsc, oneshot, watch};
+
+/// Nothing from other hosts, no inline scripts, and no frame around the page.
+const POLICY: &str = "default-src 'self'; frame-ancestors 'none'; base-uri 'none'";
+
+/// Stops and starts the datacenters of a cluster in this process.
+#[derive(Clone)]
+pub struct Controls {
+    /// To the owner of the cluster.
+    pub orders: mpsc::Sender<Order>,
+    /// The datacenters that are stopped.
+    pub stopped: watch::Receiver<BTreeSet<Name>>,
+}
+
+/// A datacenter is to be stopped or started.
+pub struct Order {
+    /// The datacenter.
+    pub datacenter: Name,
+    /// True to start it.
+    pub runs: bool,
+    /// For the outcome.
+    pub done: oneshot::Sender<Result<(), String>>,
+}
+
+/// A file of the page.
+pub(super) fn asset(head: &Parts) -> Result<Response, Problem> {
+    let path = head.uri.path();
+    let wanted = if path == "/" { Some("index.html") } else { path.strip_prefix("/assets/") };
+    let found = ASSETS.iter().find(|(name, _)| Some(*name) == wanted);
+    let (name, content) = found.filter(|_| matches!(head.method, Method::GET | Method::HEAD)).ok_or_else(unknown)?;
+    let media_type = match name.rsplit('.').next() {
+        Some("html") => "text/html; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        _ => "text/javascript; charset=utf-8",
+    };
+    let mut response = Coding::accepted(&head.headers).respond(media_type, content.as_bytes().to_vec())?;
+    response.headers_mut().insert(CONTENT_SECURITY_POLICY, HeaderValue::from_static(POLICY));
+    response.headers_mut().insert(REFERRER_POLICY, HeaderValue::from_static("same-origin"));
+    Ok(response)
+}
+
+/// Answers a request below `/api`.
+pub(super) async fn api(
+    exchange: Exchange<'_>,
+    body: Incoming,
+    monitor: &Monitor,
+    controls: Option<&Controls>,
+) -> Result<Response, Problem> {
+    let uri = exchange.head.uri.clone();
+    match (&exchange.head.method, &uri.path().split('/').skip(2).collect::<Vec<_>>()[..]) {
+        (&Method::GET, ["info"]) => Ok(json(&json!({
+            "cluster": monitor.topology.cluster, "software": env!("CARGO_PKG_VERSION"), "role": exchange.caller.role,
+            "controls": controls.is_some(), "prefixes": COMMON.iter().copied().collect::<BTreeMap<_, _>>(),
+        }))),
+        (&Method::GET, ["status"]) => {
+            exchange.caller.may_monitor()?;
+            Ok(json(&monitor.status().await?))
+        }
+        (&Method::GET, ["activity"]) => {
+            exchange.caller.may_monitor()?;
+            let stopped = || controls.map(|controls| controls.stopped.borrow().clone()).unwrap_or_default();
+            let none_runs = stopped().len() == monitor.topology.datacenters.len();
+            let mut document = if none_runs { monitor.no_activity() } else { monitor.activity().await? };
+            document["stopped"] = json!(stopped());
+            Ok(json(&document))
+        }
+        (&Method::POST, ["check"]) => sparql::check(exchange, body).await,
+        (&Method::POST, ["datacenters", name, verb @ ("start" | "stop")]) => {
+            exchange.caller.require(ClientRole::Admin)?;
+            control(controls, &monitor.topology.datacenters, name, *verb == "start").await
+        }
+        _ => Err(unknown()),
+    }
+}
+
+async fn control(
+    controls: Option<&Controls>,
+    datacenters: &[Name],
+    name: &str,
+    runs: bool,
+) -> Result<Response, Problem> {
+    let controls = controls.ok_or_else(|| Problem::not_found("only `beam dev` stops and starts datacenters"))?;
+    let datacenter = datacenters.iter().find(|known| known.as_str() == name).cloned();
+    let datacenter = datacenter.ok_or_else(|| Problem::not_found(format!("the topology has no datacenter {name}")))?;
+    let (done, outcome) = oneshot::channel();
+    let stopping = || Problem::of_code(Code::Unavailable, "the cluster is stopping");
+    controls.orders.send(Order { datacenter, runs, done }).await.map_err(|_| stopping())?;
+    outcome.await.map_err(|_| stopping())?.map_err(|why| Problem::of_code(Code::Conflict, why))?;
+    Ok(empty(StatusCode::NO_CONTENT))
+}
+
+fn unknown() -> Problem {
+    Problem::not_found("nothing is here: queries and updates go to /sparql, graphs to /store")
+}

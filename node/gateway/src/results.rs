@@ -1,0 +1,125 @@
+//! A result as the body of a response: serialized and compressed chunk by chunk, as fast as the client reads.
+
+use super::access::Slot;
+use super::body::{Response, streamed};
+use super::encoding::Coding;
+use super::negotiate::{GRAPHS, ROWS, choose};
+use super::problem::Problem;
+use beam_client::{Answer, Row, Shape};
+use beam_rdf::write;
+use beam_rdf::write::{Rows, Triples, WriteError};
+use bytes::Bytes;
+use futures::stream::{self, StreamExt};
+use hyper::HeaderMap;
+use std::io::{self, BufWriter, Write};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// The text in one chunk. A shorter result is sent whole, with its length, and its errors have their own status.
+const CHUNK_BYTES: usize = 128 << 10;
+
+/// Responds in the format that the headers prefer. `slot` is held until the end.
+pub async fn respond(headers: &HeaderMap, answer: Answer, slot: Slot) -> Result<Response, Problem> {
+    let (coding, text) = (Coding::accepted(headers), Text::default());
+    let output = BufWriter::with_capacity(1024, text.clone());
+    let (media_type, serializer) = match answer.shape() {
+        Shape::Boolean(value) => {
+            let (media_type, format) = choose(headers, ROWS)?;
+            return coding.respond(media_type, write::boolean(format, Vec::new(), *value)?);
+        }
+        Shape::Solutions { variables } => {
+            let (media_type, format) = choose(headers, ROWS)?;
+            (media_type, Serializer::Rows(Box::new(Rows::start(format, output, variables)?)))
+        }
+        Shape::Graph => {
+            let (media_type, format) = choose(headers, GRAPHS)?;
+            (media_type, Serializer::Triples(Box::new(Triples::start(format, output))))
+        }
+    };
+    let mut chunks = Chunks { answer, serializer: Some(serializer), text, _slot: slot };
+    let first = chunks.next().await?;
+    if chunks.has_ended() {
+        return coding.respond(media_type, first);
+    }
+    let mut encoder = coding.encoder()?;
+    let first = Bytes::from(encoder.encode(first, false)?);
+    let rest = stream::try_unfold((chunks, encoder), |(mut chunks, mut encoder)| async move {
+        if chunks.has_ended() {
+            return Ok(None);
+        }
+        // Rows may be at hand for a long time, and other requests need this thread, too.
+        tokio::task::yield_now().await;
+        let chunk = chunks.next().await.inspect_err(|problem| tracing::warn!("a response is aborted: {problem}"))?;
+        Ok(Some((encoder.encode(chunk, chunks.has_ended())?.into(), (chunks, encoder))))
+    });
+    Ok(coding.label(streamed(media_type, stream::iter([Ok(first)]).chain(rest))))
+}
+
+struct Chunks {
+    answer: Answer,
+    /// None after the last row.
+    serializer: Option<Serializer>,
+    text: Text,
+    _slot: Slot,
+}
+
+impl Chunks {
+    async fn next(&mut self) -> Result<Vec<u8>, Problem> {
+        while self.text.bytes().len() < CHUNK_BYTES {
+            let Some(mut serializer) = self.serializer.take() else { break };
+            match self.answer.next().await? {
+                Some(row) => {
+                    serializer.write(row)?;
+                    self.serializer = Some(serializer);
+                }
+                None => serializer.finish()?,
+            }
+        }
+        Ok(std::mem::take(&mut self.text.bytes()))
+    }
+
+    fn has_ended(&self) -> bool {
+        self.serializer.is_none()
+    }
+}
+
+enum Serializer {
+    Rows(Box<Rows<BufWriter<Text>>>),
+    Triples(Box<Triples<BufWriter<Text>>>),
+}
+
+impl Serializer {
+    fn write(&mut self, row: Row) -> Result<(), WriteError> {
+        match self {
+            Serializer::Rows(rows) => rows.write(&[row]),
+            Serializer::Triples(triples) => triples.write_row(row),
+        }
+    }
+
+    fn finish(self) -> Result<(), WriteError> {
+        let mut output = match self {
+            Serializer::Rows(rows) => rows.finish()?,
+            Serializer::Triples(triples) => triples.finish()?,
+        };
+        Ok(output.flush()?)
+    }
+}
+
+/// What a serializer has written. It is shared, because serializers keep their output until the end.
+#[derive(Clone, Default)]
+struct Text(Arc<Mutex<Vec<u8>>>);
+
+impl Text {
+    fn bytes(&self) -> MutexGuard<'_, Vec<u8>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Write for Text {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.bytes().write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

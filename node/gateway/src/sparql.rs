@@ -1,0 +1,249 @@
+//! The SPARQL 1.1 Protocol: queries and updates.
+
+use super::access::Slot;
+use super::body::{self, Incoming, Response, SizeLimit, empty, header, json};
+use super::encoding::Coding;
+use super::exchange::Exchange;
+use super::parameters::Parameters;
+use super::problem::Problem;
+use super::version::{Reading, Session};
+use super::{description, results};
+use beam_client::{ClientError, Dataset, Scope, Statement, TEXT_BYTES_MAX, TextTooLong};
+use beam_engine::{Limits, MEMORY_BYTES, QueryError, Request, Text, decode};
+use beam_wire::env::Control;
+use beam_wire::{ClientRole, Code};
+use bytes::Bytes;
+use futures::{Stream, StreamExt, TryStreamExt};
+use hyper::header::CONTENT_TYPE;
+use hyper::{HeaderMap, Method, StatusCode};
+use serde_json::json;
+use tokio::sync::SemaphorePermit;
+
+/// A longer body or text needs a place of its own at the gateway, and is too long to be searched on the threads of the network.
+const SHORT_BYTES_MAX: usize = 1 << 20;
+
+/// What a form may have in addition to its text.
+const FORM_BYTES_MAX: usize = 1 << 20;
+
+/// The media types of bodies, and the parameters that they stand for.
+const BODIES: [(&str, Option<&str>); 3] = [
+    ("application/sparql-query", Some("query")),
+    ("application/sparql-update", Some("update")),
+    ("application/x-www-form-urlencoded", None),
+];
+
+/// Functions whose results do not depend on the version alone.
+const VOLATILE: [&str; 4] = ["now", "rand", "uuid", "struuid"];
+
+/// Answers a request to the SPARQL endpoint.
+pub async fn serve(exchange: &mut Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
+    let slot = exchange.caller.enter()?;
+    let _long_text = match exchange.head.method {
+        Method::GET | Method::HEAD => None,
+        Method::POST => read_body(exchange, body).await?,
+        _ => return Err(Problem::method("GET, HEAD, POST")),
+    };
+    let is_post = exchange.head.method == Method::POST;
+    match operation(exchange)? {
+        Some((Request::Query, text)) => query(exchange, text, slot).await,
+        Some((Request::Update, text)) if is_post => Box::pin(update(exchange, text)).await,
+        Some((Request::Update, _)) => Err(Problem::method("POST")),
+        None if is_post => Err(no_operation()),
+        None => description::respond(&exchange.head.headers, &exchange.url("sparql")),
+    }
+}
+
+/// Parses a query or an update without running it.
+pub async fn check(mut exchange: Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
+    let _slot = exchange.caller.enter()?;
+    let _long_text = read_body(&mut exchange, body).await?;
+    let (request, text) = operation(&exchange)?.ok_or_else(no_operation)?;
+    parse(&exchange, request, text).await.map(|()| empty(StatusCode::NO_CONTENT))
+}
+
+/// Adds the body to the parameters. Returns the place of a long one, which must be held as long as its text.
+async fn read_body<'g>(exchange: &mut Exchange<'g>, body: Incoming) -> Result<Option<SemaphorePermit<'g>>, Problem> {
+    let parameter = parameter_of(&exchange.head.headers)?;
+    // A form may have three bytes for each one of the text.
+    let bytes = if parameter.is_some() { TEXT_BYTES_MAX } else { 3 * TEXT_BYTES_MAX + FORM_BYTES_MAX } as u64;
+    let advice = "split it, send data to /store, or use `beam load`";
+    let limit = SizeLimit { bytes: bytes.min(exchange.caller.limits.body_bytes), advice };
+    let coding = Coding::of_request(&exchange.head.headers)?;
+    let (mut chunks, mut content) = (body::chunks(body, limit)?.fuse(), Vec::new());
+    receive(exchange, &mut chunks, &mut content, SHORT_BYTES_MAX).await?;
+    if content.len() <= SHORT_BYTES_MAX {
+        if coding == Coding::Identity {
+            exchange.parameters.append(parameters_of(content, parameter)?);
+            return Ok(None);
+        }
+        let short = coding.decode(&content, SHORT_BYTES_MAX as u64 + 1)?;
+        limit.check(short.len() as u64)?;
+        if short.len() <= SHORT_BYTES_MAX {
+            exchange.parameters.append(parameters_of(short, parameter)?);
+            return Ok(None);
+        }
+    }
+    let place = exchange.long_text().await?;
+    receive(exchange, &mut chunks, &mut content, usize::MAX).await?;
+    let decode = move || {
+        let content = if coding == Coding::Identity { content } else { coding.decode(&content, limit.bytes + 1)? };
+        limit.check(content.len() as u64)?;
+        parameters_of(content, parameter)
+    };
+    let parameters = exchange.env().blocking(decode).await?;
+    exchange.parameters.append(parameters);
+    Ok(Some(place))
+}
+
+/// Adds chunks to the content until they end, or it has more than this many bytes.
+async fn receive(
+    exchange: &Exchange<'_>,
+    chunks: &mut (impl Stream<Item = Result<Bytes, Problem>> + Unpin),
+    content: &mut Vec<u8>,
+    until_bytes: usize,
+) -> Result<(), Problem> {
+    let receiving = async {
+        while content.len() <= until_bytes
+            && let Some(chunk) = chunks.try_next().await?
+        {
+            content.extend_from_slice(&chunk);
+        }
+        Ok(())
+    };
+    exchange.receive(exchange.timeout()?, receiving).await
+}
+
+/// The parameters of a form, or the one whose value the body is.
+fn parameters_of(content: Vec<u8>, parameter: Option<&str>) -> Result<Parameters, Problem> {
+    let mut parameters = Parameters::default();
+    let not_text = |line| Problem::invalid(format!("line {line}: this is not UTF-8 text. Send it as UTF-8"));
+    match parameter {
+        Some(parameter) => parameters.push(parameter, decode(content).map_err(not_text)?),
+        None => parameters.add(&content)?,
+    }
+    Ok(parameters)
+}
+
+/// The parameter whose value the body is; none if it is a form.
+fn parameter_of(headers: &HeaderMap) -> Result<Option<&'static str>, Problem> {
+    let find = |name: &str| BODIES.iter().find(|(known, _)| *known == name).map(|(_, parameter)| *parameter);
+    // Programs mostly send a plain type, which needs no parsing.
+    if let Some(parameter) = header(headers, CONTENT_TYPE).and_then(find) {
+        return Ok(parameter);
+    }
+    let media_type = body::media_type(headers);
+    let Some(parameter) = media_type.as_ref().map(mime::Mime::essence_str).and_then(find) else {
+        let types = "application/sparql-query, application/sparql-update or application/x-www-form-urlencoded";
+        return Err(Problem::media_type(format!("Content-Type must be {types}. RDF goes to /store")));
+    };
+    match media_type.as_ref().and_then(|media_type| media_type.get_param(mime::CHARSET)) {
+        Some(charset) if parameter.is_some() && !["utf-8", "utf8", "us-ascii"].iter().any(|name| charset == *name) => {
+            Err(Problem::media_type(format!("SPARQL must be sent as UTF-8, not as {charset}")))
+        }
+        _ => Ok(parameter),
+    }
+}
+
+fn operation<'e>(exchange: &'e Exchange<'_>) -> Result<Option<(Request, &'e str)>, Problem> {
+    let (query, update) = (exchange.parameters.one("query")?, exchange.parameters.one("update")?);
+    TextTooLong::check(query.or(update).map_or(0, str::len)).map_err(ClientError::from)?;
+    match (query, update) {
+        (Some(_), Some(_)) => Err(Problem::invalid("the request has a query and an update: send only one")),
+        (Some(query), None) => Ok(Some((Request::Query, query))),
+        (None, update) => Ok(update.map(|update| (Request::Update, update))),
+    }
+}
+
+fn no_operation() -> Problem {
+    Problem::invalid(
+        "the form has no `query` or `update`. For plain SPARQL, set Content-Type to application/sparql-query or application/sparql-update",
+    )
+}
+
+async fn query(exchange: &Exchange<'_>, text: &str, slot: Slot) -> Result<Response, Problem> {
+    let statement = statement(exchange, text, "default-graph-uri", "named-graph-uri");
+    let may_be_cached = text.len() <= SHORT_BYTES_MAX && !is_volatile(text);
+    let reading = Reading::of(exchange, may_be_cached.then_some((text, &statement.scope.dataset))).await?;
+    if let Some(response) = reading.not_modified(exchange).await? {
+        return Ok(response);
+    }
+    let answer = match exchange.client()?.query_statement(&statement, reading.position).await {
+        Ok(answer) => answer,
+        Err(error) => return Err(Box::pin(explain(exchange, Request::Query, text, error)).await),
+    };
+    let version = answer.version();
+    Ok(reading.label(results::respond(&exchange.head.headers, answer, slot).await?, version))
+}
+
+async fn update(exchange: &Exchange<'_>, text: &str) -> Result<Response, Problem> {
+    exchange.caller.require(ClientRole::Writer)?;
+    exchange.unconditional()?;
+    let (statement, session) =
+        (statement(exchange, text, "using-graph-uri", "using-named-graph-uri"), Session::of(exchange)?);
+    let counted =
+        header(&exchange.head.headers, "prefer").is_some_and(|prefer| prefer.contains("return=representation"));
+    let (outcome, effect) = match exchange.client()?.update_statement(&statement, session.0, counted).await {
+        Ok(updated) => updated,
+        Err(error) => return Err(explain(exchange, Request::Update, text, error).await),
+    };
+    let response = match counted {
+        true => json(&json!({
+            "version": outcome.version.to_string(), "inserted": effect.map(|effect| effect.inserted),
+            "deleted": effect.map(|effect| effect.deleted), "exact": effect.is_some_and(|effect| effect.exact),
+        })),
+        false => empty(StatusCode::NO_CONTENT),
+    };
+    Ok(session.label(response, outcome.version))
+}
+
+/// The text with the dataset in these two parameters, and with the caller's rights.
+fn statement(exchange: &Exchange<'_>, text: &str, default: &'static str, named: &'static str) -> Statement {
+    // Forms send their empty fields, too.
+    let graphs = |name| exchange.parameters.all(name).filter(|iri| !iri.is_empty()).map(str::to_owned).collect();
+    let dataset =
+        Some(Dataset { default: graphs(default), named: graphs(named) }).filter(|given| *given != Dataset::default());
+    let caller = &exchange.caller;
+    let scope = Scope {
+        dataset,
+        read: caller.read.clone(),
+        write: caller.write.clone(),
+        memory_bytes: caller.limits.memory_bytes,
+    };
+    Statement::new(text).base_iri(exchange.url("sparql")).scope(scope)
+}
+
+/// The same words in a string or a name count, too: that only costs caching.
+fn is_volatile(text: &str) -> bool {
+    let mut words = text.as_bytes().split(|byte| !byte.is_ascii_alphabetic());
+    words.any(|word| VOLATILE.iter().any(|name| word.eq_ignore_ascii_case(name.as_bytes())))
+}
+
+/// Adds the place to an error of syntax. Valid texts are parsed by api nodes only.
+async fn explain(exchange: &Exchange<'_>, request: Request, text: &str, error: ClientError) -> Problem {
+    let mistake = if error.code() == Some(Code::Invalid) { parse(exchange, request, text).await.err() } else { None };
+    mistake.unwrap_or_else(|| error.into())
+}
+
+async fn parse(exchange: &Exchange<'_>, request: Request, text: &str) -> Result<(), Problem> {
+    let sparql = text.to_owned();
+    let base = exchange.url("sparql");
+    let env = exchange.env().clone();
+    let control = Control::default();
+    let allowed = &exchange.caller.limits;
+    let limits = Limits {
+        memory_bytes_max: allowed.memory_bytes.map_or(MEMORY_BYTES, |bytes| MEMORY_BYTES.min(bytes as usize)),
+        deadline: Some(env.now() + allowed.timeout),
+        pool: exchange.texts.clone(),
+        control: control.clone(),
+        ..Limits::default()
+    };
+    let parsing = Box::pin(async move {
+        let text = Text { sparql: &sparql, base: Some(&base), dataset: None };
+        match request {
+            Request::Query => drop(text.query(&limits, &env).await?),
+            Request::Update => drop(text.update(&limits, &env).await?),
+        }
+        Ok::<_, QueryError>(())
+    });
+    Ok(control.supervise(exchange.env(), parsing).await?)
+}

@@ -1,0 +1,287 @@
+//! RDF in the body of a request: parsed on a thread while it arrives, and added to a transaction.
+
+use super::body::{self, Incoming, SizeLimit};
+use super::encoding::Coding;
+use super::exchange::Exchange;
+use super::negotiate::{GRAPHS, essence, list};
+use super::problem::Problem;
+use beam_client::{Builder, BulkTransaction};
+use beam_engine::MEMORY_BYTES;
+use beam_rdf::read::{Allowance, Encoding, Format, Options, Quad, ReadError};
+use beam_wire::{Code, Term};
+use bytes::{Buf, Bytes};
+use futures::stream::{BoxStream, Stream, StreamExt, TryStreamExt};
+use mime::Mime;
+use std::io::{self, Read};
+use std::path::Path;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use tokio::sync::mpsc;
+
+/// Chunks that wait for the parser, and batches that wait for the transaction: enough to keep both busy.
+const WAITING_MAX: usize = 4;
+/// The size of a batch of facts.
+const BATCH_BYTES: usize = 256 << 10;
+
+/// How many times the limit of a body its facts may have, with all names written out. Otherwise, long prefixes would evade that limit.
+const EXPANSION_MAX: u64 = 100;
+
+/// What the parser of forms may buffer: the text before a file, and its headers. It searches all of that again for each chunk.
+const FORM_BUFFER_BYTES_MAX: usize = 2 << 20;
+
+/// Where facts go.
+pub enum Destination {
+    /// Into one graph; none is the default graph. Facts that name another one are refused.
+    Graph(Option<Term>),
+    /// Into the graphs that they name.
+    Dataset,
+}
+
+/// A body that has not been read yet.
+pub struct Upload<'e> {
+    reader: Reader<'e>,
+    content: Content,
+    chunks: BoxStream<'static, Result<Bytes, Problem>>,
+}
+
+enum Content {
+    Document(Syntax),
+    /// Several files, between these boundaries.
+    Multipart(String),
+}
+
+#[derive(Clone, Copy)]
+struct Syntax {
+    format: Format,
+    encoding: Option<Encoding>,
+}
+
+impl<'e> Upload<'e> {
+    /// Checks what the headers say of the body.
+    pub fn of(exchange: &'e Exchange<'e>, body: Incoming) -> Result<Upload<'e>, Problem> {
+        // The parser recognizes the coding by itself.
+        Coding::of_request(&exchange.head.headers)?;
+        let media_type = body::media_type(&exchange.head.headers);
+        let form = media_type.as_ref().filter(|media_type| media_type.essence_str() == "multipart/form-data");
+        let content = match form.and_then(|form| form.get_param(mime::BOUNDARY)) {
+            Some(boundary) => Content::Multipart(boundary.to_string()),
+            None => Content::Document(Syntax::of(media_type.as_ref(), None)?),
+        };
+        let limit = SizeLimit { bytes: exchange.caller.limits.body_bytes, advice: "split it, or use `beam load`" };
+        let allowance = match exchange.caller.limits.memory_bytes {
+            Some(memory_bytes) => Allowance::new(limit.bytes, memory_bytes).holding_little_text(),
+            None => Allowance::new(limit.bytes, MEMORY_BYTES as u64),
+        };
+        let reader = Reader { exchange, limit, allowance, fact_bytes: Arc::default() };
+        Ok(Upload { reader, content, chunks: body::chunks(body, limit)?.boxed() })
+    }
+
+    /// Whether its format is one for datasets.
+    pub fn has_quads(&self) -> bool {
+        matches!(self.content, Content::Document(Syntax { format: Format::NQuads | Format::TriG, .. }))
+    }
+
+    /// Adds all facts to the transaction, and returns their number.
+    pub async fn insert(self, to: &Destination, transaction: &mut BulkTransaction) -> Result<u64, Problem> {
+        let Upload { reader, content, chunks } = self;
+        let exchange = reader.exchange;
+        let _parser = exchange.parser()?;
+        let reading = async {
+            let boundary = match content {
+                Content::Document(syntax) => return reader.insert("body", syntax, chunks, to, transaction).await,
+                Content::Multipart(boundary) => boundary,
+            };
+            let buffered = AtomicUsize::new(0);
+            let mut form = multer::Multipart::new(one_at_a_time(bounded(chunks, &buffered)), boundary);
+            let mut facts = 0;
+            while let Some(file) = form.next_field().await.map_err(invalid_form)? {
+                let syntax = Syntax::of(file.content_type(), file.file_name())?;
+                let name = file.file_name().or(file.name()).unwrap_or("body").to_owned();
+                let chunks = file.inspect(|_| buffered.store(0, Relaxed)).map_err(invalid_form);
+                facts += reader.insert(&name, syntax, chunks, to, transaction).await?;
+                buffered.store(0, Relaxed);
+            }
+            Ok(facts)
+        };
+        exchange.receive(exchange.caller.limits.transfer_timeout, reading).await
+    }
+}
+
+/// Fails if the chunks exceed [`FORM_BUFFER_BYTES_MAX`] before `buffered` is reset.
+fn bounded<'a>(
+    chunks: BoxStream<'a, Result<Bytes, Problem>>,
+    buffered: &'a AtomicUsize,
+) -> impl Stream<Item = Result<Bytes, Problem>> + Send + Unpin + 'a {
+    chunks.map(|chunk| {
+        let chunk = chunk?;
+        if buffered.fetch_add(chunk.len(), Relaxed) + chunk.len() > FORM_BUFFER_BYTES_MAX {
+            let detail = format!(
+                "the form has more than {FORM_BUFFER_BYTES_MAX} bytes outside of its files: check its boundary"
+            );
+            return Err(Problem::of_code(Code::TooLarge, detail));
+        }
+        Ok(chunk)
+    })
+}
+
+/// The parser of forms buffers all chunks that are at hand, and may overlook a first boundary that arrives together with the end.
+fn one_at_a_time<T>(chunks: impl Stream<Item = T> + Unpin) -> impl Stream<Item = T> {
+    futures::stream::unfold(chunks, |mut chunks| async {
+        tokio::task::yield_now().await;
+        Some((chunks.next().await?, chunks))
+    })
+}
+
+fn invalid_form(error: multer::Error) -> Problem {
+    let problem = Problem::invalid(format!("the multipart body is invalid: {error}"));
+    let multer::Error::StreamReadFailed(cause) = error else { return problem };
+    cause.downcast().map_or(problem, |cause| *cause)
+}
+
+impl Syntax {
+    /// Browsers and curl guess the types of files badly, so a file's name counts first.
+    fn of(media_type: Option<&Mime>, file: Option<&str>) -> Result<Syntax, Problem> {
+        let by_type = GRAPHS.iter().find(|(known, _)| Some(essence(known)) == media_type.map(Mime::essence_str));
+        let format = file.and_then(|file| Format::of_path(Path::new(file))).or(by_type.map(|(_, format)| *format));
+        let format =
+            format.ok_or_else(|| Problem::media_type(format!("Content-Type must be one of {}", list(GRAPHS))))?;
+        let charset =
+            media_type.and_then(|media_type| media_type.get_param(mime::CHARSET)).filter(|name| *name != mime::UTF_8);
+        let unknown = |name| Problem::media_type(format!("the charset {name} is unknown: use UTF-8"));
+        let encoding =
+            charset.map(|name| Encoding::from_name(name.as_str()).ok_or_else(|| unknown(name))).transpose()?;
+        Ok(Syntax { format, encoding })
+    }
+}
+
+/// Reads the documents of one body.
+struct Reader<'e> {
+    exchange: &'e Exchange<'e>,
+    limit: SizeLimit,
+    allowance: Allowance,
+    /// The size of the facts so far.
+    fact_bytes: Arc<AtomicU64>,
+}
+
+/// The parser has a thread of its own, which would go on after the request has timed out or its client has left.
+impl Drop for Reader<'_> {
+    fn drop(&mut self) {
+        self.allowance.cancel();
+    }
+}
+
+impl Reader<'_> {
+    async fn insert(
+        &self,
+        name: &str,
+        syntax: Syntax,
+        chunks: impl Stream<Item = Result<Bytes, Problem>>,
+        to: &Destination,
+        transaction: &mut BulkTransaction,
+    ) -> Result<u64, Problem> {
+        let ((to_parser, input), (output, mut batches)) = (mpsc::channel(WAITING_MAX), mpsc::channel(WAITING_MAX));
+        let receiving = async move {
+            let mut chunks = pin!(chunks);
+            while let Some(chunk) = self.exchange.receive(self.exchange.timeout()?, chunks.try_next()).await? {
+                if to_parser.send(chunk).await.is_err() {
+                    // The parser has failed, and says why.
+                    break;
+                }
+            }
+            Ok(())
+        };
+        let parsing = self.parse(name.to_owned(), syntax, to, Input { chunks: input, current: Bytes::new() }, output);
+        let inserting = async {
+            let mut facts = 0;
+            while let Some(batch) = batches.recv().await {
+                for Quad { fact, graph } in batch {
+                    if matches!(to, Destination::Graph(only) if *only != graph) {
+                        return Err(Problem::invalid(format!(
+                            "{name} has facts of another graph: POST N-Quads or TriG to /store without naming one"
+                        )));
+                    }
+                    self.exchange.caller.may_write(graph.as_ref())?;
+                    transaction.insert(fact, graph).await?;
+                    facts += 1;
+                }
+                // While batches wait, nothing else would let this thread serve other requests.
+                tokio::task::yield_now().await;
+            }
+            Ok(facts)
+        };
+        futures::try_join!(receiving, parsing, inserting).map(|((), (), facts)| facts)
+    }
+
+    async fn parse(
+        &self,
+        name: String,
+        syntax: Syntax,
+        to: &Destination,
+        input: Input,
+        output: mpsc::Sender<Vec<Quad>>,
+    ) -> Result<(), Problem> {
+        let (graph, base) = match to {
+            Destination::Graph(Some(graph @ Term::Iri(iri))) => (Some(graph.clone()), iri.clone()),
+            _ => (None, self.exchange.url("store")),
+        };
+        let options = Options { encoding: syntax.encoding, base: Some(base), graph, ..Options::default() };
+        let (load, allowance) = (self.exchange.env().random_u64(), self.allowance.clone());
+        let (fact_bytes, fact_bytes_max) = (self.fact_bytes.clone(), self.limit.bytes.saturating_mul(EXPANSION_MAX));
+        let parse = move || {
+            let problem = |error: ReadError| match allowance.is_exceeded() {
+                true => Problem::of_code(Code::TooLarge, format!("{error}. Nothing was changed")),
+                false => error.into(),
+            };
+            let mut quads = options.read_body(input, &name, syntax.format, load, allowance.clone()).map_err(problem)?;
+            loop {
+                let (mut batch, mut bytes) = (Vec::new(), 0);
+                while bytes < BATCH_BYTES
+                    && let Some(quad) = quads.next().transpose().map_err(problem)?
+                {
+                    let own_bytes = Builder::bytes_of(&quad.fact, quad.graph.as_ref());
+                    if fact_bytes.fetch_add(own_bytes as u64, Relaxed) > fact_bytes_max {
+                        let detail = format!(
+                            "with all names written out, the facts exceed {EXPANSION_MAX} times the limit of the body: split it"
+                        );
+                        return Err(Problem::of_code(Code::TooLarge, detail));
+                    }
+                    bytes += size_of::<Quad>() + own_bytes;
+                    batch.push(quad);
+                    allowance.release();
+                }
+                // Without a receiver, the request has ended.
+                if batch.is_empty() || output.blocking_send(batch).is_err() {
+                    return Ok(());
+                }
+            }
+        };
+        let parsed = self.exchange.env().blocking(parse).await;
+        self.limit.check(self.allowance.used())?;
+        if self.allowance.holds_too_much() {
+            let detail = format!(
+                "a statement or a JSON-LD document exceeds the {} bytes that the memory limit allows: split it, or send N-Quads",
+                self.allowance.held_bytes_max()
+            );
+            return Err(Problem::of_code(Code::TooLarge, detail));
+        }
+        parsed
+    }
+}
+
+/// The body, for a thread that may block.
+struct Input {
+    chunks: mpsc::Receiver<Bytes>,
+    current: Bytes,
+}
+
+impl Read for Input {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while self.current.is_empty()
+            && let Some(chunk) = self.chunks.blocking_recv()
+        {
+            self.current = chunk;
+        }
+        (&mut self.current).reader().read(into)
+    }
+}

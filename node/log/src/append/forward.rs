@@ -1,0 +1,100 @@
+//! Forwards queued proposals to the leader, over one stream for as long as it leads.
+
+use super::Appends;
+use super::queue::{Queue, Queued};
+use crate::consensus::group::{Group, Leader};
+use beam_remote::log::pipeline::Pipeline;
+use beam_wire::error::CallError;
+use beam_wire::ids::Name;
+use beam_wire::message::log::{BODY_BYTES_MAX, LogAppend};
+use beam_wire::quic::Lane;
+use openraft::async_runtime::WatchReceiver;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+
+/// The size of a frame to the leader: with names and lengths it stays below 1 MiB.
+const FRAME_BYTES_MAX: usize = BODY_BYTES_MAX + 64 * 1024;
+/// The bytes in flight to the leader: the bandwidth-delay product of 100 Mbit/s and 300 ms.
+const IN_FLIGHT_BYTES_MAX: usize = 4 << 20;
+
+impl Appends {
+    /// Forwards proposals until another node leads or the stream breaks. Undecided ones then return to the queue. False
+    /// when openraft has ended; its metrics then still name the last leader.
+    pub(super) async fn forward(&self, leader: u64, node: &Name) -> Result<bool, CallError> {
+        let mut replaced = pin!(self.replaced(leader));
+        let open = LogAppend { epoch: Some(self.readiness.epoch()?), forwarded: true };
+        let opening = async {
+            let peer = self.network.peer(node, Lane::Calls).await?;
+            Pipeline::open(&self.group.env, &peer, &open).await
+        };
+        let mut pipeline = tokio::select! { biased;
+            runs = &mut replaced => return Ok(runs),
+            pipeline = opening => pipeline?,
+        };
+        self.queue.set_connected_to(Some(node.clone()));
+        let ended = self.feed(&mut pipeline, node, replaced).await;
+        // A leader that hands over still answers the proposals that it has accepted.
+        if ended.is_ok() && self.transfers.old_leader_answers() && pipeline.is_between_frames() {
+            let settling = settle(self.group.clone(), self.queue.clone(), leader, pipeline);
+            self.group.env.tasks().serve("log.append.settle", settling).detach();
+        } else {
+            self.queue.put_back(pipeline.into_unanswered().into_iter());
+        }
+        ended
+    }
+
+    /// Waits until proposals no longer go to this leader. False when openraft has ended.
+    async fn replaced(&self, leader: u64) -> bool {
+        let mut changes = self.transfers.changes();
+        loop {
+            changes.mark_seen();
+            if !matches!(self.transfers.proposals_go_to(), Leader::Other { id, .. } if id == leader) {
+                return true;
+            }
+            if !changes.changed().await {
+                return false;
+            }
+        }
+    }
+
+    async fn feed(
+        &self,
+        pipeline: &mut Pipeline<Queued>,
+        node: &Name,
+        mut replaced: Pin<&mut impl Future<Output = bool>>,
+    ) -> Result<bool, CallError> {
+        loop {
+            let (in_flight, bytes) = (!pipeline.is_empty(), pipeline.in_flight_bytes());
+            tokio::select! { biased;
+                runs = &mut replaced => return Ok(runs),
+                answered = pipeline.answered(), if in_flight => answered?,
+                _ = self.queue.filled(), if bytes < IN_FLIGHT_BYTES_MAX => {
+                    self.refuse_forwarded(Some(node.clone()));
+                    let batch = self.queue.take(FRAME_BYTES_MAX);
+                    if batch.is_empty() {
+                        continue;
+                    }
+                    tokio::select! { biased;
+                        runs = &mut replaced => return Ok(runs),
+                        sent = pipeline.send(batch) => sent?,
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// Passes on the answers that the old leader still gives, until another leads. The rest returns to the queue.
+async fn settle(group: Group, queue: Arc<Queue>, leader: u64, mut pipeline: Pipeline<Queued>) {
+    let mut changes = group.raft.server_metrics();
+    let replaced = async {
+        let same = |now: Option<u64>| now.is_none_or(|now| now == leader);
+        while same(changes.borrow_and_update().current_leader) && changes.changed().await.is_ok() {}
+    };
+    let answered = async { while !pipeline.is_empty() && pipeline.answered().await.is_ok() {} };
+    tokio::select! { biased;
+        () = answered => {}
+        () = replaced => {}
+    }
+    queue.put_back(pipeline.into_unanswered().into_iter());
+}

@@ -1,0 +1,83 @@
+//! When each member last acknowledged a packet of the leader: decided here, without I/O and without a clock.
+//!
+//! QUIC acknowledges each keepalive, so a leader learns within a few keepalives that either direction is cut, and needs no message for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// See the top of this file.
+#[derive(Debug, Default)]
+pub(crate) struct Answers {
+    /// The Raft id of the leader.
+    me: u64,
+    /// While the voters change, there are two sets.
+    voters: Vec<BTreeSet<u64>>,
+    members: BTreeMap<u64, Member>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Member {
+    last: Instant,
+    /// When its last long silence ended.
+    resumed: Option<Instant>,
+}
+
+impl Answers {
+    /// The node `me` leads these voters.
+    pub fn set_voters(&mut self, me: u64, voters: Vec<BTreeSet<u64>>) {
+        (self.me, self.voters) = (me, voters);
+    }
+
+    /// A member has acknowledged a packet. A silence of `long` or more before it is remembered.
+    pub fn add(&mut self, member: u64, now: Instant, long: Duration) {
+        let member = self.members.entry(member).or_insert(Member { last: now, resumed: None });
+        if now.duration_since(member.last) >= long {
+            member.resumed = Some(now);
+        }
+        member.last = now;
+    }
+
+    /// Whether a member was heard within this time.
+    pub fn has(&self, member: u64, now: Instant, within: Duration) -> bool {
+        self.members.get(&member).is_some_and(|member| now.duration_since(member.last) < within)
+    }
+
+    /// Whether a majority of each set of voters was heard within this time. The leader counts as heard.
+    pub fn has_majority(&self, now: Instant, within: Duration) -> bool {
+        let is_heard = |id: &&u64| **id == self.me || self.has(**id, now, within);
+        self.voters.iter().all(|set| set.iter().filter(is_heard).count() > set.len() / 2)
+    }
+
+    /// Whether a member is not in a long silence, and has not just ended one.
+    pub fn is_steady(&self, member: u64, now: Instant, long: Duration) -> bool {
+        let resumed = self.members.get(&member).and_then(|member| member.resumed);
+        self.has(member, now, long) && resumed.is_none_or(|resumed| now.duration_since(resumed) >= long)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LONG: Duration = Duration::from_millis(300);
+
+    #[test]
+    #[allow(clippy::disallowed_methods, reason = "any instant will do")]
+    fn a_leader_needs_answers_from_each_set_of_voters() {
+        let began = Instant::now();
+        let (at, within) = (|ms| began + Duration::from_millis(ms), Duration::from_millis(120));
+        let mut answers = Answers::default();
+        answers.set_voters(1, vec![[1, 2, 3].into(), [1, 4, 5].into()]);
+        answers.add(2, at(0), LONG);
+        answers.add(9, at(0), LONG);
+        assert!(!answers.has_majority(at(0), within), "a learner does not count");
+        answers.add(4, at(50), LONG);
+        assert_eq!([119, 120].map(|ms| answers.has_majority(at(ms), within)), [true, false]);
+
+        assert_eq!([299, 300].map(|ms| answers.is_steady(2, at(ms), LONG)), [true, false]);
+        answers.add(2, at(350), LONG);
+        answers.add(2, at(600), LONG);
+        assert_eq!([649, 650].map(|ms| answers.is_steady(2, at(ms), LONG)), [false, true]);
+    }
+}

@@ -1,0 +1,174 @@
+//! The newest entry that this node knows to be committed: from the leader, or sooner from the voters themselves.
+//!
+//! All log nodes tell one another what they have flushed. A follower then knows an entry to be committed as soon as the leader does,
+//! and answers its own clients and readers after one round trip to the leader instead of two.
+//!
+//! Either way an index counts only once the store holds the committed entries up to it, and no others.
+
+use super::chosen::{Flushed, chosen};
+use super::group::Group;
+use super::network::{HeartbeatBody, Network, QUICK};
+use crate::append::queue::Queue;
+use crate::storage::store::LogStore;
+use crate::types::{LogNode, LogTypes, Watch, WatchSender};
+use beam_wire::codec;
+use beam_wire::env::Task;
+use beam_wire::error::CallError;
+use beam_wire::ids::Name;
+use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
+use beam_wire::quic::CallOptions;
+use openraft::async_runtime::{WatchReceiver, WatchSender as _};
+use openraft::type_config::TypeConfigExt;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// The pause before a member is told again that did not listen. It may run an earlier version, which knows no such reports.
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+
+/// A member with a shorter round trip is told nothing: the leader's own report reaches it hardly later.
+const DISTANT: Duration = Duration::from_millis(2);
+
+/// See the top of this file.
+pub(crate) struct Commits {
+    group: Group,
+    store: LogStore,
+    /// By Raft id, the newest report of each log node.
+    flushed: Mutex<BTreeMap<u64, Flushed>>,
+    newest: WatchSender<Option<u64>>,
+}
+
+impl Commits {
+    pub fn new(group: Group, store: LogStore) -> Self {
+        let (newest, _) = LogTypes::watch_channel(group.committed().map(|id| id.index));
+        Self { group, store, flushed: Mutex::default(), newest }
+    }
+
+    /// The newest committed index.
+    pub fn newest(&self) -> Option<u64> {
+        *self.newest.borrow_watched()
+    }
+
+    /// Signals newer indexes.
+    pub fn watch(&self) -> Watch<Option<u64>> {
+        self.newest.subscribe()
+    }
+
+    /// Waits until an entry is known to be committed. False if the node stops.
+    pub async fn reach(&self, index: u64) -> bool {
+        let mut newest = self.watch();
+        while *newest.borrow_and_update() < Some(index) {
+            if newest.changed().await.is_err() {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// A log node reports what it has flushed.
+    pub fn hear(&self, node: u64, report: Flushed) {
+        let me = self.group.id();
+        let mut flushed = self.flushed.lock().unwrap_or_else(PoisonError::into_inner);
+        flushed.insert(node, report);
+        let Some(last) = flushed.get(&me).and_then(|own| own.last) else { return };
+        let judged = self.store.with_voters(last, |since, voters| chosen(me, &flushed, since, voters));
+        drop(flushed);
+        self.raise(judged);
+    }
+
+    fn raise(&self, index: Option<u64>) {
+        self.newest.send_if_modified(|newest| {
+            let newer = index > *newest;
+            if newer {
+                *newest = index;
+            }
+            newer
+        });
+    }
+}
+
+/// Follows what this node flushes, and what the leader reports as committed.
+pub(crate) async fn follow(commits: Arc<Commits>) {
+    let raft = &commits.group.raft;
+    let (mut flushed, mut committed) = (raft.watch_log_progress(), commits.store.watch_committed());
+    loop {
+        if let Some(point) = flushed.get() {
+            commits.hear(commits.group.id(), Flushed { vote: point.vote, last: point.last_log_id });
+        }
+        commits.raise(committed.borrow_and_update().map(|id| id.index));
+        let runs = tokio::select! { biased;
+            changed = flushed.changed() => changed.is_ok(),
+            changed = committed.changed() => changed.is_ok(),
+        };
+        if !runs {
+            return;
+        }
+    }
+}
+
+/// Answers this node's clients, each with the first entry that has its proposal.
+pub(crate) async fn answer(commits: Arc<Commits>, queue: Arc<Queue>) {
+    let Commits { group, store, .. } = &*commits;
+    let mut newest = commits.watch();
+    let mut next = newest.borrow_and_update().map_or(0, |index| index + 1);
+    while newest.changed().await.is_ok() {
+        let Some(index) = *newest.borrow_and_update() else { continue };
+        if queue.is_waited_for() {
+            store.for_each_origin(next, index, |at, origin| queue.chosen(&group.options.node, origin, at));
+        }
+        next = index + 1;
+    }
+}
+
+/// Tells the other members what this node flushes, as long as it votes. The leader hears it from openraft.
+pub(crate) async fn tell(group: Group, network: Network) {
+    let mut changes = group.raft.server_metrics();
+    let mut told: BTreeMap<u64, Task> = BTreeMap::new();
+    loop {
+        let members: BTreeMap<u64, LogNode> = {
+            let metrics = changes.borrow_and_update();
+            let membership = metrics.membership_config.membership();
+            let votes = membership.voter_ids().any(|id| id == metrics.id);
+            let listens = |id: &u64| votes && *id != metrics.id && metrics.current_leader != Some(*id);
+            membership.nodes().filter(|(id, _)| listens(id)).map(|(id, node)| (*id, node.clone())).collect()
+        };
+        told.retain(|id, _| members.contains_key(id));
+        for (id, node) in members {
+            let tell = || group.env.tasks().serve("log.flushed", tell_one(group.clone(), network.clone(), id, node));
+            told.entry(id).or_insert_with(tell);
+        }
+        if changes.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+async fn tell_one(group: Group, network: Network, id: u64, node: LogNode) {
+    loop {
+        if let Err(e) = tell_on_one_stream(&group, &network, id, &node.node).await {
+            tracing::debug!("{node} was not told what is flushed: {e}");
+        }
+        group.env.sleep(RETRY_AFTER).await;
+    }
+}
+
+async fn tell_on_one_stream(group: &Group, network: &Network, id: u64, node: &Name) -> Result<(), CallError> {
+    let mut flushed = group.raft.watch_log_progress();
+    let peer = network.peer(node, QUICK).await?;
+    let body = RaftBytes(codec::encode(&HeartbeatBody::Flushed).into());
+    let mut call =
+        peer.call(&RaftHeartbeat { envelope: network.envelope(node, id), body }, CallOptions::default()).await?;
+    loop {
+        if peer.rtt() < DISTANT && !peer.is_closed() {
+            group.env.sleep(RETRY_AFTER).await;
+            continue;
+        }
+        if let Some(point) = flushed.get() {
+            let report = Flushed { vote: point.vote, last: point.last_log_id };
+            call.send(&RaftBytes(codec::encode(&report).into())).await?;
+        }
+        if flushed.changed().await.is_err() {
+            return Ok(());
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! This node as a member of the Raft group: the leader, the members, and what is committed, as far as this node knows.
+
+use super::machine::Machine;
+use super::options::LogOptions;
+use crate::types::{LogId, LogNode, LogTypes};
+use beam_wire::env::Env;
+use beam_wire::ids::Name;
+use openraft::async_runtime::WatchReceiver;
+use openraft::{Raft, ServerState};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// A member of the Raft group. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Group {
+    pub env: Env,
+    pub options: Arc<LogOptions>,
+    pub raft: Raft<LogTypes, Machine>,
+    /// See [`Group::committed`].
+    pub committed: watch::Receiver<Option<LogId>>,
+}
+
+/// The leader, as this node knows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Leader {
+    ThisNode,
+    Other { id: u64, node: LogNode },
+    Unknown,
+}
+
+impl Group {
+    /// The Raft id of this node.
+    pub fn id(&self) -> u64 {
+        *self.raft.node_id()
+    }
+
+    pub fn leader(&self) -> Leader {
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        let Some(id) = metrics.current_leader else { return Leader::Unknown };
+        if id == metrics.id {
+            return if metrics.state == ServerState::Leader { Leader::ThisNode } else { Leader::Unknown };
+        }
+        match metrics.membership_config.membership().get_node(&id) {
+            Some(node) => Leader::Other { id, node: node.clone() },
+            None => Leader::Unknown,
+        }
+    }
+
+    pub fn is_leader(&self) -> bool {
+        self.leader() == Leader::ThisNode
+    }
+
+    pub fn is_voter(&self) -> bool {
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        metrics.membership_config.membership().voter_ids().any(|id| id == metrics.id)
+    }
+
+    /// The newest entry up to which this node's own entries are known to be committed ones.
+    pub fn committed(&self) -> Option<LogId> {
+        *self.committed.borrow()
+    }
+
+    /// The names of all voters. Before the cluster is initialized: of the log nodes in the topology.
+    pub fn voter_names(&self) -> Vec<Name> {
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        let membership = metrics.membership_config.membership();
+        let voters: Vec<_> = membership.voter_ids().filter_map(|id| membership.get_node(&id)).collect();
+        let known = if voters.is_empty() { self.options.members.iter().collect() } else { voters };
+        known.into_iter().map(|n| n.node.clone()).collect()
+    }
+
+    /// All voters except this node, by Raft id.
+    pub fn other_voters(&self) -> BTreeMap<u64, LogNode> {
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        let membership = metrics.membership_config.membership();
+        let voters = membership.voter_ids().filter(|id| *id != metrics.id);
+        voters.filter_map(|id| Some((id, membership.get_node(&id)?.clone()))).collect()
+    }
+
+    /// All other log nodes: members, and those of the topology.
+    pub fn others(&self) -> BTreeSet<Name> {
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        let members = metrics.membership_config.nodes().map(|(_, node)| node);
+        let all = members.chain(&self.options.members).map(|node| node.node.clone());
+        all.filter(|node| *node != self.options.node).collect()
+    }
+
+    /// Runs until openraft ends, which ends the log role.
+    pub async fn supervise(self) -> Result<(), String> {
+        let mut metrics = self.raft.metrics();
+        loop {
+            if let Err(e) = &metrics.borrow_and_update().running_state {
+                return Err(e.to_string());
+            }
+            metrics.changed().await.map_err(|_| "Raft has stopped".to_string())?;
+        }
+    }
+}
+
+/// `a, b, c`
+pub(crate) fn names<'a>(nodes: impl IntoIterator<Item = &'a Name>) -> String {
+    nodes.into_iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
+}

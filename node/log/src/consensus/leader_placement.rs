@@ -1,0 +1,249 @@
+//! Leader placement: the leader is in the datacenter that the topology prefers while that is healthy, and never in a
+//! drained one, or on a full disk, while another voter can lead.
+//!
+//! It moves by [transfer](super::transfer), not by election: the old leader chooses a voter that has caught up, and
+//! accepts no proposals until that voter leads. A voter that was lost as leader again and again must be healthy for
+//! longer before leadership returns to it ([`super::lost_leaders`]).
+
+use super::full_disks::FullDisks;
+use super::group::Group;
+use super::leadership::Leadership;
+use super::lost_leaders::LostLeaders;
+use super::transfer::Transfers;
+use crate::recovery::superseded::Superseded;
+use crate::storage::store::LogStore;
+use crate::types::LAG_MAX;
+use beam_wire::ids::Name;
+use openraft::Instant as _;
+use openraft::async_runtime::WatchReceiver;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// When no leader responds, the voters of a drained datacenter do not stand for election for this many leases. If there
+/// is still no leader then, none of the others can lead: they lack entries, or are too few. A leader in a datacenter
+/// that is about to be switched off is better than a log that accepts no writes. So then any voter may lead, and hands
+/// over as soon as another can.
+const ABSTAIN_LEASES: u32 = 10;
+
+/// A voter, as the leader sees it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Voter {
+    id: u64,
+    datacenter: Name,
+    /// It answers, lacks at most what is in flight, and has room on its disk.
+    healthy: bool,
+}
+
+/// Since when each voter has been healthy.
+#[derive(Debug, Default)]
+struct Placement {
+    healthy_since: BTreeMap<u64, Instant>,
+}
+
+/// The rules for where the leader may be.
+struct Rules<'a> {
+    /// The datacenter of the leader.
+    here: &'a Name,
+    preferred: Option<&'a Name>,
+    drained: &'a BTreeSet<Name>,
+    /// Whether the leader's disk is full, or hangs.
+    full: bool,
+    stable_for: Duration,
+    lost: &'a LostLeaders,
+}
+
+impl Placement {
+    /// The voter to which the leader should hand over now, if any.
+    fn choose(&mut self, now: Instant, rules: &Rules<'_>, others: &[Voter]) -> Option<u64> {
+        self.healthy_since.retain(|id, _| others.iter().any(|voter| voter.id == *id && voter.healthy));
+        for voter in others.iter().filter(|voter| voter.healthy) {
+            self.healthy_since.entry(voter.id).or_insert(now);
+        }
+        let is_preferred = |voter: &Voter| rules.preferred == Some(&voter.datacenter);
+        let may_lead = |voter: &&Voter| !rules.drained.contains(&voter.datacenter);
+        let healthy = others.iter().filter(may_lead).filter_map(|v| Some((v, *self.healthy_since.get(&v.id)?)));
+        let chosen = if rules.full || rules.drained.contains(rules.here) {
+            healthy.min_by_key(|(voter, since)| (!is_preferred(voter), *since, voter.id))
+        } else if rules.preferred == Some(rules.here) {
+            None
+        } else {
+            // A voter that flaps is never healthy for long enough, so the leader does not follow it.
+            let wait = |voter: &Voter| rules.lost.wait(voter.id, now, rules.stable_for);
+            healthy
+                .filter(|(voter, since)| is_preferred(voter) && now.duration_since(*since) >= wait(voter))
+                .min_by_key(|(v, since)| (*since, v.id))
+        };
+        chosen.map(|(voter, _)| voter.id)
+    }
+}
+
+/// The dependencies of leader placement.
+pub(crate) struct LeaderPlacement {
+    pub group: Group,
+    pub store: LogStore,
+    pub leadership: Arc<Leadership>,
+    pub transfers: Arc<Transfers>,
+    pub full_disks: Arc<FullDisks>,
+    pub superseded: Arc<Superseded>,
+}
+
+impl LeaderPlacement {
+    pub async fn run(self) {
+        let Self { group, store, leadership, .. } = &self;
+        let mut placement = Placement::default();
+        let mut lost = LostLeaders::default();
+        let mut followed = None;
+        loop {
+            group.env.sleep(group.options.heartbeat).await;
+            if let Some(vote) = store.vote().filter(|vote| vote.committed)
+                && let Some(before) = followed.replace(vote)
+                && before.leader_id.node_id != vote.leader_id.node_id
+                && !self.transfers.has_handed_over(&before)
+            {
+                lost.lost(before.leader_id.node_id, group.env.now());
+            }
+            let may_elect = !abstains(group, store, leadership) && self.superseded.check().is_ok();
+            group.raft.runtime_config().elect(may_elect);
+            let leads = group.is_leader();
+            leadership.set_leading(leads);
+            if !leads {
+                placement = Placement::default();
+                continue;
+            }
+            // Even a drained datacenter is a better place than a disk that hangs: see `super::hung_disk`.
+            let drained = if store.hangs() { BTreeSet::new() } else { store.machine().course.drained.clone() };
+            let (here, preferred) = (&group.options.datacenter, group.options.preferred.as_ref());
+            let (full, stable_for) = (store.is_full() || store.hangs(), group.options.stable_for);
+            let (now, others) = (group.env.now(), self.others());
+            others.iter().filter(|voter| !voter.healthy).for_each(|voter| lost.unhealthy(voter.id, now));
+            let rules = Rules { here, preferred, drained: &drained, full, stable_for, lost: &lost };
+            if let Some(to) = placement.choose(now, &rules, &others) {
+                match self.transfers.transfer(to).await {
+                    Ok(()) => placement = Placement::default(),
+                    Err(e) => tracing::warn!("{e}"),
+                }
+            }
+        }
+    }
+
+    /// All voters except this leader.
+    fn others(&self) -> Vec<Voter> {
+        let metrics = self.group.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let membership = metrics.membership_config.membership();
+        let last = metrics.last_log_index.unwrap_or(0);
+        let full = self.store.is_full();
+        let voters = membership.voter_ids().filter(|id| *id != metrics.id).filter_map(|id| {
+            let matched = metrics.replication.as_ref().and_then(|r| r.get(&id)).and_then(|m| m.as_ref());
+            let answered = metrics.heartbeat.as_ref().and_then(|h| h.get(&id)).and_then(|at| *at);
+            let healthy = matched.is_some_and(|m| m.index + LAG_MAX >= last)
+                && answered.is_some_and(|at| at.elapsed() < self.group.options.election_max * 2)
+                && self.leadership.answers().is_steady(id, self.group.env.now(), self.group.options.election_max)
+                // Leaders with full disks would otherwise hand over to one another all the time.
+                && self.full_disks.of(id).map_or(!full, |full| !full);
+            Some(Voter { id, datacenter: membership.get_node(&id)?.datacenter.clone(), healthy })
+        });
+        voters.collect()
+    }
+}
+
+/// Whether this node does not stand for election, because its datacenter is drained or its disk hangs.
+pub(crate) fn abstains(group: &Group, store: &LogStore, leadership: &Leadership) -> bool {
+    let is_drained = store.machine().course.drained.contains(&group.options.datacenter);
+    store.hangs() || is_drained && leadership.silence() < group.options.election_max * ABSTAIN_LEASES
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::error::Error;
+    use std::path::Path;
+
+    fn name(text: &str) -> Name {
+        Name::new(text).unwrap()
+    }
+
+    /// `va1+ or2-`: voters with their datacenters and ids, healthy or not.
+    fn voters(text: &str) -> Vec<Voter> {
+        let voter = |word: &str| Voter {
+            id: word[2..3].parse().unwrap(),
+            datacenter: name(&word[..2]),
+            healthy: word.ends_with('+'),
+        };
+        text.split_whitespace().map(voter).collect()
+    }
+
+    #[derive(goldenscript::Command)]
+    enum Command {
+        /// A new leader in this datacenter. A voter must have been healthy for 5 s before leadership returns to it.
+        Leader {
+            datacenter: String,
+            #[arg(key)]
+            preferred: Option<String>,
+            #[arg(key, optional)]
+            drained: String,
+            #[arg(key, optional)]
+            full: bool,
+        },
+        /// After `ms` milliseconds, the other voters are in this state.
+        At { ms: u64, others: String },
+    }
+
+    struct Story {
+        began: Instant,
+        here: Name,
+        preferred: Option<Name>,
+        drained: BTreeSet<Name>,
+        full: bool,
+        placement: Placement,
+    }
+
+    impl goldenscript::Runner for Story {
+        type Command = Command;
+
+        fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
+            match command {
+                Command::Leader { datacenter, preferred, drained, full } => {
+                    self.here = name(datacenter);
+                    self.preferred = preferred.as_deref().map(name);
+                    self.drained = drained.split_whitespace().map(name).collect();
+                    self.full = *full;
+                    self.placement = Placement::default();
+                    Ok(String::new())
+                }
+                Command::At { ms, others } => {
+                    let rules = Rules {
+                        here: &self.here,
+                        preferred: self.preferred.as_ref(),
+                        drained: &self.drained,
+                        full: self.full,
+                        stable_for: Duration::from_secs(5),
+                        lost: &LostLeaders::default(),
+                    };
+                    let now = self.began + Duration::from_millis(*ms);
+                    Ok(match self.placement.choose(now, &rules, &voters(others)) {
+                        Some(to) => format!("{ms} ms: transfer to {to}"),
+                        None => format!("{ms} ms: stay"),
+                    })
+                }
+            }
+        }
+    }
+
+    /// Runs the stories in `leader_placement/`.
+    #[test]
+    #[allow(clippy::disallowed_methods, reason = "any instant will do to count from")]
+    fn stories() {
+        let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/consensus/leader_placement");
+        let mut files: Vec<_> = std::fs::read_dir(dir).unwrap().map(|file| file.unwrap().path()).collect();
+        files.sort();
+        assert_eq!(files.len(), 3);
+        for file in files {
+            let (began, here) = (Instant::now(), name("va"));
+            let (preferred, drained, full, placement) = (None, BTreeSet::new(), false, Placement::default());
+            goldenscript::run(&mut Story { began, here, preferred, drained, full, placement }, file).unwrap();
+        }
+    }
+}

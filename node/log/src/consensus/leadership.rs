@@ -1,0 +1,122 @@
+//! Leader state beyond openraft's metrics: when this node last heard a leader, and for how long it has been leading
+//! itself.
+
+use super::answers::Answers;
+pub(crate) use super::pauses::Hearing;
+use super::pauses::Pauses;
+use crate::types::Vote;
+use beam_wire::env::Env;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+/// See the top of this file.
+pub(crate) struct Leadership {
+    env: Env,
+    started: Instant,
+    /// When a leader was last heard. Only [`super::election`] waits for it: tokio wakes several waiters in random
+    /// order, which simulations could not reproduce.
+    heard: watch::Sender<Option<Instant>>,
+    pauses: Mutex<Pauses>,
+    answers: Mutex<Answers>,
+    /// Since when this node leads.
+    since: Mutex<Option<Instant>>,
+    stepped_down: AtomicBool,
+    /// Whether openraft waits for a disk that hangs.
+    stuck: AtomicBool,
+}
+
+impl Leadership {
+    /// `pause_max` is how long a leader may be silent in any case.
+    pub fn new(env: Env, pause_max: Duration) -> Self {
+        let (started, heard) = (env.now(), watch::Sender::new(None));
+        let pauses = Mutex::new(Pauses::new(started, pause_max));
+        Self {
+            env,
+            started,
+            heard,
+            pauses,
+            answers: Mutex::default(),
+            since: Mutex::default(),
+            stepped_down: AtomicBool::new(false),
+            stuck: AtomicBool::new(false),
+        }
+    }
+
+    /// A message has just arrived from the leader of this vote.
+    pub fn heard_leader(&self, vote: &Vote) {
+        let now = self.env.now();
+        self.pauses().end(vote, now);
+        self.heard.send_replace(Some(now));
+    }
+
+    /// A keepalive has just arrived from the leader of this vote, which says whether that hears this node and a majority.
+    pub fn heard_keepalive(&self, vote: &Vote, is_heard: bool) {
+        self.heard_leader(vote);
+        self.pauses().set_heard(vote, is_heard, self.env.now());
+    }
+
+    /// Whether the leader hears this node and a majority.
+    pub fn hearing(&self) -> Hearing {
+        self.pauses().hearing()
+    }
+
+    /// When the members were last heard, while this node leads.
+    pub fn answers(&self) -> MutexGuard<'_, Answers> {
+        self.answers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The longest time between two messages of the same leader that is remembered: see [`super::pauses`].
+    pub fn longest_pause(&self) -> Duration {
+        self.pauses().longest()
+    }
+
+    fn pauses(&self) -> MutexGuard<'_, Pauses> {
+        self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// When a leader was last heard; none if that was before this node started.
+    pub fn last_heard(&self) -> Option<Instant> {
+        *self.heard.borrow()
+    }
+
+    /// For how long no leader was heard, at most since this node started.
+    pub fn silence(&self) -> Duration {
+        self.env.now().duration_since(self.last_heard().unwrap_or(self.started))
+    }
+
+    /// Signals each message of a leader.
+    pub fn messages(&self) -> watch::Receiver<Option<Instant>> {
+        self.heard.subscribe()
+    }
+
+    pub fn set_leading(&self, leads: bool) {
+        let mut since = self.since();
+        *since = if leads { since.or(Some(self.env.now())) } else { None };
+    }
+
+    /// How long this node has been leading.
+    pub fn leading_for(&self) -> Duration {
+        let since = *self.since();
+        since.map_or(Duration::ZERO, |since| self.env.now().duration_since(since))
+    }
+
+    fn since(&self) -> MutexGuard<'_, Option<Instant>> {
+        self.since.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// While a leader has stepped down it sends no heartbeats: see [`super::step_down`] and [`super::hung_disk`].
+    pub fn has_stepped_down(&self) -> bool {
+        self.stepped_down.load(Ordering::Relaxed) || self.stuck.load(Ordering::Relaxed)
+    }
+
+    pub fn set_stuck(&self, stuck: bool) {
+        self.stuck.store(stuck, Ordering::Relaxed);
+    }
+
+    pub fn set_stepped_down(&self, stepped_down: bool) {
+        self.stepped_down.store(stepped_down, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,33 @@
+//! Raft: openraft with this node's storage, network, clock and tasks, and what keeps a healthy leader in place.
+
+mod answers;
+pub(crate) mod bootstrap;
+pub(crate) mod chosen;
+pub(crate) mod commits;
+pub(crate) mod connections;
+pub(crate) mod election;
+pub(crate) mod envelope;
+mod first_copies;
+pub(crate) mod full_disks;
+pub(crate) mod group;
+pub(crate) mod heartbeat;
+pub(crate) mod hung_disk;
+pub(crate) mod leader_placement;
+pub(crate) mod leadership;
+pub(crate) mod lease;
+mod lost_leaders;
+pub(crate) mod machine;
+pub(crate) mod network;
+mod old_data;
+pub mod options;
+mod pauses;
+pub(crate) mod quorum;
+pub(crate) mod read_index;
+pub(crate) mod receive;
+pub(crate) mod round_trips;
+pub(crate) mod search;
+pub(crate) mod step_down;
+pub(crate) mod succession;
+pub mod timers;
+pub(crate) mod transfer;
+pub(crate) mod votes;

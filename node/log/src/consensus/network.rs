@@ -1,0 +1,591 @@
+//! openraft's network: the messages to the other log nodes.
+//!
+//! A message goes to a node *name*: [`Peers`] refuses a peer whose certificate names another node, and
+//! the receiver compares the [`Envelope`] with itself and with the sender's certificate ([`super::envelope`]). So wrong DNS
+//! records cost availability at most: the acknowledgement of one node never counts as another's.
+//!
+//! Replication is pipelined: one ordered stream carries requests as openraft makes them, and the answers arrive in the
+//! same order. This module answers for a peer only from what the peer has reported: where its log ended when it voted
+//! ([`Search`]), and that it followed this leader a moment ago ([`Client::has_accepted`]).
+
+use super::envelope::{Misdirected, Receiver, check};
+use super::search::Search;
+use super::succession::Missed;
+use super::votes::Accepted;
+use crate::membership::witness;
+use crate::membership::witness::Witness;
+use crate::storage::store::LogStore;
+use crate::types::{LogId, LogNode, LogTypes, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Vote};
+use beam_wire::codec;
+use beam_wire::env::{Env, Task};
+use beam_wire::error::{CallError, Code};
+use beam_wire::identity::Role;
+use beam_wire::ids::Name;
+use beam_wire::message::Call;
+use beam_wire::message::raft::{Envelope, RaftBytes, RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote};
+use beam_wire::quic::directory::Directory;
+use beam_wire::quic::{CallOptions, Lane, Peer, PeerInfo, Peers, Target};
+use futures::{Stream, StreamExt, stream};
+use openraft::OptionalSend;
+use openraft::base::{BoxFuture, BoxStream};
+use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
+use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
+use openraft::raft::{
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
+};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use std::collections::BTreeMap;
+use std::future::Future;
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// Pauses between attempts to reach a peer that does not respond.
+const BACKOFF: [Duration; 3] = [Duration::from_millis(50), Duration::from_millis(100), Duration::from_millis(200)];
+
+/// A member may take this many heartbeats to answer one, about as long as a lease. openraft waits for one heartbeat only.
+const LATE_HEARTBEATS: u32 = 3;
+
+/// How often a new leader checks whether the vote of a far voter has arrived.
+const ANSWER_PAUSE: Duration = Duration::from_millis(5);
+
+/// The lane of votes and heartbeats, which must not queue behind the entries for a slow follower.
+pub const QUICK: Lane = Lane::Calls;
+
+/// The body of a [`RaftVote`].
+#[derive(Debug, Serialize, Deserialize)]
+pub enum VoteBody {
+    Vote(VoteRequest<LogTypes>),
+    PreVote(VoteRequest<LogTypes>),
+    /// As `Vote`, from a successor that a majority has agreed on ([`super::succession`]).
+    Succession(VoteRequest<LogTypes>),
+}
+
+/// The first message of a [`RaftHeartbeat`].
+#[derive(Debug, Serialize, Deserialize)]
+pub enum HeartbeatBody {
+    /// A heartbeat of openraft, which is answered.
+    Ask(AppendEntriesRequest<LogTypes>),
+    /// Keepalives follow, one item each: the sender leads under this vote. None is answered.
+    Keepalives { vote: Vote },
+    /// Reports follow of what the sender has flushed ([`super::chosen::Flushed`]), one item each. None is answered.
+    Flushed,
+    /// The answer is where the receiver stands ([`super::read_index::Position`]).
+    Position,
+    /// The sender no longer hears the leader. The answer is empty.
+    Missed(Missed),
+    /// Retired, and refused: a leader of an earlier version would trust the promise for as long as its own timers say.
+    Lease { vote: Vote },
+    /// The leader of this vote asks for a [`super::lease::Promise`], which is the answer.
+    Promise { vote: Vote },
+}
+
+/// The body of a [`RaftSnapshot`].
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SnapshotBody {
+    pub vote: Vote,
+    pub meta: SnapshotMeta,
+    pub data: SnapshotData,
+}
+
+/// Connections to the other log nodes. Cheap to clone.
+#[derive(Clone)]
+pub struct Network {
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    env: Env,
+    cluster: Name,
+    me: Name,
+    peers: Peers,
+    directory: Directory,
+    store: LogStore,
+    witness: Witness,
+    /// Why each sender was refused last.
+    refused: Mutex<BTreeMap<Name, Misdirected>>,
+    /// Whether this node stands for election as the successor of a silent leader, and not because that hands over.
+    succeeds: AtomicBool,
+    /// By Raft id, the voters that are asked for their vote now.
+    asked: Mutex<BTreeMap<u64, Vote>>,
+    /// By Raft id, the newest vote of each voter for this node, and where its log ended then.
+    voters: Mutex<BTreeMap<u64, (Vote, Option<LogId>)>>,
+    /// The votes that prove that this node leads.
+    accepted: Mutex<Accepted>,
+}
+
+impl Network {
+    pub fn new(env: Env, cluster: Name, me: Name, peers: Peers, directory: Directory, store: LogStore) -> Self {
+        let (refused, asked, voters, accepted) = Default::default();
+        let succeeds = AtomicBool::new(false);
+        let witness = Witness::new(env.clone(), store.clone());
+        let shared =
+            Shared { env, cluster, me, peers, directory, store, witness, refused, succeeds, asked, voters, accepted };
+        Self { shared: Arc::new(shared) }
+    }
+
+    /// What decides whether this node may exchange Raft messages at all.
+    pub(crate) fn witness(&self) -> &Witness {
+        &self.shared.witness
+    }
+
+    /// Whether DNS, or else the topology, names a node.
+    pub fn has_address(&self, node: &Name) -> bool {
+        self.shared.directory.find(node).is_some()
+    }
+
+    /// A connection to a log node by name.
+    pub async fn peer(&self, node: &Name, lane: Lane) -> Result<Peer, CallError> {
+        let Some(address) = self.shared.directory.find(node) else {
+            return Err(CallError::elsewhere(Code::Unavailable, format!("DNS has no address of the log node {node}")));
+        };
+        let target = Target { role: Some(Role::Log), ..address.target() };
+        self.shared.peers.peer(&target, lane).await
+    }
+
+    /// A connection to a view node by name; none if it cannot be reached.
+    pub async fn view_peer(&self, node: &Name) -> Option<Peer> {
+        let target = Target { role: Some(Role::View), ..self.shared.directory.find(node)?.target() };
+        self.shared.peers.peer(&target, Lane::Calls).await.ok()
+    }
+
+    /// Calls another log node. `within` limits the connection and the answer together.
+    pub async fn ask<C: Call>(&self, node: &Name, call: &C, within: Duration) -> Result<C::Reply, CallError> {
+        let env = &self.shared.env;
+        let deadline = env.now() + within;
+        let asking = async { self.peer(node, QUICK).await?.ask(call, deadline).await };
+        let timed_out = |_| Err(CallError::elsewhere(Code::Deadline, format!("{node}: no answer within {within:?}")));
+        env.timeout_at(deadline, asking).await.unwrap_or_else(timed_out)
+    }
+
+    /// The receiver and the sender of a message.
+    pub fn envelope(&self, to: &Name, to_raft_id: u64) -> Envelope {
+        Envelope {
+            cluster: self.shared.cluster.clone(),
+            epoch: self.shared.store.epoch(),
+            from: self.shared.me.clone(),
+            from_raft_id: self.shared.store.raft_id(),
+            to: to.clone(),
+            to_raft_id,
+        }
+    }
+
+    /// Refuses a message that is not for this node, or whose sender does not match its certificate. A node without an
+    /// epoch takes that of the first message that passes.
+    pub fn check(
+        &self,
+        envelope: &Envelope,
+        from: &PeerInfo,
+        membership: &StoredMembership,
+    ) -> Result<(), Misdirected> {
+        let me = &self.shared;
+        check(
+            envelope,
+            &from.identity,
+            &Receiver {
+                cluster: &me.cluster,
+                node: &me.me,
+                raft_id: me.store.raft_id(),
+                epoch: me.store.epoch(),
+                membership,
+            },
+        )
+    }
+
+    /// Says why this node will stand for election by transfer: because a leader is silent, or because it hands over.
+    pub fn set_succeeds(&self, succeeds: bool) {
+        self.shared.succeeds.store(succeeds, Ordering::SeqCst);
+    }
+
+    fn asked(&self) -> MutexGuard<'_, BTreeMap<u64, Vote>> {
+        self.shared.asked.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Remembers where a voter's log ended when it voted for this node. It was asked after so many `reads`.
+    fn voted(&self, voter: u64, vote: Vote, log_ends: Option<LogId>, reads: u64) {
+        self.voters().insert(voter, (vote, log_ends));
+        self.accepted().add(voter, vote, reads);
+    }
+
+    /// For a linearizable read: from now on, earlier votes no longer prove that this node leads.
+    pub fn require_new_answers(&self) {
+        self.accepted().require_new_answers();
+    }
+
+    fn accepted(&self) -> MutexGuard<'_, Accepted> {
+        self.shared.accepted.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Where a voter's log ended when it elected the leader of `vote`.
+    pub fn log_ended(&self, voter: u64, vote: &Vote) -> Option<Option<LogId>> {
+        let voters = self.voters();
+        let (given, log_ends) = voters.get(&voter)?;
+        (given.leader_id == vote.leader_id).then_some(*log_ends)
+    }
+
+    fn voters(&self) -> MutexGuard<'_, BTreeMap<u64, (Vote, Option<LogId>)>> {
+        self.shared.voters.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Logs why a message was refused; only once while its sender retries.
+    pub fn log_refused(&self, from: &PeerInfo, why: &Misdirected) {
+        let mut refused = self.shared.refused.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = refused.insert(from.identity.name().clone(), why.clone());
+        if before.as_ref() != Some(why) {
+            tracing::warn!("refused a Raft message from {} at {}: {why}", from.identity.name(), from.remote);
+        }
+    }
+}
+
+impl RaftNetworkFactory<LogTypes> for Network {
+    type Network = Client;
+
+    async fn new_client(&mut self, target: u64, node: &LogNode) -> Client {
+        Client::new(self.clone(), target, node.node.clone())
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &LogNode) -> Client {
+        Client { heartbeat: true, ..self.new_client(target, node).await }
+    }
+}
+
+/// openraft's connection to one member.
+pub struct Client {
+    network: Network,
+    raft_id: u64,
+    node: Name,
+    heartbeat: bool,
+    searching: Searching,
+}
+
+/// openraft's search for the last entry that this member's log shares with ours.
+enum Searching {
+    /// It has not begun.
+    NotYet,
+    /// Answered locally, from what the member reported when it voted.
+    Here(Search),
+    /// Answered by the member.
+    There,
+}
+
+type Appended = Result<StreamAppendResult<LogTypes>, RPCError<LogTypes>>;
+
+impl Client {
+    fn new(network: Network, raft_id: u64, node: Name) -> Self {
+        Self { network, raft_id, node, heartbeat: false, searching: Searching::NotYet }
+    }
+
+    /// Another connection to the same member.
+    fn copy(&self) -> Self {
+        Self::new(self.network.clone(), self.raft_id, self.node.clone())
+    }
+
+    fn envelope(&self) -> Envelope {
+        self.network.envelope(&self.node, self.raft_id)
+    }
+
+    /// One request and its answer, within `within`.
+    async fn ask<C, R>(&self, within: Duration, call: impl FnOnce(Envelope) -> C) -> Result<R, CallError>
+    where
+        C: Call<Reply = RaftBytes>,
+        R: DeserializeOwned,
+    {
+        let env = &self.network.shared.env;
+        let deadline = env.now() + within;
+        let timed_out = |_| CallError::elsewhere(Code::Deadline, format!("{}: no answer within {within:?}", self.node));
+        let peer = env.timeout_at(deadline, self.network.peer(&self.node, QUICK)).await.map_err(timed_out)??;
+        let reply = env.timeout_at(deadline, peer.ask(&call(self.envelope()), deadline)).await.map_err(timed_out)??;
+        Ok(codec::decode(&reply.0)?)
+    }
+
+    /// Whether this member has just said that it follows the leader that sends this heartbeat, which is then answered
+    /// locally:
+    ///
+    /// - by a vote. openraft accepts proposals a round trip sooner: it waits for a majority to confirm the leader, and a
+    ///   majority has just voted for it.
+    /// - by an answer to an earlier heartbeat that came too late for openraft. On a busy machine all of them may, and the
+    ///   leader would refuse proposals and step down.
+    ///
+    /// What was said is a round trip old, so it must prove nothing to later reads: a linearizable read discards it before
+    /// it asks ([`Network::require_new_answers`]), and openraft counts for it only answers to later requests.
+    fn has_accepted(&self, request: &AppendEntriesRequest<LogTypes>) -> bool {
+        let given = self.network.accepted().votes.remove(&self.raft_id);
+        given.is_some_and(|given| given.leader_id == request.vote.leader_id)
+    }
+
+    async fn ask_heartbeat(&self, request: AppendEntriesRequest<LogTypes>, within: Duration) -> Appended {
+        let has_accepted = self.has_accepted(&request);
+        let (vote, prev, last) =
+            (request.vote, request.prev_log_id, request.entries.last().map(|e| e.log_id).or(request.prev_log_id));
+        let (client, env, reads) = (self.copy(), self.network.shared.env.clone(), self.network.accepted().reads);
+        let late_from = env.now() + within;
+        let (done, answered) = oneshot::channel();
+        let asking = async move {
+            let body = RaftBytes(codec::encode(&HeartbeatBody::Ask(request)).into());
+            let call = |envelope| RaftHeartbeat { envelope, body };
+            let answer: Result<AppendEntriesResponse<LogTypes>, _> = client.ask(within * LATE_HEARTBEATS, call).await;
+            let answer = answer.map(|answer| answer.into_stream_result(prev, last));
+            if matches!(answer, Ok(Ok(_))) && env.now() >= late_from {
+                client.network.accepted().add(client.raft_id, vote, reads);
+            }
+            // openraft may have dropped the call.
+            let _ = done.send(answer);
+        };
+        self.network.shared.env.tasks().serve("log.ask_heartbeat", asking).detach();
+        if has_accepted {
+            return Ok(Ok(prev));
+        }
+        answered.await.map_err(stopped)?.map_err(unreachable)
+    }
+
+    async fn ask_vote(&self, body: VoteBody, within: Duration) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
+        witness::before_asking(&self.network, &self.node).await.map_err(unreachable)?;
+        let body = RaftBytes(codec::encode(&body).into());
+        self.ask(within, |envelope| RaftVote { envelope, body }).await.map_err(unreachable)
+    }
+}
+
+fn stopped(_: oneshot::error::RecvError) -> RPCError<LogTypes> {
+    unreachable(CallError::elsewhere(Code::Unavailable, "the node is shutting down"))
+}
+
+fn unreachable(e: CallError) -> RPCError<LogTypes> {
+    RPCError::Unreachable(Unreachable::new(&e))
+}
+
+impl RaftNetworkV2<LogTypes> for Client {
+    type SnapshotData = SnapshotData;
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        mut input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Appended>, RPCError<LogTypes>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<LogTypes>> + OptionalSend + Unpin + 'static,
+    {
+        Box::pin(async move {
+            // openraft backs off inside `input`: failing before a request is read from it would cause a busy loop.
+            let Some(mut first) = input.next().await else { return Ok(stream::empty().boxed()) };
+            if self.heartbeat {
+                let answer = self.ask_heartbeat(first, option.hard_ttl()).await?;
+                return Ok(stream::iter([Ok(answer)]).boxed());
+            }
+            if let Some(answer) = self.search(&mut first).await.map_err(|e| RPCError::Network(NetworkError::new(&e)))? {
+                return Ok(stream::iter([Ok(answer)]).boxed());
+            }
+            let answers = self.pipe(first, input).await.map_err(unreachable)?;
+            Ok(answers.boxed())
+        })
+    }
+
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<LogTypes>,
+        option: RPCOption,
+    ) -> Result<AppendEntriesResponse<LogTypes>, RPCError<LogTypes>> {
+        let body = RaftBytes(codec::encode(&HeartbeatBody::Ask(request)).into());
+        let call = |envelope| RaftHeartbeat { envelope, body };
+        self.ask(option.hard_ttl(), call).await.map_err(unreachable)
+    }
+
+    /// openraft drops this call once a majority has elected the node. The task goes on, since [`Client::search`] needs the answer.
+    async fn vote(
+        &mut self,
+        request: VoteRequest<LogTypes>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
+        let (network, raft_id, vote) = (self.network.clone(), self.raft_id, request.vote);
+        network.asked().insert(raft_id, vote);
+        let succeeds = request.leadership_transfer && network.shared.succeeds.load(Ordering::SeqCst);
+        let body = if succeeds { VoteBody::Succession(request) } else { VoteBody::Vote(request) };
+        let (client, within, reads) = (self.copy(), option.hard_ttl(), network.accepted().reads);
+        let (done, answered) = oneshot::channel();
+        let asking = async move {
+            let answer = client.ask_vote(body, within).await;
+            if let Ok(answer) = &answer
+                && answer.vote_granted
+                && answer.vote == vote
+            {
+                network.voted(raft_id, vote, answer.last_log_id, reads);
+            }
+            if network.asked().get(&raft_id) == Some(&vote) {
+                network.asked().remove(&raft_id);
+            }
+            // openraft may have dropped the call.
+            let _ = done.send(answer);
+        };
+        self.network.shared.env.tasks().serve("log.vote", asking).detach();
+        answered.await.map_err(stopped)?
+    }
+
+    async fn pre_vote(
+        &mut self,
+        request: VoteRequest<LogTypes>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
+        self.ask_vote(VoteBody::PreVote(request), option.hard_ttl()).await
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<LogTypes>,
+        option: RPCOption,
+    ) -> Result<TransferLeaderResponse<LogTypes>, RPCError<LogTypes>> {
+        let body = RaftBytes(codec::encode(&request).into());
+        self.ask(option.hard_ttl(), |envelope| RaftTransfer { envelope, body }).await.map_err(unreachable)
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: Vote,
+        snapshot: Snapshot,
+        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        option: RPCOption,
+    ) -> Result<SnapshotResponse<LogTypes>, StreamingError<LogTypes>> {
+        let body = SnapshotBody { vote, meta: snapshot.meta, data: snapshot.snapshot };
+        let body = RaftBytes(codec::encode(&body).into());
+        tokio::select! { biased;
+            closed = cancel => Err(StreamingError::Closed(closed)),
+            answer = self.ask(option.hard_ttl(), |envelope| RaftSnapshot { envelope, body }) => {
+                answer.map_err(|e| StreamingError::Network(NetworkError::new(&e)))
+            }
+        }
+    }
+
+    fn backoff(&self) -> Option<Backoff> {
+        let last = BACKOFF[BACKOFF.len() - 1];
+        Some(Backoff::new(BACKOFF.into_iter().chain(std::iter::repeat(last))))
+    }
+}
+
+impl Client {
+    /// Answers a request of openraft's search for the last entry that both logs share, if the answer is known.
+    /// Otherwise removes from the request the entries that the member is known to have.
+    async fn search(
+        &mut self,
+        request: &mut AppendEntriesRequest<LogTypes>,
+    ) -> io::Result<Option<StreamAppendResult<LogTypes>>> {
+        let store = &self.network.shared.store;
+        if matches!(self.searching, Searching::NotYet) {
+            // A majority may have elected this node before this voter has answered.
+            while self.network.asked().get(&self.raft_id).is_some_and(|asked| asked.leader_id == request.vote.leader_id)
+            {
+                self.network.shared.env.sleep(ANSWER_PAUSE).await;
+            }
+            let search = match self.network.log_ended(self.raft_id, &request.vote) {
+                Some(log_ends) => Search::begin(store, log_ends).await?,
+                None => None,
+            };
+            self.searching = search.map_or(Searching::There, Searching::Here);
+        }
+        let Searching::Here(search) = &mut self.searching else { return Ok(None) };
+        let answer = search.answer(store, request).await?;
+        if answer.is_none() {
+            search.trim(request);
+            // From here on, only the member knows the answers.
+            self.searching = Searching::There;
+        }
+        Ok(answer)
+    }
+
+    /// Sends requests as they come, and returns the answers in the same order.
+    async fn pipe<S>(
+        &self,
+        first: AppendEntriesRequest<LogTypes>,
+        mut input: S,
+    ) -> Result<impl Stream<Item = Appended> + Send + use<S>, CallError>
+    where
+        S: Stream<Item = AppendEntriesRequest<LogTypes>> + OptionalSend + Unpin + 'static,
+    {
+        let peer = self.network.peer(&self.node, Lane::Raft).await?;
+        let open = RaftPipe { envelope: self.envelope(), body: RaftBytes(bytes::Bytes::new()) };
+        let (mut items, replies) = peer.call(&open, CallOptions::default()).await?.split();
+        let node = self.node.clone();
+        let writer = self.network.shared.env.tasks().serve("log.replicate", async move {
+            let sent: Result<(), CallError> = async {
+                items.send(&encode(&first)).await?;
+                while let Some(request) = input.next().await {
+                    items.send(&encode(&request)).await?;
+                }
+                items.finish().await
+            }
+            .await;
+            // The reader of the answers fails too, and openraft retries.
+            if let Err(e) = sent {
+                tracing::debug!("replication to {node} failed: {e}");
+            }
+        });
+        Ok(stream::unfold(Some((replies, writer)), |open| async move {
+            let (mut replies, writer): (_, Task) = open?;
+            match replies.next().await {
+                Ok(None) => None,
+                Ok(Some(RaftBytes(bytes))) => match codec::decode(&bytes) {
+                    Ok(answer) => Some((Ok(answer), Some((replies, writer)))),
+                    Err(e) => Some((Err(unreachable(e.into())), None)),
+                },
+                Err(e) => Some((Err(unreachable(e)), None)),
+            }
+        }))
+    }
+}
+
+fn encode<M: Serialize>(message: &M) -> RaftBytes {
+    RaftBytes(codec::encode(message).into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::{Entry, LogCommand, LogId, Membership};
+    use beam_wire::ids::Origin;
+    use openraft::EntryPayload;
+
+    fn name(text: &str) -> Name {
+        Name::new(text).unwrap()
+    }
+
+    fn node(node: &str) -> LogNode {
+        LogNode { node: name(node), datacenter: name("va") }
+    }
+
+    fn membership() -> Membership {
+        let nodes = BTreeMap::from([(1, node("a")), (2, node("b"))]);
+        Membership::new(vec![[1, 2].into()], nodes).unwrap()
+    }
+
+    fn hex(message: &impl Serialize) -> String {
+        codec::encode(message).iter().map(|b| format!("{b:02x}")).collect()
+    }
+
+    /// Log nodes of different releases exchange these bytes.
+    #[test]
+    fn raft_messages_keep_their_bytes() {
+        let vote = Vote::new_committed(3, 7);
+        let id = |index| LogId::new(openraft::vote::RaftLeaderId::new(3, 7), index);
+        let origin = Origin { node: name("a"), boot: 5, sequence: 6 };
+        let payloads = [
+            EntryPayload::Blank,
+            EntryPayload::Normal(LogCommand::Data { origin, body: "xyz".into() }),
+            EntryPayload::Normal(LogCommand::Discard { before: 300 }),
+            EntryPayload::Membership(membership()),
+        ];
+        let entries: Vec<Entry> = (5..).zip(payloads).map(|(i, payload)| Entry { log_id: id(i), payload }).collect();
+        let append: AppendEntriesRequest<LogTypes> =
+            AppendEntriesRequest { vote, prev_log_id: Some(id(4)), entries, leader_commit: None };
+        let answer: StreamAppendResult<LogTypes> = Ok(Some(id(8)));
+        let ask: VoteRequest<LogTypes> = VoteRequest { vote, last_log_id: Some(id(8)), leadership_transfer: false };
+        let sent = [hex(&append), hex(&answer), hex(&VoteBody::PreVote(ask)), hex(&HeartbeatBody::Keepalives { vote })];
+        let golden = [
+            "0307010103070404030705000307060100016105060378797a0307070101ac02030708020102010202010161027661020162027661\
+             00",
+            "0001030708",
+            "010307010103070800",
+            "01030701",
+        ];
+        assert_eq!(sent, golden);
+    }
+}

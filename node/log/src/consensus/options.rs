@@ -1,0 +1,204 @@
+//! The settings of a log node, and what they mean to openraft.
+
+use super::timers::{MISSED_AFTER_HALVES, TimerSettings, Timers};
+use crate::recovery::new_epoch::AnnouncementBody;
+use crate::storage::options::StoreOptions;
+use crate::types::LogNode;
+use beam_wire::error::CallError;
+use beam_wire::identity::Identity;
+use beam_wire::ids::Name;
+use openraft::{Config, ConfigError, SnapshotPolicy};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a member may take to install a snapshot, which is small. Its disk may stall.
+const SNAPSHOT_WITHIN: Duration = Duration::from_secs(5);
+
+/// Decides whether a caller may propose an entry, given its body.
+pub type MayPropose = dyn Fn(&Identity, &[u8]) -> Result<(), CallError> + Send + Sync;
+
+/// The rule for proposals. The log itself knows nothing of bodies.
+#[derive(Clone)]
+pub struct Admission(pub Arc<MayPropose>);
+
+impl std::fmt::Debug for Admission {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Admission")
+    }
+}
+
+/// The identity and the settings of a log node.
+#[derive(Clone, Debug)]
+pub struct LogOptions {
+    pub cluster: Name,
+    pub node: Name,
+    pub datacenter: Name,
+    /// The log nodes of the topology, in its order: they are the first members.
+    pub members: Vec<LogNode>,
+    /// The view nodes of the topology: no new log begins while one of them has data (default: none).
+    pub views: Vec<Name>,
+    /// The timers that the topology sets. The others are derived from the measured round trips when the node
+    /// starts (see [`super::timers`]); until then they fit round trips of up to 130 ms.
+    pub timer_settings: TimerSettings,
+    /// The interval at which the leader sends heartbeats. An answer that takes longer is lost, so this must exceed the
+    /// longest round trip between two log nodes.
+    pub heartbeat: Duration,
+    /// Whether the leader answers linearizable reads without asking the others: see [`super::lease`].
+    pub read_lease: bool,
+    /// The interval of one-way keepalives that this node expects of a leader. As leader it may send them more often.
+    pub keepalive: Duration,
+    /// The shortest time, beyond the lease, that openraft waits before it starts an election by itself.
+    /// [`super::election`] is sooner.
+    pub election_min: Duration,
+    /// The longest such wait, and also the lease: for this long, a member that heard the leader refuses its vote to
+    /// others. It must exceed `heartbeat`, an openraft tick and a round trip together; otherwise an idle leader refuses
+    /// proposals for a moment.
+    pub election_max: Duration,
+    /// Every proposal is answered within this time, if only with an error (default: 5 s).
+    pub append_timeout: Duration,
+    /// The limit of the append queue (default: 64 MiB; a longer queue only hides overload).
+    pub queue_bytes_max: usize,
+    /// The datacenter where the leader should be.
+    pub preferred: Option<Name>,
+    /// How long a voter of the preferred datacenter must have been healthy before leadership is transferred to it
+    /// (default: 5 s).
+    pub stable_for: Duration,
+    /// Once the log takes more than this on disk, truncation waits for no member (default: it always waits).
+    pub hold_bytes: u64,
+    /// The body of the entry with which an epoch begins (default: a line of text).
+    pub begin_body: AnnouncementBody,
+    /// The command format that the first entry of a log puts in force, given its body (default: none).
+    pub first_format: fn(&[u8]) -> Option<u16>,
+    /// Which entries a caller may propose (default: all).
+    pub admission: Admission,
+    /// How the log is stored.
+    pub store: StoreOptions,
+    /// Whether a restarted leader continues to lead without an election. This loses acknowledged entries, and exists
+    /// only for the test in `tests/` that shows it.
+    pub leader_restore: bool,
+}
+
+impl LogOptions {
+    pub fn new(cluster: Name, node: Name, datacenter: Name, members: Vec<LogNode>) -> Self {
+        let Timers { heartbeat, keepalive, election_min, election_max } = Timers::default();
+        Self {
+            store: StoreOptions::new(cluster.clone()),
+            cluster,
+            node,
+            datacenter,
+            members,
+            views: Vec::new(),
+            timer_settings: TimerSettings::default(),
+            heartbeat,
+            read_lease: false,
+            keepalive,
+            election_min,
+            election_max,
+            append_timeout: Duration::from_secs(5),
+            queue_bytes_max: 64 << 20,
+            preferred: None,
+            stable_for: Duration::from_secs(5),
+            hold_bytes: u64::MAX,
+            begin_body: |epoch, kept| format!("begin {epoch} {kept}").into(),
+            first_format: |_| None,
+            admission: Admission(Arc::new(|_, _| Ok(()))),
+            leader_restore: false,
+        }
+    }
+
+    /// The log nodes of the topology except this one.
+    pub(crate) fn others(&self) -> Vec<LogNode> {
+        self.members.iter().filter(|member| member.node != self.node).cloned().collect()
+    }
+
+    /// Sets the timers that fit the measured round trips.
+    pub(crate) fn fit_timers(&mut self, round_trips: &BTreeMap<Name, Option<Duration>>) {
+        let Timers { heartbeat, keepalive, election_min, election_max } =
+            Timers::derive(&self.timer_settings, round_trips);
+        (self.heartbeat, self.keepalive) = (heartbeat, keepalive);
+        (self.election_min, self.election_max) = (election_min, election_max);
+    }
+
+    /// For how long a voter promises to elect no other leader: shorter than it takes to replace one.
+    pub(crate) fn lease(&self) -> Duration {
+        self.election_max / 2
+    }
+
+    /// A follower misses a leader after this silence, unless the leader is known to pause for longer.
+    pub(crate) fn missed_after(&self) -> Duration {
+        self.keepalive * MISSED_AFTER_HALVES / 2
+    }
+
+    /// A leader no longer hears a member after this silence: at least five acknowledgements of keepalives were lost.
+    pub(crate) fn unheard_after(&self) -> Duration {
+        self.keepalive * 11 / 2
+    }
+
+    /// The timers in force.
+    pub(crate) fn timers(&self) -> Timers {
+        let Self { heartbeat, keepalive, election_min, election_max, .. } = *self;
+        Timers { heartbeat, keepalive, election_min, election_max }
+    }
+
+    pub(crate) fn openraft(&self) -> Result<Config, ConfigError> {
+        let ms = |d: Duration| d.as_millis() as u64;
+        let config = Config {
+            cluster_name: self.cluster.to_string(),
+            heartbeat_interval: ms(self.heartbeat),
+            election_timeout_min: ms(self.election_min),
+            election_timeout_max: ms(self.election_max),
+            // A restarted leader that lost its unflushed tail would write other entries at the indexes of acknowledged
+            // ones.
+            enable_leader_restore: Some(self.leader_restore),
+            // A node that comes back does not disturb a healthy leader.
+            enable_pre_vote: Some(true),
+            // A snapshot takes a round trip, and a flush at the member.
+            install_snapshot_timeout: ms(SNAPSHOT_WITHIN.max(self.election_max * 4)),
+            // A leader steps down when it has lost its quorum, but not as soon as one answer times out,
+            // which is what openraft would do: see `step_down`.
+            quorum_loss_probe_interval: None,
+            // Only a truncation removes entries.
+            snapshot_policy: SnapshotPolicy::Never,
+            max_in_snapshot_log_to_keep: u64::MAX,
+            replication_lag_threshold: u64::MAX,
+            // The store limits requests by bytes before this does.
+            max_payload_entries: 1024,
+            api_batch_capacity: 4096,
+            api_batch_linger_ms: 0,
+            ..Config::default()
+        };
+        config.validate()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn options() -> LogOptions {
+        let name = |text: &str| Name::new(text).unwrap();
+        let member = LogNode { node: name("log-va"), datacenter: name("va") };
+        LogOptions::new(name("beam"), name("log-va"), name("va"), vec![member])
+    }
+
+    #[test]
+    fn defaults_are_consistent_and_safe() {
+        let options = options();
+        let config = options.openraft().unwrap();
+        assert_eq!(config.enable_leader_restore, Some(false));
+        assert_eq!(config.enable_pre_vote, Some(true));
+        assert_eq!(config.snapshot_policy, SnapshotPolicy::Never);
+        // An idle leader's newest answer is as old as a heartbeat, an openraft tick, and a round trip.
+        let longest_round_trip = Duration::from_millis(130);
+        let tick = options.heartbeat * 13 / 64;
+        assert!(options.heartbeat > longest_round_trip);
+        assert!(options.election_max > options.heartbeat + tick + longest_round_trip);
+    }
+
+    #[test]
+    fn contradicting_options_are_refused() {
+        let options = LogOptions { heartbeat: Duration::from_millis(500), ..options() };
+        assert!(options.openraft().is_err());
+    }
+}

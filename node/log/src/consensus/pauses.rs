@@ -1,0 +1,193 @@
+//! How long leaders were silent, and then heard again. Voters wait longer for a leader that has paused lately.
+//!
+//! Every pause that is remembered delays the next fail-over. So one that did no harm is forgotten soon after the overload or the packet
+//! loss that caused it. One that cost an election is remembered for longer.
+//!
+//! Keepalives also say when the leader does not hear this node, or no majority. A pause of either node has the same effect for a moment,
+//! so this counts only if the leader's messages have arrived without a gap: then the way back is cut.
+
+use crate::types::Vote;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// For how long, at least, a pause is remembered after which the leader went on leading.
+const HARMLESS_REMEMBERED: Duration = Duration::from_secs(30);
+/// The same for a pause in which it was replaced.
+const COSTLY_REMEMBERED: Duration = Duration::from_secs(600);
+/// A time between two messages that may explain why the leader hears nothing: three keepalives and a half.
+const GAP: Duration = Duration::from_millis(70);
+
+/// See the top of this file.
+pub(super) struct Pauses {
+    /// The newest leader, and when it was heard last.
+    leader: Option<(Vote, Instant)>,
+    /// The same of the one before it. If it is heard again, it was only busy, and was replaced too soon.
+    replaced: Option<(Vote, Instant)>,
+    /// When the newest leader was heard first, or again after a long silence. It may still connect.
+    first: Instant,
+    /// Longer ones are not counted: after them, a leader is replaced in any case.
+    max: Duration,
+    harmless: Longest,
+    costly: Longest,
+    /// Since when the messages of the newest leader have arrived without a [`GAP`].
+    regular_since: Instant,
+    hearing: Hearing,
+}
+
+/// Whether the leader hears this node and a majority, by its last keepalive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Hearing {
+    /// It does.
+    Heard,
+    /// It does not, but it is new, or one of the two nodes has paused.
+    NotYet,
+    /// It does not, although its own messages arrive.
+    Cut,
+}
+
+impl Pauses {
+    pub fn new(now: Instant, max: Duration) -> Self {
+        let longest = |period| Longest { period, began: now, current: Duration::ZERO, previous: Duration::ZERO };
+        let (harmless, costly) = (longest(HARMLESS_REMEMBERED), longest(COSTLY_REMEMBERED));
+        Self {
+            leader: None,
+            replaced: None,
+            first: now,
+            max,
+            harmless,
+            costly,
+            regular_since: now,
+            hearing: Hearing::NotYet,
+        }
+    }
+
+    /// The longest pause that is remembered.
+    pub fn longest(&self) -> Duration {
+        self.harmless.get().max(self.costly.get())
+    }
+
+    /// Whether the leader hears this node and a majority.
+    pub fn hearing(&self) -> Hearing {
+        self.hearing
+    }
+
+    /// The message that has just arrived was a keepalive, which says whether the leader of this vote hears this node and a majority.
+    pub fn set_heard(&mut self, vote: &Vote, is_heard: bool, now: Instant) {
+        if self.leader.is_none_or(|(leader, _)| leader != *vote) {
+            return;
+        }
+        let is_regular = now.duration_since(self.regular_since) >= self.max;
+        self.hearing = match is_heard {
+            true => Hearing::Heard,
+            false if is_regular || self.hearing == Hearing::Cut => Hearing::Cut,
+            false => Hearing::NotYet,
+        };
+    }
+
+    /// A message has arrived from the leader of this vote.
+    pub fn end(&mut self, vote: &Vote, now: Instant) {
+        self.harmless.advance(now);
+        self.costly.advance(now);
+        let pause = |last: Instant| Some(now.duration_since(last)).filter(|pause| *pause < self.max);
+        match self.leader {
+            Some((leader, last)) if leader == *vote => {
+                if now.duration_since(last) >= GAP {
+                    self.regular_since = now;
+                }
+                match pause(last) {
+                    // Without acknowledgements QUIC sends ever less, which is no pause of the leader.
+                    Some(_) if self.hearing == Hearing::Cut => {}
+                    Some(pause) if last > self.first + self.max => self.harmless.add(pause),
+                    Some(_) => {}
+                    None => self.first = now,
+                }
+            }
+            Some((leader, _)) if leader.leader_id > vote.leader_id => {
+                let replaced = self.replaced.take_if(|(replaced, _)| replaced == vote);
+                self.costly.add(replaced.and_then(|(_, last)| pause(last)).unwrap_or_default());
+                return;
+            }
+            before => {
+                // A leader that was replaced because it heard nothing has not paused, however long its messages go on.
+                self.replaced = before.filter(|_| self.hearing != Hearing::Cut);
+                (self.first, self.regular_since, self.hearing) = (now, now, Hearing::NotYet);
+            }
+        }
+        self.leader = Some((*vote, now));
+    }
+}
+
+/// The longest pause of the current period and the previous one.
+struct Longest {
+    period: Duration,
+    began: Instant,
+    current: Duration,
+    previous: Duration,
+}
+
+impl Longest {
+    fn get(&self) -> Duration {
+        self.current.max(self.previous)
+    }
+
+    fn add(&mut self, pause: Duration) {
+        self.current = self.current.max(pause);
+    }
+
+    fn advance(&mut self, now: Instant) {
+        if now.duration_since(self.began) > self.period {
+            (self.began, self.previous) = (now, std::mem::take(&mut self.current));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[allow(clippy::disallowed_methods, reason = "any instant will do")]
+    fn only_a_pause_that_cost_an_election_is_remembered_for_long() {
+        let mut now = Instant::now();
+        let mut pauses = Pauses::new(now, Duration::from_millis(350));
+        let mut hear = |term: u64, messages: u32, every_ms: u64| {
+            for _ in 0..messages {
+                now += Duration::from_millis(every_ms);
+                pauses.end(&Vote::new_committed(term, 1), now);
+            }
+            pauses.longest().as_millis()
+        };
+        assert_eq!(hear(1, 50, 20), 20);
+        assert_eq!(hear(1, 1, 150), 150);
+        assert_eq!(hear(1, 50 * 30, 20), 150);
+        assert_eq!(hear(1, 50 * 31, 20), 20);
+
+        assert_eq!(hear(2, 1, 190), 20);
+        assert_eq!(hear(1, 1, 10), 200, "the replaced leader was only busy");
+        assert_eq!(hear(2, 50 * 600, 20), 200);
+        assert_eq!(hear(2, 50 * 601, 20), 20);
+    }
+
+    #[test]
+    #[allow(clippy::disallowed_methods, reason = "any instant will do")]
+    fn a_leader_that_hears_nothing_counts_as_cut_only_if_no_pause_explains_it() {
+        let mut now = Instant::now();
+        let mut pauses = Pauses::new(now, Duration::from_millis(350));
+        let mut hear = |term: u64, messages: u32, every_ms: u64, is_heard: bool| {
+            for _ in 0..messages {
+                now += Duration::from_millis(every_ms);
+                pauses.end(&Vote::new_committed(term, 1), now);
+                pauses.set_heard(&Vote::new_committed(term, 1), is_heard, now);
+            }
+            (pauses.hearing(), pauses.longest().as_millis())
+        };
+        assert_eq!(hear(1, 7, 20, false).0, Hearing::NotYet, "the leader is new");
+        assert_eq!(hear(1, 50, 20, true).0, Hearing::Heard);
+        hear(1, 1, 130, false);
+        assert_eq!(hear(1, 7, 20, false).0, Hearing::NotYet);
+        assert_eq!(hear(1, 50, 20, true).0, Hearing::Heard);
+        assert_eq!(hear(1, 1, 20, false), (Hearing::Cut, 130));
+        hear(2, 1, 190, true);
+        assert_eq!(hear(1, 1, 10, false), (Hearing::Heard, 130), "the replaced leader changes nothing");
+    }
+}

@@ -1,0 +1,232 @@
+//! The Raft messages of the other log nodes: each is checked before it reaches openraft.
+
+use super::chosen::Flushed;
+use super::commits::Commits;
+use super::group::Group;
+use super::heartbeat::UNHEARD;
+use super::leadership::Leadership;
+use super::lease::Promises;
+use super::network::{HeartbeatBody, Network, SnapshotBody, VoteBody};
+use super::read_index::position;
+use super::succession::Succession;
+use super::transfer::Transfers;
+use crate::membership::witness;
+use crate::storage::read_budget::{entry_bytes, is_data};
+use crate::storage::store::LogStore;
+use crate::types::{LogTypes, Vote};
+use beam_wire::codec;
+use beam_wire::error::{CallError, Code};
+use beam_wire::message::raft::{Envelope, RaftBytes, RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote};
+use beam_wire::quic::{Handle, ItemReader, PeerInfo};
+use futures::stream::FuturesUnordered;
+use futures::{StreamExt, stream};
+use openraft::async_runtime::WatchReceiver;
+use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult, TransferLeaderRequest};
+use openraft::storage::Snapshot;
+use serde::Serialize;
+use std::pin::pin;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The limit of keepalives that openraft has not processed yet. Further ones, as during a long stall of the disk, are
+/// ignored.
+const KEEPALIVES_MAX: usize = 64;
+
+/// The dependencies of the calls that receive Raft messages. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Receive {
+    pub group: Group,
+    pub store: LogStore,
+    pub network: Network,
+    pub leadership: Arc<Leadership>,
+    pub transfers: Arc<Transfers>,
+    pub commits: Arc<Commits>,
+    pub succession: Arc<Succession>,
+    pub promises: Arc<Promises>,
+}
+
+impl Receive {
+    /// Checks the receiver and the sender of a message. A node without an epoch takes that of the message.
+    async fn admit(&self, envelope: &Envelope, from: &PeerInfo) -> Result<(), CallError> {
+        let membership = self.group.raft.server_metrics().borrow_watched().membership_config.clone();
+        if let Err(e) = self.network.check(envelope, from, &membership) {
+            self.network.log_refused(from, &e);
+            return Err(e.into());
+        }
+        witness::before_accepting(&self.network, &envelope.from).await?;
+        if let (Some(epoch), None) = (envelope.epoch, self.store.epoch()) {
+            self.store.set_epoch(epoch).await.map_err(|e| CallError::elsewhere(Code::Storage, e.to_string()))?;
+        }
+        Ok(())
+    }
+
+    pub async fn vote(&self, mut call: Handle<RaftVote>) -> Result<(), CallError> {
+        self.admit(&call.request.envelope, &call.peer).await?;
+        let request = codec::decode(&call.request.body.0)?;
+        if let (VoteBody::Succession(_), Some(vote)) = (&request, self.store.vote())
+            && let Err(left) = self.promises.end(vote)
+        {
+            return Err(CallError::elsewhere(Code::NotLeader, format!("no other leader was promised for {left:?}")));
+        }
+        let answer = match request {
+            VoteBody::Vote(request) | VoteBody::Succession(request) => self.group.raft.vote(request).await,
+            VoteBody::PreVote(request) => self.group.raft.pre_vote(request).await,
+        };
+        call.reply(&encode(&answer.map_err(stopped)?)).await
+    }
+
+    pub async fn snapshot(&self, mut call: Handle<RaftSnapshot>) -> Result<(), CallError> {
+        self.admit(&call.request.envelope, &call.peer).await?;
+        let SnapshotBody { vote, meta, data } = codec::decode(&call.request.body.0)?;
+        let answer = self.group.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await;
+        call.reply(&encode(&answer.map_err(stopped)?)).await
+    }
+
+    pub async fn transfer(&self, mut call: Handle<RaftTransfer>) -> Result<(), CallError> {
+        self.admit(&call.request.envelope, &call.peer).await?;
+        let request: TransferLeaderRequest<LogTypes> = codec::decode(&call.request.body.0)?;
+        self.transfers.begin(*request.to_node_id());
+        self.network.set_succeeds(false);
+        let answer = self.group.raft.handle_transfer_leader(request).await;
+        call.reply(&encode(&answer.map_err(stopped)?)).await
+    }
+
+    /// Replication: requests in, answers out, in the same order.
+    pub async fn replicate(&self, call: Handle<RaftPipe>) -> Result<(), CallError> {
+        self.admit(&call.request.envelope, &call.peer).await?;
+        let (items, mut replies) = call.split();
+        let failed = Arc::new(Mutex::new(None));
+        let (store, leadership) = (self.store.clone(), self.leadership.clone());
+        let requests = Requests { items, store, leadership, failed: failed.clone() };
+        let requests = stream::unfold(requests, |mut requests| async move {
+            let next = requests.next().await?;
+            Some((next, requests))
+        });
+        let mut answers = pin!(self.group.raft.stream_append(requests));
+        while let Some(answer) = answers.next().await {
+            let answer: StreamAppendResult<LogTypes> = answer.map_err(stopped)?;
+            replies.reply(&encode(&answer)).await?;
+        }
+        let failed = failed.lock().unwrap_or_else(PoisonError::into_inner).take();
+        failed.map_or(Ok(()), Err)
+    }
+
+    pub async fn heartbeat(&self, mut call: Handle<RaftHeartbeat>) -> Result<(), CallError> {
+        self.admit(&call.request.envelope, &call.peer).await?;
+        match codec::decode(&call.request.body.0)? {
+            HeartbeatBody::Ask(request) => {
+                self.leadership.heard_leader(&request.vote);
+                // In an idle log, the leader would take this node for healthy, and might hand over to it.
+                if self.store.hangs() {
+                    return Err(CallError::elsewhere(Code::Storage, "the disk of this log node hangs"));
+                }
+                let answer = self.group.raft.append_entries(request).await.map_err(stopped)?;
+                call.reply(&encode(&answer)).await
+            }
+            HeartbeatBody::Keepalives { vote } => self.keepalives(vote, call).await,
+            HeartbeatBody::Flushed => {
+                let node = call.request.envelope.from_raft_id;
+                while let Some(report) = call.item().await? {
+                    let report: Flushed = codec::decode(&report.0)?;
+                    self.commits.hear(node, report);
+                }
+                Ok(())
+            }
+            HeartbeatBody::Position => match position(&self.group, &self.store, &self.leadership) {
+                Some(position) => call.reply(&encode(&position)).await,
+                None => Err(CallError::elsewhere(Code::Unavailable, "this log node has never voted")),
+            },
+            HeartbeatBody::Lease { .. } => {
+                Err(CallError::elsewhere(Code::Unavailable, "a leader of an earlier version gets no read lease"))
+            }
+            HeartbeatBody::Promise { vote } => {
+                if !self.group.options.read_lease {
+                    return Err(CallError::elsewhere(Code::Unavailable, "this log node has no read leases"));
+                }
+                // The promise must follow openraft's answer: then it has not voted for another leader before.
+                let answer = self.group.raft.append_entries(keepalive(vote)).await.map_err(stopped)?;
+                self.leadership.heard_leader(&vote);
+                let promise = match answer {
+                    AppendEntriesResponse::HigherVote(_) => None,
+                    _ => self.promises.give(vote),
+                };
+                let left = || CallError::elsewhere(Code::NotLeader, format!("{vote} was replaced"));
+                call.reply(&encode(&promise.ok_or_else(left)?)).await
+            }
+            HeartbeatBody::Missed(report) => {
+                self.succession.hear(call.request.envelope.from_raft_id, report);
+                call.reply(&RaftBytes(bytes::Bytes::new())).await
+            }
+        }
+    }
+
+    /// Passes each keepalive to openraft.
+    async fn keepalives(&self, vote: Vote, mut call: Handle<RaftHeartbeat>) -> Result<(), CallError> {
+        let mut unprocessed = FuturesUnordered::new();
+        loop {
+            tokio::select! { biased;
+                Some(answer) = unprocessed.next() => match answer {
+                    Ok(AppendEntriesResponse::HigherVote(higher)) => {
+                        return Err(CallError::never(Code::NotLeader, format!("{vote} was replaced by {higher}")));
+                    }
+                    Ok(_) => {}
+                    Err(e) => return Err(stopped(e)),
+                },
+                item = call.item() => {
+                    let Some(RaftBytes(content)) = item? else { return Ok(()) };
+                    self.leadership.heard_keepalive(&vote, content != UNHEARD);
+                    self.succession.report_if_unheard(vote);
+                    if unprocessed.len() < KEEPALIVES_MAX {
+                        unprocessed.push(self.group.raft.append_entries(keepalive(vote)));
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// An empty append request, which extends the leader's lease. It matches every log and announces no commit, so it changes nothing
+/// else. openraft refuses it if the leader was replaced.
+fn keepalive(vote: Vote) -> AppendEntriesRequest<LogTypes> {
+    AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None }
+}
+
+fn encode<M: Serialize>(message: &M) -> RaftBytes {
+    RaftBytes(codec::encode(message).into())
+}
+
+fn stopped(e: impl std::fmt::Display) -> CallError {
+    CallError::elsewhere(Code::Unavailable, format!("this log node has stopped: {e}"))
+}
+
+/// The requests of a replication stream, until it ends or fails.
+struct Requests {
+    items: ItemReader<RaftPipe>,
+    store: LogStore,
+    leadership: Arc<Leadership>,
+    failed: Arc<Mutex<Option<CallError>>>,
+}
+
+impl Requests {
+    async fn next(&mut self) -> Option<AppendEntriesRequest<LogTypes>> {
+        let item = match self.items.item().await {
+            Ok(item) => item?,
+            Err(e) => return self.fail(e),
+        };
+        match codec::decode(&item.0) {
+            Ok(request) => {
+                let request: AppendEntriesRequest<LogTypes> = request;
+                self.leadership.heard_leader(&request.vote);
+                // openraft would wait itself, and then neither vote nor truncate.
+                let data_bytes = request.entries.iter().filter(|entry| is_data(entry)).map(entry_bytes).sum();
+                self.store.wait_for_room(data_bytes).await;
+                Some(request)
+            }
+            Err(e) => self.fail(e.into()),
+        }
+    }
+
+    fn fail<T>(&self, e: CallError) -> Option<T> {
+        *self.failed.lock().unwrap_or_else(PoisonError::into_inner) = Some(e);
+        None
+    }
+}

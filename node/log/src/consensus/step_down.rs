@@ -1,0 +1,37 @@
+//! A leader that has lost its quorum steps down from time to time. Otherwise members that still hear it would never
+//! elect one that has a quorum (openraft, issue 2080).
+
+use super::group::Group;
+use super::leadership::Leadership;
+use openraft::async_runtime::WatchReceiver;
+use std::sync::Arc;
+
+/// The quorum counts as lost after this many leases without an answer from it: several heartbeats in a row.
+const LEASES_LOST: u32 = 4;
+/// A leader that steps down is silent for this many leases: enough for the others' leases to end, and for an election.
+const SILENT_LEASES: u32 = 4;
+
+pub(crate) async fn run(group: Group, leadership: Arc<Leadership>) {
+    let lease = group.options.election_max;
+    let mut leads_since: Option<openraft_rt_tokio::TokioInstant> = None;
+    loop {
+        group.env.sleep(lease).await;
+        // A single voter is its own quorum.
+        if !group.is_leader() || group.other_voters().is_empty() {
+            leads_since = None;
+            continue;
+        }
+        let since = *leads_since.get_or_insert_with(openraft::Instant::now);
+        let acked = group.raft.data_metrics().borrow_watched().last_quorum_acked.map(|at| *at);
+        if openraft::Instant::elapsed(&acked.unwrap_or(since).max(since)) < lease * LEASES_LOST {
+            continue;
+        }
+        tracing::warn!("quorum lost: this leader steps down, so that another can be elected");
+        leadership.set_stepped_down(true);
+        group.raft.runtime_config().heartbeat(false);
+        group.env.sleep(lease * SILENT_LEASES).await;
+        group.raft.runtime_config().heartbeat(true);
+        leadership.set_stepped_down(false);
+        group.env.sleep(lease * LEASES_LOST).await;
+    }
+}

@@ -1,0 +1,267 @@
+//! Succession: once a majority of the voters misses the leader, they agree on the next one without waiting for an election timeout.
+//!
+//! An election timeout must be long, since a single voter that misses the leader would start an election. Here voters tell one
+//! another that they miss it, after a few keepalives only. As soon as a majority does, the one with the newest log stands for
+//! election, and the others already forward their proposals to it. Raft elects it as it does the target of a leadership transfer:
+//! the voters need not wait until the lease of the old leader ends.
+//!
+//! A voter also misses a leader whose keepalives say that it no longer hears this voter, or no majority ([`super::heartbeat`]).
+//!
+//! Nothing depends on this agreement. If the voters don't come to one, or their successor isn't elected, the election timeout does
+//! its work ([`super::election`]).
+
+use super::group::Group;
+use super::leader_placement::abstains;
+use super::leadership::{Hearing, Leadership};
+use super::lease::Promises;
+use super::network::{HeartbeatBody, Network};
+use super::transfer::Transfers;
+use crate::recovery::superseded::Superseded;
+use crate::storage::store::LogStore;
+use crate::types::{LogId, Vote};
+use beam_wire::codec;
+use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
+use openraft::raft::TransferLeaderRequest;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// If a timer fires this much too late, the machine was busy, and messages of the leader may be waiting.
+const LATE: Duration = Duration::from_millis(10);
+/// For this many keepalives, a report counts. It is repeated as long as the leader is missed.
+const REPORT_LASTS: u32 = 5;
+/// After this many leases, the leader is left to elections.
+const LEASES: u32 = 4;
+
+/// A voter no longer hears the leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Missed {
+    /// The vote of that leader.
+    pub vote: Vote,
+    /// The last entry of the voter's log.
+    pub last: Option<LogId>,
+    /// Whether the voter may lead.
+    pub may_lead: bool,
+}
+
+/// See the top of this file.
+pub(crate) struct Succession {
+    group: Group,
+    network: Network,
+    store: LogStore,
+    leadership: Arc<Leadership>,
+    transfers: Arc<Transfers>,
+    superseded: Arc<Superseded>,
+    promises: Arc<Promises>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    /// By Raft id, the newest report of each voter, and until when it counts.
+    missed: BTreeMap<u64, (Missed, Instant)>,
+    /// The vote of the leader that was replaced last.
+    replaced: Option<Vote>,
+}
+
+impl Succession {
+    pub fn new(
+        group: Group,
+        network: Network,
+        store: LogStore,
+        leadership: Arc<Leadership>,
+        transfers: Arc<Transfers>,
+        superseded: Arc<Superseded>,
+        promises: Arc<Promises>,
+    ) -> Self {
+        Self { group, network, store, leadership, transfers, superseded, promises, state: Mutex::default() }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// A voter misses the leader.
+    pub fn hear(&self, voter: u64, report: Missed) {
+        let now = self.group.env.now();
+        let until = now + self.group.options.keepalive * REPORT_LASTS;
+        let mut state = self.state();
+        state.missed.insert(voter, (report, until));
+        state.missed.retain(|_, (_, until)| *until >= now);
+        let Some((own, _)) = state.missed.get(&self.group.id()).cloned() else { return };
+        let still_missed = self.leadership.silence() >= self.patience() || self.leadership.hearing() == Hearing::Cut;
+        if !still_missed || state.replaced == Some(own.vote) || self.store.vote() != Some(own.vote) {
+            return;
+        }
+        let same = state.missed.iter().filter(|(_, (report, _))| report.vote == own.vote);
+        let reports: BTreeMap<u64, &Missed> = same.map(|(id, (report, _))| (*id, report)).collect();
+        let last = self.store.state().last;
+        let chosen = last.and_then(|last| self.store.with_voters(last, |_, voters| successor(&reports, voters)));
+        let Some(chosen) = chosen else { return };
+        state.replaced = Some(own.vote);
+        drop(state);
+        self.transfers.replace_leader(chosen);
+        if chosen == self.group.id() {
+            let patience = self.patience();
+            tracing::info!(
+                "a majority of the voters misses the leader, this node after {patience:.0?}: it stands for election"
+            );
+            let (env, raft, promises) = (self.group.env.clone(), self.group.raft.clone(), self.promises.clone());
+            self.network.set_succeeds(true);
+            let stand = async move {
+                while let Err(left) = promises.end(own.vote) {
+                    env.sleep(left).await;
+                }
+                let transfer = TransferLeaderRequest::new(own.vote, chosen, own.last);
+                if let Err(e) = raft.handle_transfer_leader(transfer).await {
+                    tracing::debug!("no election: {e}");
+                }
+            };
+            self.group.env.tasks().serve("log.stand", stand).detach();
+        }
+    }
+
+    /// A keepalive has arrived from the leader of this vote. If the way back to it is cut, the other voters are told.
+    pub fn report_if_unheard(&self, vote: Vote) {
+        if self.leadership.hearing() == Hearing::Cut && self.followed() == Some(vote) {
+            self.report(vote);
+        }
+    }
+
+    /// How long the leader may be silent before it is missed: four keepalives and a half, or longer if it has lately paused for longer.
+    fn patience(&self) -> Duration {
+        let options = &self.group.options;
+        let pause = self.leadership.longest_pause();
+        options.missed_after().max(pause * 3 / 2).min(options.election_max)
+    }
+
+    /// The vote of the leader that this voter follows.
+    fn followed(&self) -> Option<Vote> {
+        let vote = self.store.vote().filter(|vote| vote.committed && vote.leader_id.node_id != self.group.id())?;
+        self.group.is_voter().then_some(vote)
+    }
+
+    /// Tells all other voters that this one misses the leader.
+    fn report(&self, vote: Vote) {
+        let may_lead = !abstains(&self.group, &self.store, &self.leadership)
+            && self.superseded.check().is_ok()
+            && !self.store.is_full();
+        let report = Missed { vote, last: self.store.state().last, may_lead };
+        let body = RaftBytes(codec::encode(&HeartbeatBody::Missed(report.clone())).into());
+        for (id, voter) in self.group.other_voters().into_iter().filter(|(id, _)| *id != vote.leader_id.node_id) {
+            let message = RaftHeartbeat { envelope: self.network.envelope(&voter.node, id), body: body.clone() };
+            let (network, within) = (self.network.clone(), self.group.options.election_max);
+            let tell = async move {
+                if let Err(e) = network.ask(&voter.node, &message, within).await {
+                    tracing::debug!("{voter} was not told that the leader is missed: {e}");
+                }
+            };
+            self.group.env.tasks().serve("log.missed", tell).detach();
+        }
+        self.hear(self.group.id(), report);
+    }
+}
+
+/// Watches the leader.
+pub(crate) async fn run(succession: Arc<Succession>) {
+    let Succession { group, leadership, .. } = &*succession;
+    let (env, options) = (&group.env, &group.options);
+    loop {
+        let heard = leadership.last_heard();
+        let (Some(last), Some(vote)) = (heard, succession.followed()) else {
+            env.sleep(options.election_min).await;
+            continue;
+        };
+        let due = last + succession.patience();
+        env.sleep_until(due).await;
+        if env.now() > due + LATE {
+            env.sleep(options.keepalive).await;
+        }
+        if leadership.last_heard() != heard || succession.store.vote() != Some(vote) {
+            continue;
+        }
+        if leadership.silence() > options.election_max * LEASES {
+            env.sleep(options.election_max).await;
+            continue;
+        }
+        succession.report(vote);
+        env.sleep(options.keepalive).await;
+    }
+}
+
+/// The next leader: of those that miss the present one, the voter with the newest log. None unless they are a majority of each set of
+/// voters.
+fn successor(missed: &BTreeMap<u64, &Missed>, voters: &[BTreeSet<u64>]) -> Option<u64> {
+    let majority = |set: &BTreeSet<u64>| set.iter().filter(|id| missed.contains_key(id)).count() > set.len() / 2;
+    if voters.is_empty() || !voters.iter().all(majority) {
+        return None;
+    }
+    let votes = |id: &u64| voters.iter().any(|set| set.contains(id));
+    let able = missed.iter().filter(|(id, report)| report.may_lead && votes(id));
+    able.max_by_key(|(id, report)| (report.last, Reverse(**id))).map(|(id, _)| *id)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::consensus::timers::{MISSED_AFTER_HALVES, Timers};
+    use openraft::vote::leader_id_adv::LeaderId;
+    use rand::rngs::StdRng;
+    use rand::{Rng, SeedableRng};
+
+    fn missed(last: u64, may_lead: bool) -> Missed {
+        let leader_id = LeaderId { term: 3, node_id: 1 };
+        Missed { vote: Vote { leader_id, committed: true }, last: Some(LogId::new(leader_id, last)), may_lead }
+    }
+
+    /// With 3 % packet loss and 10 ms of jitter, each of two voters sometimes misses a healthy leader, but never both at once.
+    #[test]
+    fn a_day_of_packet_loss_causes_no_election() {
+        const JITTER_MS: f64 = 10.0;
+        let keepalive = Timers::default().keepalive.as_secs_f64() * 1000.0;
+        let patience = keepalive * f64::from(MISSED_AFTER_HALVES) / 2.0;
+        let mut random = StdRng::seed_from_u64(1);
+        // When each voter misses the leader, and its reports count.
+        let mut missed = [Vec::new(), Vec::new()];
+        for voter in &mut missed {
+            let mut last = 0.0;
+            for message in 1..(86_400_000.0 / keepalive) as u64 {
+                if random.random_bool(0.03) {
+                    continue;
+                }
+                let arrived = message as f64 * keepalive + random.random_range(0.0..JITTER_MS);
+                if arrived - last > patience {
+                    voter.push((last + patience, arrived + keepalive * f64::from(REPORT_LASTS) + 150.0));
+                }
+                last = arrived;
+            }
+        }
+        let [one, other] = &missed;
+        assert!(!one.is_empty() && !other.is_empty());
+        let both = one.iter().filter(|(from, to)| other.iter().any(|(begin, end)| begin < to && from < end)).count();
+        assert_eq!(both, 0, "{missed:?}");
+    }
+
+    #[test]
+    fn a_majority_agrees_on_the_voter_with_the_newest_log() {
+        let three: &[&[u64]] = &[&[1, 2, 3]];
+        let table = [
+            ("the newest log", vec![(2, missed(7, true)), (3, missed(9, true))], three, Some(3)),
+            ("equal logs", vec![(2, missed(7, true)), (3, missed(7, true))], three, Some(2)),
+            ("one voter alone", vec![(2, missed(7, true))], three, None),
+            ("a learner", vec![(2, missed(7, true)), (4, missed(9, true))], three, None),
+            ("one that may not lead", vec![(2, missed(7, true)), (3, missed(9, false))], three, Some(2)),
+            ("none may lead", vec![(2, missed(7, false)), (3, missed(9, false))], three, None),
+            ("two of five", vec![(2, missed(7, true)), (3, missed(9, true))], &[&[1, 2, 3, 4, 5]], None),
+            ("one set of two", vec![(2, missed(7, true)), (3, missed(9, true))], &[&[1, 2, 3], &[1, 4, 5]], None),
+        ];
+        for (what, reports, voters, expected) in table {
+            let voters: Vec<BTreeSet<u64>> = voters.iter().map(|set| set.iter().copied().collect()).collect();
+            let reports = reports.iter().map(|(id, report)| (*id, report)).collect();
+            assert_eq!(successor(&reports, &voters), expected, "{what}");
+        }
+    }
+}

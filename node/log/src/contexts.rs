@@ -1,0 +1,180 @@
+//! The parts of a running log node, and which of them each task and call gets.
+
+use super::append::Appends;
+use super::append::queue::Queue;
+use super::contact::Contact;
+use super::forward::Forwarder;
+use super::identity::Identity;
+use super::outage::Outage;
+use super::place::Places;
+use super::readiness::Readiness;
+use super::status::Status;
+use super::tail::Tail;
+use super::truncate::Truncation;
+use crate::consensus::bootstrap::Bootstrapper;
+use crate::consensus::commits::Commits;
+use crate::consensus::full_disks::FullDisks;
+use crate::consensus::group::Group;
+use crate::consensus::heartbeat::Keepalives;
+use crate::consensus::leader_placement::LeaderPlacement;
+use crate::consensus::leadership::Leadership;
+use crate::consensus::lease::{Lease, Promises};
+use crate::consensus::network::Network;
+use crate::consensus::receive::Receive;
+use crate::consensus::round_trips::TimerWarnings;
+use crate::consensus::succession::Succession;
+use crate::consensus::transfer::Transfers;
+use crate::membership::change::Changes;
+use crate::membership::rejoin::Rejoin;
+use crate::types::WatchSender;
+use beam_disk::Disk;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// See the top of this file.
+pub(super) struct Log {
+    pub group: Group,
+    pub network: Network,
+    pub readiness: Readiness,
+    pub identity: Arc<Identity>,
+    pub leadership: Arc<Leadership>,
+    pub transfers: Arc<Transfers>,
+    pub commits: Arc<Commits>,
+    pub succession: Arc<Succession>,
+    pub promises: Arc<Promises>,
+    pub outage: Arc<Outage>,
+    pub lease: Arc<Lease>,
+    pub full_disks: Arc<FullDisks>,
+    pub queue: Arc<Queue>,
+    /// Whether this node is in contact with the majority.
+    pub in_contact: WatchSender<bool>,
+    pub timer_warnings: Arc<TimerWarnings>,
+    pub disk: Arc<dyn Disk>,
+    /// Why the node must restart, once it must. Only the node itself waits for it.
+    pub restart: watch::Sender<Option<String>>,
+}
+
+impl Log {
+    pub fn bootstrapper(&self) -> Bootstrapper {
+        Bootstrapper {
+            group: self.group.clone(),
+            network: self.network.clone(),
+            store: self.readiness.store.clone(),
+            queue: self.queue.clone(),
+            bootstrap: self.readiness.bootstrap.clone(),
+        }
+    }
+
+    pub fn keepalives(&self) -> Keepalives {
+        Keepalives {
+            group: self.group.clone(),
+            network: self.network.clone(),
+            leadership: self.leadership.clone(),
+            transfers: self.transfers.clone(),
+        }
+    }
+
+    pub fn contact(&self) -> Contact {
+        Contact {
+            group: self.group.clone(),
+            readiness: self.readiness.clone(),
+            leadership: self.leadership.clone(),
+            transfers: self.transfers.clone(),
+            reports: self.in_contact.clone(),
+        }
+    }
+
+    pub fn leader_placement(&self) -> LeaderPlacement {
+        LeaderPlacement {
+            group: self.group.clone(),
+            store: self.readiness.store.clone(),
+            leadership: self.leadership.clone(),
+            transfers: self.transfers.clone(),
+            full_disks: self.full_disks.clone(),
+            superseded: self.readiness.superseded.clone(),
+        }
+    }
+
+    pub fn truncation(&self) -> Truncation {
+        Truncation {
+            group: self.group.clone(),
+            store: self.readiness.store.clone(),
+            network: self.network.clone(),
+            leadership: self.leadership.clone(),
+        }
+    }
+
+    pub fn forwarder(&self) -> Forwarder {
+        let Self { group, network, readiness, .. } = self;
+        Forwarder { group: group.clone(), network: network.clone(), readiness: readiness.clone() }
+    }
+
+    pub fn changes(&self) -> Changes {
+        Changes { forwarder: self.forwarder(), transfers: self.transfers.clone() }
+    }
+
+    pub fn rejoin(&self) -> Rejoin {
+        Rejoin {
+            group: self.group.clone(),
+            network: self.network.clone(),
+            store: self.readiness.store.clone(),
+            leadership: self.leadership.clone(),
+            disk: self.disk.clone(),
+            restart: self.restart.clone(),
+        }
+    }
+
+    pub fn receive(&self) -> Receive {
+        Receive {
+            group: self.group.clone(),
+            store: self.readiness.store.clone(),
+            network: self.network.clone(),
+            leadership: self.leadership.clone(),
+            transfers: self.transfers.clone(),
+            commits: self.commits.clone(),
+            succession: self.succession.clone(),
+            promises: self.promises.clone(),
+        }
+    }
+
+    pub fn tail(&self) -> Tail {
+        Tail {
+            forwarder: self.forwarder(),
+            leadership: self.leadership.clone(),
+            commits: self.commits.clone(),
+            lease: self.lease.clone(),
+        }
+    }
+
+    pub fn places(&self) -> Places {
+        Places {
+            group: self.group.clone(),
+            readiness: self.readiness.clone(),
+            identity: self.identity.clone(),
+            commits: self.commits.clone(),
+            tail: self.tail(),
+        }
+    }
+
+    pub fn status(&self) -> Status {
+        Status {
+            group: self.group.clone(),
+            network: self.network.clone(),
+            readiness: self.readiness.clone(),
+            timer_warnings: self.timer_warnings.clone(),
+            outage: self.outage.clone(),
+        }
+    }
+
+    pub fn appends(&self) -> Appends {
+        Appends {
+            group: self.group.clone(),
+            network: self.network.clone(),
+            readiness: self.readiness.clone(),
+            leadership: self.leadership.clone(),
+            transfers: self.transfers.clone(),
+            full_disks: self.full_disks.clone(),
+            queue: self.queue.clone(),
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! The log: one sequence of entries, replicated by Raft over the log nodes of three or more datacenters.
+//!
+//! Every change to the database is an entry. Any log node accepts appends and brings them to the leader
+//! ([`append`]), and serves committed entries from its own disk ([`read`]). Raft itself is openraft, with our store,
+//! [network](consensus::network), and [clock, random numbers and tasks](runtime). [`start`] shows all tasks of a log
+//! node, and the parts that each depends on.
+//!
+//! Guarantees:
+//! - an index that was returned to a writer names an entry on the disks of a majority;
+//! - readers see committed entries only, and all readers see the same ones;
+//! - a reader continues only if the log has its very last entry ([`place`], [`identity`]);
+//! - every proposal is answered within its deadline, with its index or with an error;
+//! - a message for another node, or from a sender that does not match its certificate, never reaches openraft
+//!   ([`envelope`](consensus::envelope));
+//! - a node that has lost its disk does not vote ([`bootstrap`](consensus::bootstrap));
+//! - a disk that fails, hangs or is damaged takes this role out of service, and not its process ([`outage`]);
+//! - a node whose disk has gone back in time stops voting as soon as another node shows that ([`witness`](membership::witness));
+//! - a full disk loses nothing: proposals are refused, replication waits ([`free_space`](storage::free_space),
+//!   [`full_disks`](consensus::full_disks)).
+//!
+//! The log never decodes the body of an entry, and does not know views or api nodes.
+//!
+//! Members are changed while the log runs ([`change`](membership::change) acts, [`members`](membership::members) plans), the
+//! leader stays where it should be ([`leader_placement`](consensus::leader_placement)), timers are derived from measured round
+//! trips ([`timers`](consensus::timers)), and old entries are removed on all nodes together ([`truncate`]). When a disk has
+//! lost data, its log is archived ([`rebuild`](recovery::rebuild)) and its node rejoins ([`rejoin`](membership::rejoin)).
+//!
+//! A log that has lost its majority continues in a new epoch: [`plan`](recovery::plan) chooses the node whose log is
+//! kept, [`recover`](recovery::recover) accepts the orders, [`pending_order`](recovery::pending_order) keeps them over
+//! a restart, [`startup`](recovery::startup) carries them out on the disk, and a node of the old epoch detects that it
+//! was replaced ([`superseded`](recovery::superseded)).
+//!
+//! Not implemented: acknowledgement after one round trip. A new leader knows at once which entries it shares with a
+//! follower that voted for it ([`search`](consensus::search)). For other followers openraft bisects from index 0, one
+//! round trip per step.
+
+mod append;
+pub mod consensus;
+mod contact;
+mod contexts;
+mod error;
+mod forward;
+mod identity;
+mod info;
+mod membership;
+mod outage;
+mod place;
+mod read;
+mod readiness;
+pub mod recovery;
+mod runtime;
+mod serve;
+mod start;
+mod status;
+pub mod storage;
+mod tail;
+mod truncate;
+pub mod types;
+
+pub use consensus::options::LogOptions;
+pub use start::LogError;
+
+use beam_disk::Disk;
+use beam_wire::env::Env;
+use beam_wire::error::CallError;
+use beam_wire::message::Kind;
+use beam_wire::message::log::{LogInfoReply, LogStatusReply};
+use beam_wire::quic::directory::Directory;
+use beam_wire::quic::{Incoming, Peers};
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use std::sync::Arc;
+
+/// One log node. It lives as long as the tasks of its [`Env`].
+pub struct LogRole {
+    log: Arc<contexts::Log>,
+}
+
+impl LogRole {
+    /// Opens the log and connects to the other log nodes. `first_entry` is the first entry of a new log.
+    pub async fn start(
+        env: &Env,
+        options: LogOptions,
+        peers: Peers,
+        directory: Directory,
+        disk: Arc<dyn Disk>,
+        first_entry: Bytes,
+    ) -> Result<Arc<Self>, LogError> {
+        // The role has tasks of its own, so that it can end without its node.
+        let role = env.child("log");
+        let starting = start::start(role.clone(), options, peers, directory, disk, first_entry);
+        // openraft takes the environment of the task in which it spawns others.
+        let log = role.scope(starting).await.inspect_err(|_| role.tasks().kill())?;
+        env.tasks().own("log", outage::supervise(role, log.readiness.store.clone(), log.outage.clone())).detach();
+        Ok(Arc::new(Self { log: Arc::new(log) }))
+    }
+
+    /// Whether this role answers calls of a kind.
+    pub fn answers(kind: Kind) -> bool {
+        use Kind::*;
+        let raft = matches!(kind, LogWitness | RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat);
+        let proves = matches!(kind, LogFollow | LogProve | LogPlace);
+        raft || proves
+            || matches!(kind, LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover)
+    }
+
+    pub fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
+        let log = self.log.clone();
+        Box::pin(async move {
+            let kind = call.kind;
+            tokio::select! { biased;
+                refusal = log.outage.refusal(kind) => Err(refusal),
+                served = log.group.env.scope(serve::serve(&log, call)) => served,
+            }
+        })
+    }
+
+    /// The number of the role's tasks that have panicked.
+    pub fn panics(&self) -> u64 {
+        self.log.group.env.tasks().panics()
+    }
+
+    /// Why this node has no log to append to yet; none if it has one.
+    pub fn blocker(&self) -> Option<String> {
+        self.log.readiness.bootstrap.blocker().map(|blocker| blocker.to_string())
+    }
+
+    /// What this node knows of the log.
+    pub fn info(&self) -> LogInfoReply {
+        info::info(&self.log.group, &self.log.readiness.store)
+    }
+
+    /// The same, with its disk, its timers and its problems.
+    pub async fn status(&self) -> LogStatusReply {
+        self.log.group.env.scope(self.log.status().get()).await
+    }
+
+    /// Waits until the node must restart, and returns the reason.
+    pub async fn restart(&self) -> String {
+        let mut requested = self.log.restart.subscribe();
+        match requested.wait_for(Option::is_some).await {
+            Ok(why) => why.clone().unwrap_or_default(),
+            // The sender is in `self`, and does not end before this does.
+            Err(_) => std::future::pending().await,
+        }
+    }
+
+    /// Waits until openraft has ended, then closes the store. Calls under way fail.
+    pub async fn stop(&self) {
+        // Nothing runs any more, or it would not end. The next start recovers as after a crash.
+        if self.log.outage.is_so() {
+            return;
+        }
+        // openraft may be waiting for room on a full disk, and would not end.
+        let full = self.log.readiness.store.waits_for_space();
+        if full {
+            self.close().await;
+        }
+        if let Err(e) = self.log.group.raft.shutdown().await {
+            tracing::warn!("Raft did not shut down cleanly: {e}");
+        }
+        if !full {
+            self.close().await;
+        }
+    }
+
+    async fn close(&self) {
+        if let Err(e) = self.log.readiness.store.close().await {
+            tracing::warn!("the log did not close cleanly: {e}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

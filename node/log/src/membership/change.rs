@@ -1,0 +1,255 @@
+//! Changes of the log's members, of its leader and of the drained datacenters, while the log runs.
+//!
+//! The leader collects the state of the members, [`members`] plans, and the leader takes one step after the other,
+//! with a new plan before each. openraft checks once more, when it writes a step, that the members are still those of the
+//! plan: otherwise nothing happens.
+
+use super::members::{self, Candidate, FormerVoters, Health, Known, Precondition, Step, Unanswered};
+use crate::consensus::group::Group;
+use crate::consensus::network::QUICK;
+use crate::consensus::transfer::Transfers;
+use crate::forward::Forwarder;
+use crate::types::{LogCommand, LogNode, LogTypes};
+use beam_wire::error::{CallError, Code};
+use beam_wire::identity::Identity;
+use beam_wire::ids::{LogIndex, Name, Version};
+use beam_wire::message::log::{Change, LogChange, LogChangeReply, LogInfo, LogStatus};
+use futures::future::join_all;
+use openraft::async_runtime::WatchReceiver;
+use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
+use openraft::{LogIdOptionExt, ServerState};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a member may take to report its state. It is longer than the retransmission of a lost packet takes.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+/// How long a call waits until the next step is possible. After that it returns the progress so far.
+const WAIT_WITHIN: Duration = Duration::from_secs(2);
+/// Between two checks of what the next step needs.
+const CHECK_EVERY: Duration = Duration::from_millis(100);
+/// A change that is half done for this long was abandoned by its leader.
+const ABANDONED_AFTER: Duration = Duration::from_secs(2);
+
+/// The dependencies of membership changes. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Changes {
+    pub forwarder: Forwarder,
+    pub transfers: Arc<Transfers>,
+}
+
+/// Plans a change, and makes it if the call says so.
+pub(crate) async fn change(
+    changes: &Changes,
+    call: &LogChange,
+    deadline: Option<Instant>,
+) -> Result<LogChangeReply, CallError> {
+    changes.forwarder.readiness.check_epoch(call.epoch)?;
+    changes.forwarder.at_leader(call, deadline, || changes.lead(call)).await
+}
+
+impl Changes {
+    fn group(&self) -> &Group {
+        &self.forwarder.group
+    }
+
+    /// As leader: plans the change, and takes its steps until it is done or must wait.
+    async fn lead(&self, call: &LogChange) -> Result<Option<LogChangeReply>, CallError> {
+        let group = self.group();
+        let wait_until = group.env.now() + WAIT_WITHIN;
+        let mut agreed = call.apply.as_ref().map(|apply| apply.seen);
+        loop {
+            let Some(known) = self.collect(Some(&call.change)).await? else { return Ok(None) };
+            let members::Decision { plan, step } = members::decide(&known, &call.change);
+            let plan: beam_wire::message::log::Plan = plan.into();
+            let Some(apply) = &call.apply else { return Ok(Some(LogChangeReply { plan, done: None })) };
+            if let Some(seen) = agreed.take()
+                && seen != plan.at
+            {
+                let message = format!("the members have changed at {} since the plan was made: plan again", plan.at);
+                return Err(CallError::never(Code::Conflict, message));
+            }
+            let forbidden = plan.refused.as_ref().filter(|_| !apply.force);
+            if let Some(why) = plan.impossible.as_ref().or(forbidden) {
+                return Err(CallError::never(Code::Invalid, why.clone()));
+            }
+            let written = match step {
+                Step::Nothing => {
+                    let index = LogIndex(group.committed().map_or(plan.at.0, |id| id.index));
+                    return Ok(Some(LogChangeReply { plan, done: Some(Version { epoch: known.epoch, index }) }));
+                }
+                Step::Wait if group.env.now() >= wait_until => {
+                    return Ok(Some(LogChangeReply { plan, done: None }));
+                }
+                Step::Wait => {
+                    group.env.sleep(CHECK_EVERY).await;
+                    continue;
+                }
+                Step::Transfer(to) => {
+                    self.transfers.transfer(to).await?;
+                    return Ok(None);
+                }
+                Step::Members(change) => self.write_members(&known, change, FormerVoters::Leave).await?,
+                Step::Drain(datacenters) => match group.raft.client_write(LogCommand::Drain { datacenters }).await {
+                    Ok(_) => true,
+                    Err(e) => retryable(e)?,
+                },
+            };
+            if !written {
+                return Ok(None);
+            }
+        }
+    }
+
+    /// Writes a change of members, unless they have changed meanwhile. False if it was not written, and another attempt
+    /// may succeed.
+    async fn write_members(
+        &self,
+        known: &Known,
+        change: members::ChangeMembers,
+        former: FormerVoters,
+    ) -> Result<bool, CallError> {
+        let raft = &self.group().raft;
+        let last_membership_log_id = *raft.server_metrics().borrow_watched().membership_config.log_id();
+        if last_membership_log_id.index() != Some(known.at) {
+            return Ok(false);
+        }
+        tracing::info!("changing the members of the log: {change}");
+        let unchanged = [Precondition::LastMembershipLogId { last_membership_log_id }];
+        match raft.change_membership_if(change, former == FormerVoters::Learn, unchanged).await {
+            Ok(_) => Ok(true),
+            Err(e) => retryable(e),
+        }
+    }
+
+    /// The state of the members, and of the node that a change is about; none if this node does not lead.
+    async fn collect(&self, change: Option<&Change>) -> Result<Option<Known>, CallError> {
+        let Forwarder { group, readiness, .. } = &self.forwarder;
+        let epoch = readiness.epoch()?;
+        let (membership, at, last, leader, matched) = {
+            let metrics = group.raft.metrics();
+            let metrics = metrics.borrow_watched();
+            if metrics.state != ServerState::Leader {
+                return Ok(None);
+            }
+            let matched: BTreeMap<u64, Option<u64>> =
+                metrics.replication.iter().flatten().map(|(id, at)| (*id, at.as_ref().map(|at| at.index))).collect();
+            let config = &metrics.membership_config;
+            let at = config.log_id().index().unwrap_or(0);
+            (config.membership().clone(), at, metrics.last_log_index.unwrap_or(0), metrics.id, matched)
+        };
+        let nodes: Vec<(u64, LogNode)> = membership.nodes().map(|(id, node)| (*id, node.clone())).collect();
+        let healths = nodes.iter().map(|(id, node)| async {
+            let (responds, full) = if *id == leader { (true, false) } else { self.ask_member(*id, &node.node).await };
+            let matched = if *id == leader { Some(last) } else { matched.get(id).copied().flatten() };
+            (*id, Health { matched, responds, full })
+        });
+        let subject = match change {
+            Some(Change::Add { node, .. } | Change::Replace { node }) => Some(node),
+            _ => None,
+        };
+        let candidate = async {
+            match subject {
+                Some(node) => Some(self.ask_candidate(node).await),
+                None => None,
+            }
+        };
+        let (health, candidate) = futures::future::join(join_all(healths), candidate).await;
+        Ok(Some(Known {
+            epoch,
+            membership,
+            at,
+            last,
+            leader,
+            health: health.into_iter().collect(),
+            drained: readiness.store.machine().course.drained.clone(),
+            preferred: group.options.preferred.clone(),
+            candidate,
+        }))
+    }
+
+    /// Whether a member responds under its Raft id, and whether its disk is full.
+    async fn ask_member(&self, raft_id: u64, node: &Name) -> (bool, bool) {
+        match self.forwarder.network.ask(node, &LogStatus, ANSWER_WITHIN).await {
+            Ok(status) => (status.info.raft_id == raft_id && !status.has_older_disk(), status.full),
+            // An older version of Beam, which runs.
+            Err(e) => (e.code == Code::UnknownKind, false),
+        }
+    }
+
+    /// What a node reports that may become a member.
+    async fn ask_candidate(&self, node: &Name) -> Result<Candidate, Unanswered> {
+        let Forwarder { group, network, readiness } = &self.forwarder;
+        if *node != group.options.node && !network.has_address(node) {
+            return Err(Unanswered::NoAddress);
+        }
+        let deadline = group.env.now() + ANSWER_WITHIN;
+        let asking = async {
+            if *node == group.options.node {
+                let (raft_id, epoch) = (group.id(), readiness.store.epoch());
+                return Ok(Candidate { raft_id, datacenter: group.options.datacenter.clone(), epoch });
+            }
+            let peer = network.peer(node, QUICK).await?;
+            let info = peer.ask(&LogInfo, deadline).await?;
+            let Identity::Node { datacenter, .. } = peer.info().identity.clone() else {
+                return Err(CallError::never(Code::Denied, "its certificate is not that of a node"));
+            };
+            Ok(Candidate { raft_id: info.raft_id, datacenter, epoch: info.epoch })
+        };
+        match group.env.timeout_at(deadline, asking).await {
+            Ok(answer) => answer.map_err(|e: CallError| Unanswered::Failed(e.to_string())),
+            Err(_) => Err(Unanswered::Failed(format!("no answer within {ANSWER_WITHIN:?}"))),
+        }
+    }
+}
+
+/// `Ok(false)` if another attempt may succeed, else the error.
+fn retryable(e: RaftError<LogTypes, ClientWriteError<LogTypes>>) -> Result<bool, CallError> {
+    use ChangeMembershipError::{InProgress, UncommittedLeaderLog};
+    match e {
+        RaftError::Fatal(e) => Err(CallError::elsewhere(Code::Unavailable, format!("this log node has stopped: {e}"))),
+        RaftError::APIError(
+            ClientWriteError::ForwardToLeader(_)
+            | ClientWriteError::LogEntryDiscarded(_)
+            | ClientWriteError::PreconditionFailed(_)
+            | ClientWriteError::ChangeMembershipError(InProgress(_) | UncommittedLeaderLog(_)),
+        ) => Ok(false),
+        RaftError::APIError(e) => Err(CallError::never(Code::Internal, e.to_string())),
+    }
+}
+
+/// Finishes changes of members that are half done because their leader was replaced.
+pub(crate) async fn finish(changes: Changes) {
+    let group = changes.group();
+    let mut half_done: Option<(u64, Instant)> = None;
+    loop {
+        group.env.sleep(ABANDONED_AFTER / 4).await;
+        let joint_at = {
+            let metrics = group.raft.server_metrics();
+            let metrics = metrics.borrow_watched();
+            let config = &metrics.membership_config;
+            let joint = config.membership().get_joint_config().len() > 1;
+            (metrics.state == ServerState::Leader && joint).then(|| config.log_id().index()).flatten()
+        };
+        let now = group.env.now();
+        half_done = match (joint_at, half_done) {
+            (Some(at), Some((same, since))) if at == same => Some((at, since)),
+            (Some(at), _) => Some((at, now)),
+            (None, _) => None,
+        };
+        if half_done.is_none_or(|(_, since)| now < since + ABANDONED_AFTER) || !group.is_leader() {
+            continue;
+        }
+        let finished = async {
+            let Some(known) = changes.collect(None).await? else { return Ok(false) };
+            match members::finish(&known) {
+                Some((change, former)) => changes.write_members(&known, change, former).await,
+                None => Ok(false),
+            }
+        };
+        if let Err(e) = finished.await {
+            tracing::warn!("cannot finish a half-done change of members: {e}");
+        }
+    }
+}

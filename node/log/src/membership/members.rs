@@ -1,0 +1,542 @@
+//! Plans a change of the log's members, of its leader or of the drained datacenters, from data alone. [`super::change`]
+//! collects the data, and acts.
+//!
+//! Every new set of voters is checked for two things: that a majority of it responds now (else nothing could be
+//! written any more, and not even the change itself could be finished or undone), and that a majority is
+//! left when any one datacenter is lost.
+
+use super::plan::{Behind, ChangePlan, FatalDatacenter, Impossible, Note, Quorum, Refusal, Role, Wait, Warning};
+use crate::types::{LAG_MAX, LogNode, LogTypes, Membership};
+use beam_wire::ids::{Epoch, LogIndex, Name};
+use beam_wire::message::log::{Change, Member, MemberName};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub type ChangeMembers = openraft::ChangeMembers<u64, LogNode>;
+pub type Precondition = openraft::raft::Precondition<LogTypes>;
+
+/// The state of a member, as the leader sees it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Health {
+    /// The newest entry that it is known to hold.
+    pub matched: Option<u64>,
+    /// Whether it responds, under this Raft id.
+    pub responds: bool,
+    /// Whether its disk is full.
+    pub full: bool,
+}
+
+/// The node that a change adds or replaces, as it reports itself.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Candidate {
+    pub raft_id: u64,
+    /// According to its certificate.
+    pub datacenter: Name,
+    /// None when its log is empty.
+    pub epoch: Option<Epoch>,
+}
+
+/// All that a plan is made from.
+#[derive(Clone, Debug)]
+pub struct Known {
+    pub epoch: Epoch,
+    pub membership: Membership,
+    /// The index of the membership.
+    pub at: u64,
+    /// The newest entry of the leader's log.
+    pub last: u64,
+    /// The leader, which plans.
+    pub leader: u64,
+    pub health: BTreeMap<u64, Health>,
+    pub drained: BTreeSet<Name>,
+    pub preferred: Option<Name>,
+    /// The node that is to be added or replaced, or why it does not respond.
+    pub candidate: Option<Result<Candidate, Unanswered>>,
+}
+
+/// Why the leader knows nothing of the node that a change adds or replaces.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Unanswered {
+    /// Neither DNS nor the leader's topology names it.
+    NoAddress,
+    Failed(String),
+}
+
+/// The next step. After each, the leader plans again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Everything is as requested.
+    Nothing,
+    /// Wait for [`ChangePlan::waits`].
+    Wait,
+    /// Write this change of members.
+    Members(ChangeMembers),
+    /// Write that these datacenters are drained.
+    Drain(BTreeSet<Name>),
+    /// Transfer leadership.
+    Transfer(u64),
+}
+
+/// A plan, and its first step, which applies only if nothing in the plan forbids it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decision {
+    pub plan: ChangePlan,
+    pub step: Step,
+}
+
+/// Plans a change.
+pub fn decide(known: &Known, change: &Change) -> Decision {
+    let mut draft = Draft::new(known);
+    let step = match change {
+        Change::Add { node, datacenter } => draft.add(node, datacenter),
+        Change::Promote { nodes } => draft.promote(nodes),
+        Change::Remove { members } => draft.remove(members),
+        Change::Replace { node } => draft.replace(node),
+        Change::Lead { node } => draft.lead(node),
+        Change::Drain { datacenter } => draft.drain(datacenter),
+        Change::Return { datacenter } => draft.undrain(datacenter),
+    };
+    draft.decide(step)
+}
+
+/// How to finish a joint change of members whose leader was replaced halfway: forward if a majority of the new voters
+/// responds, else back if a majority of the old ones does.
+pub fn finish(known: &Known) -> Option<(ChangeMembers, FormerVoters)> {
+    let configs = known.membership.get_joint_config();
+    let (Some(old), Some(new)) = (configs.first(), configs.last()) else { return None };
+    if configs.len() < 2 {
+        return None;
+    }
+    let has_quorum = |voters: &BTreeSet<u64>| known.responding(voters) >= quorum(voters).size();
+    let (goal, former) = match (has_quorum(new), has_quorum(old)) {
+        (true, _) => (new, FormerVoters::Leave),
+        (false, true) => (old, FormerVoters::Learn),
+        (false, false) => return None,
+    };
+    Some((ChangeMembers::ReplaceAllVoters(goal.clone()), former))
+}
+
+/// What happens to nodes that lose their vote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FormerVoters {
+    Leave,
+    Learn,
+}
+
+fn quorum(voters: &BTreeSet<u64>) -> Quorum {
+    Quorum { voters: voters.len() }
+}
+
+impl Known {
+    fn health(&self, id: u64) -> Health {
+        self.health.get(&id).copied().unwrap_or_default()
+    }
+
+    fn responds(&self, id: u64) -> bool {
+        id == self.leader || self.health(id).responds
+    }
+
+    /// How many of these respond.
+    fn responding(&self, voters: &BTreeSet<u64>) -> usize {
+        voters.iter().filter(|id| self.responds(**id)).count()
+    }
+
+    /// Whether it lacks at most what is in flight.
+    fn caught_up(&self, id: u64) -> bool {
+        let matched = |m: u64| m + LAG_MAX >= self.last;
+        id == self.leader || (self.responds(id) && self.health(id).matched.is_some_and(matched))
+    }
+
+    fn nodes(&self) -> BTreeMap<u64, LogNode> {
+        self.membership.nodes().map(|(id, node)| (*id, node.clone())).collect()
+    }
+
+    /// The Raft ids of a node among the members.
+    fn ids_of(&self, node: &Name) -> Vec<u64> {
+        self.membership.nodes().filter(|(_, n)| n.node == *node).map(|(id, _)| *id).collect()
+    }
+
+    /// The voter that should lead next: one that has caught up, outside the drained datacenters, in the preferred one if
+    /// possible.
+    fn transfer_target(&self, voters: &BTreeSet<u64>, drained: &BTreeSet<Name>) -> Option<u64> {
+        let at = |id: &u64| self.membership.get_node(id).map(|n| &n.datacenter);
+        let can =
+            |id: &u64| *id != self.leader && self.caught_up(*id) && at(id).is_some_and(|dc| !drained.contains(dc));
+        let matched = |id: &u64| self.health(*id).matched;
+        voters.iter().copied().filter(can).max_by_key(|id| (at(id) == self.preferred.as_ref(), matched(id), *id))
+    }
+}
+
+/// A plan that is being made.
+struct Draft<'a> {
+    known: &'a Known,
+    voters: BTreeSet<u64>,
+    nodes: BTreeMap<u64, LogNode>,
+    drained: BTreeSet<Name>,
+    leader: Option<u64>,
+    notes: Vec<Note>,
+    warnings: Vec<Warning>,
+    waits: Option<Wait>,
+    refused: Option<Refusal>,
+}
+
+impl<'a> Draft<'a> {
+    fn new(known: &'a Known) -> Self {
+        Self {
+            voters: known.membership.get_joint_config().last().cloned().unwrap_or_default(),
+            nodes: known.nodes(),
+            drained: known.drained.clone(),
+            leader: None,
+            notes: Vec::new(),
+            warnings: Vec::new(),
+            waits: None,
+            refused: None,
+            known,
+        }
+    }
+
+    fn add(&mut self, node: &Name, datacenter: &Name) -> Result<Step, Impossible> {
+        let (node, datacenter) = (node.clone(), datacenter.clone());
+        let Candidate { raft_id: new, datacenter: certified, .. } = self.candidate(&node)?.clone();
+        if certified != datacenter {
+            return Err(Impossible::OtherDatacenter { node, certified, requested: datacenter });
+        }
+        let ids = self.known.ids_of(&node);
+        if ids.contains(&new) {
+            self.notes.push(Note::MemberAlready { node, role: self.role(new), raft_id: new });
+            return Ok(Step::Nothing);
+        }
+        if let Some(old) = ids.first() {
+            return Err(Impossible::DiskLost { node, old: *old, new });
+        }
+        let member = LogNode { node: node.clone(), datacenter };
+        self.nodes.insert(new, member.clone());
+        self.notes.push(Note::JoinsAsLearner { node });
+        Ok(Step::Members(ChangeMembers::AddNodes([(new, member)].into())))
+    }
+
+    fn promote(&mut self, nodes: &[Name]) -> Result<Step, Impossible> {
+        let mut learners = BTreeSet::new();
+        for node in nodes {
+            let ids = self.known.ids_of(node);
+            if ids.iter().any(|id| self.voters.contains(id)) {
+                self.notes.push(Note::VoterAlready { node: node.clone() });
+                continue;
+            }
+            match ids[..] {
+                [] => return Err(Impossible::NotAMember { node: node.clone() }),
+                [id] => learners.insert(id),
+                _ => return Err(Impossible::SeveralRaftIds { node: node.clone() }),
+            };
+        }
+        if learners.is_empty() {
+            return Ok(Step::Nothing);
+        }
+        self.voters.extend(&learners);
+        self.check_majorities(&learners)?;
+        if !self.have_caught_up(&learners) {
+            return Ok(Step::Wait);
+        }
+        Ok(Step::Members(ChangeMembers::AddVoterIds(learners)))
+    }
+
+    fn remove(&mut self, members: &[MemberName]) -> Result<Step, Impossible> {
+        let mut ids = BTreeSet::new();
+        for MemberName { node, raft_id } in members {
+            let mut of_node = self.known.ids_of(node);
+            of_node.retain(|id| raft_id.is_none_or(|asked| asked == *id));
+            if of_node.is_empty() {
+                self.notes.push(Note::NotAMember { node: node.clone(), raft_id: *raft_id });
+            }
+            ids.extend(of_node);
+        }
+        if ids.is_empty() {
+            return Ok(Step::Nothing);
+        }
+        let voters: BTreeSet<u64> = self.voters.intersection(&ids).copied().collect();
+        self.voters.retain(|id| !ids.contains(id));
+        self.nodes.retain(|id, _| !ids.contains(id));
+        if self.voters.is_empty() {
+            return Err(Impossible::LastVoter);
+        }
+        self.notes.push(Note::FilesStay);
+        if voters.is_empty() {
+            return Ok(Step::Members(ChangeMembers::RemoveNodes(ids)));
+        }
+        self.check_majorities(&BTreeSet::new())?;
+        if ids.contains(&self.known.leader) {
+            return Ok(self.transfer_first());
+        }
+        let learners: BTreeSet<u64> = ids.difference(&voters).copied().collect();
+        let mut steps = vec![ChangeMembers::RemoveVoters(voters)];
+        if !learners.is_empty() {
+            steps.push(ChangeMembers::RemoveNodes(learners));
+        }
+        Ok(Step::Members(ChangeMembers::Batch(steps)))
+    }
+
+    fn replace(&mut self, node: &Name) -> Result<Step, Impossible> {
+        let Candidate { raft_id: new, datacenter, .. } = self.candidate(node)?.clone();
+        let node = node.clone();
+        let ids = self.known.ids_of(&node);
+        let old: BTreeSet<u64> = ids.iter().copied().filter(|id| *id != new).collect();
+        if old.is_empty() {
+            if ids.is_empty() {
+                return Err(Impossible::NotAMember { node });
+            }
+            self.notes.push(Note::MemberAlready { node, role: self.role(new), raft_id: new });
+            return Ok(Step::Nothing);
+        }
+        let old_voters: BTreeSet<u64> = self.voters.intersection(&old).copied().collect();
+        let member = LogNode { node: node.clone(), datacenter };
+        let learns_already = ids.contains(&new);
+        self.nodes.retain(|id, _| !old.contains(id));
+        self.nodes.insert(new, member.clone());
+        let learns = ChangeMembers::AddNodes([(new, member)].into());
+        if old_voters.is_empty() {
+            let leave = ChangeMembers::RemoveNodes(old);
+            return Ok(Step::Members(ChangeMembers::Batch(vec![learns, leave])));
+        }
+        self.voters.retain(|id| !old.contains(id));
+        self.voters.insert(new);
+        self.check_majorities(&[new].into())?;
+        self.notes.push(Note::Replaces { node, new, old: old.clone() });
+        if !learns_already {
+            return Ok(Step::Members(learns));
+        }
+        if !self.have_caught_up(&[new].into()) {
+            return Ok(Step::Wait);
+        }
+        let old_learners: BTreeSet<u64> = old.difference(&old_voters).copied().collect();
+        let mut steps = vec![ChangeMembers::AddVoterIds([new].into()), ChangeMembers::RemoveVoters(old_voters)];
+        if !old_learners.is_empty() {
+            steps.push(ChangeMembers::RemoveNodes(old_learners));
+        }
+        Ok(Step::Members(ChangeMembers::Batch(steps)))
+    }
+
+    fn lead(&mut self, node: &Name) -> Result<Step, Impossible> {
+        let node = node.clone();
+        let ids = self.known.ids_of(&node);
+        let Some(id) = ids.iter().copied().find(|id| self.voters.contains(id)) else {
+            return Err(match ids.is_empty() {
+                true => Impossible::NotAMember { node },
+                false => Impossible::Learner { node },
+            });
+        };
+        self.leader = Some(id);
+        let datacenter = self.nodes[&id].datacenter.clone();
+        if self.drained.contains(&datacenter) {
+            return Err(Impossible::Drained { datacenter });
+        }
+        let preferred = self.known.preferred.as_ref();
+        if let Some(preferred) = preferred.filter(|p| **p != datacenter && !self.drained.contains(*p)) {
+            self.warnings.push(Warning::PreferredElsewhere { preferred: preferred.clone() });
+        }
+        if id == self.known.leader {
+            self.notes.push(Note::LeaderAlready { node });
+            return Ok(Step::Nothing);
+        }
+        if !self.known.responds(id) {
+            return Err(Impossible::Unreachable { node });
+        }
+        if !self.have_caught_up(&[id].into()) {
+            return Ok(Step::Wait);
+        }
+        Ok(Step::Transfer(id))
+    }
+
+    fn drain(&mut self, datacenter: &Name) -> Result<Step, Impossible> {
+        self.has_members(datacenter)?;
+        let already = !self.drained.insert(datacenter.clone());
+        let drained = self.drained.clone();
+        let is_off = |id: &u64| self.nodes.get(id).is_some_and(|n| drained.contains(&n.datacenter));
+        let rest: BTreeSet<u64> = self.voters.iter().copied().filter(|id| !is_off(id)).collect();
+        let leads_there = is_off(&self.known.leader);
+        let (of, left) = (quorum(&self.voters), self.known.responding(&rest));
+        if already {
+            self.notes.push(Note::DrainedAlready { datacenter: datacenter.clone() });
+        } else if left < of.size() {
+            self.refused = Some(Refusal::NoQuorumWithout { drained: drained.clone(), left, of });
+        } else if let Some(down) = rest.iter().find(|id| !self.known.responds(**id)) {
+            self.refused = Some(Refusal::DownAlready { node: self.name(*down), drained: drained.clone() });
+        }
+        if let Some(spare) = left.checked_sub(of.size()) {
+            self.notes.push(Note::SpareWhileDrained { drained: drained.clone(), spare });
+        }
+        self.notes.push(Note::DrainedNodesVote);
+        if !already {
+            return Ok(Step::Drain(drained));
+        }
+        if !leads_there {
+            return Ok(Step::Nothing);
+        }
+        match self.known.transfer_target(&rest, &drained) {
+            Some(to) => Ok(Step::Transfer(to)),
+            None => {
+                self.waits = Some(Wait::NoTargetOutside { leader: self.name(self.known.leader) });
+                Ok(Step::Wait)
+            }
+        }
+    }
+
+    fn undrain(&mut self, datacenter: &Name) -> Result<Step, Impossible> {
+        if !self.drained.remove(datacenter) {
+            self.has_members(datacenter)?;
+            self.notes.push(Note::NotDrained { datacenter: datacenter.clone() });
+            return Ok(Step::Nothing);
+        }
+        if self.known.preferred.as_ref() == Some(datacenter) {
+            self.notes.push(Note::LeaderReturns { datacenter: datacenter.clone() });
+        }
+        Ok(Step::Drain(self.drained.clone()))
+    }
+
+    /// The node that a change adds or replaces, if that is possible.
+    fn candidate(&self, node: &Name) -> Result<&'a Candidate, Impossible> {
+        let unreachable = |why: &str| Impossible::CandidateUnreachable { node: node.clone(), why: why.into() };
+        let candidate = match &self.known.candidate {
+            Some(Ok(candidate)) => candidate,
+            Some(Err(Unanswered::NoAddress)) => return Err(Impossible::NoAddress { node: node.clone() }),
+            Some(Err(Unanswered::Failed(why))) => return Err(unreachable(why)),
+            None => return Err(unreachable("it was not asked")),
+        };
+        let ours = self.known.epoch;
+        match candidate.epoch {
+            Some(theirs) if theirs != ours => Err(Impossible::OtherEpoch { node: node.clone(), theirs, ours }),
+            _ => Ok(candidate),
+        }
+    }
+
+    /// Checks the new voters; `newcomers` were not voters before.
+    fn check_majorities(&mut self, newcomers: &BTreeSet<u64>) -> Result<(), Impossible> {
+        let (of, responding) = (quorum(&self.voters), self.known.responding(&self.voters));
+        if responding < of.size() {
+            let down = self.voters.iter().filter(|id| !self.known.responds(**id)).map(|id| self.name(*id));
+            return Err(Impossible::NoQuorum { of, responding, down: down.collect() });
+        }
+        let before = self.known.membership.get_joint_config().last().cloned().unwrap_or_default();
+        let fatal_before = fatal(&before, &self.known.nodes());
+        let fatal = fatal(&self.voters, &self.nodes);
+        let is_new = |new: &FatalDatacenter| fatal_before.iter().all(|old| old.datacenter != new.datacenter);
+        if fatal.iter().any(is_new) {
+            self.refused = Some(Refusal::Fatal(fatal));
+        } else if !fatal.is_empty() {
+            self.warnings.push(Warning::StillFatal(fatal));
+        } else {
+            self.notes.push(Note::AnyDatacenterMayFail);
+        }
+        self.notes.push(Note::Quorum(of));
+        let voters = of.voters;
+        if voters.is_multiple_of(2) {
+            self.warnings.push(Warning::EvenVoters { voters });
+        }
+        if responding < voters {
+            self.warnings.push(Warning::VotersDown { responding, voters });
+        }
+        for id in newcomers.iter().filter(|id| self.known.health(**id).full) {
+            self.warnings.push(Warning::DiskFull { node: self.name(*id) });
+        }
+        Ok(())
+    }
+
+    /// Whether all of these may vote or lead now; otherwise records their progress as what the plan waits for.
+    fn have_caught_up(&mut self, ids: &BTreeSet<u64>) -> bool {
+        let behind = ids.iter().copied().filter(|id| !self.known.caught_up(*id)).map(|id| {
+            let Health { matched, responds, .. } = self.known.health(id);
+            let entries = responds.then(|| matched.map_or(0, |m| m + 1));
+            Behind { node: self.name(id), entries, of: self.known.last + 1 }
+        });
+        let behind: Vec<Behind> = behind.collect();
+        let caught_up = behind.is_empty();
+        if !caught_up {
+            self.waits = Some(Wait::CatchingUp(behind));
+        }
+        caught_up
+    }
+
+    /// The leader is to be removed: another must lead first.
+    fn transfer_first(&mut self) -> Step {
+        self.notes.push(Note::LeaderTransfersFirst { leader: self.name(self.known.leader) });
+        let target = |drained| self.known.transfer_target(&self.voters, drained);
+        match target(&self.drained).or(target(&BTreeSet::new())) {
+            Some(to) => {
+                self.leader = Some(to);
+                Step::Transfer(to)
+            }
+            None => {
+                self.waits = Some(Wait::NoTargetRemains);
+                Step::Wait
+            }
+        }
+    }
+
+    fn has_members(&self, datacenter: &Name) -> Result<(), Impossible> {
+        let all: BTreeSet<Name> = self.nodes.values().map(|n| n.datacenter.clone()).collect();
+        match all.contains(datacenter) {
+            true => Ok(()),
+            false => Err(Impossible::NoLogNodeIn { datacenter: datacenter.clone(), others: all }),
+        }
+    }
+
+    /// The name of a member; of one that is not known, its Raft id.
+    fn name(&self, id: u64) -> Name {
+        let node = self.nodes.get(&id).or(self.known.membership.get_node(&id));
+        node.map_or_else(|| Name::new(format!("{id:x}")).expect("hexadecimal digits are a name"), |n| n.node.clone())
+    }
+
+    fn role(&self, id: u64) -> Role {
+        if self.voters.contains(&id) { Role::Voter } else { Role::Learner }
+    }
+
+    fn decide(mut self, step: Result<Step, Impossible>) -> Decision {
+        let (mut step, impossible) = match step {
+            Ok(step) => (step, None),
+            Err(why) => (Step::Nothing, Some(why)),
+        };
+        // Drained datacenters and the leader may change while another change of members is under way; members may not.
+        if self.known.membership.get_joint_config().len() > 1 && matches!(step, Step::Members(_)) {
+            self.waits = Some(Wait::EarlierChange);
+            step = Step::Wait;
+        }
+        let voters_before: BTreeSet<u64> = self.known.membership.voter_ids().collect();
+        let plan = ChangePlan {
+            at: self.known.at,
+            before: self.members(&self.known.nodes(), &voters_before),
+            after: self.members(&self.nodes, &self.voters),
+            drained: self.drained,
+            leader: self.leader.and_then(|id| self.nodes.get(&id)).map(|n| n.node.clone()),
+            nothing_to_do: step == Step::Nothing && impossible.is_none(),
+            notes: self.notes,
+            warnings: self.warnings,
+            waits: self.waits,
+            refused: self.refused,
+            impossible,
+        };
+        Decision { plan, step }
+    }
+
+    fn members(&self, nodes: &BTreeMap<u64, LogNode>, voters: &BTreeSet<u64>) -> Vec<Member> {
+        let member = |(id, node): (&u64, &LogNode)| Member {
+            node: node.node.clone(),
+            datacenter: node.datacenter.clone(),
+            raft_id: *id,
+            voter: voters.contains(id),
+            matched: self.known.health(*id).matched.map(LogIndex),
+        };
+        let mut members: Vec<Member> = nodes.iter().map(member).collect();
+        members.sort_by(|a, b| (&a.datacenter, &a.node, a.raft_id).cmp(&(&b.datacenter, &b.node, b.raft_id)));
+        members
+    }
+}
+
+/// The datacenters without which these voters have no majority.
+fn fatal(voters: &BTreeSet<u64>, nodes: &BTreeMap<u64, LogNode>) -> Vec<FatalDatacenter> {
+    let mut voters_in: BTreeMap<Name, usize> = BTreeMap::new();
+    for node in voters.iter().filter_map(|id| nodes.get(id)) {
+        *voters_in.entry(node.datacenter.clone()).or_default() += 1;
+    }
+    let of = quorum(voters);
+    let datacenters =
+        voters_in.into_iter().map(|(datacenter, count)| FatalDatacenter { datacenter, left: voters.len() - count, of });
+    datacenters.filter(|datacenter| datacenter.left < of.size()).collect()
+}

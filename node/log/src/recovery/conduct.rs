@@ -1,0 +1,255 @@
+//! What an operator does when the log has lost its majority: ask the views and the log nodes, confirm a plan, carry it out, and
+//! make the other log nodes voters again.
+//!
+//! [`crate::recovery::plan`] makes the plan; this communicates with the nodes. If it is interrupted, run it
+//! again: the new plan contains what is left to do.
+
+use crate::recovery::logs::LEADER_SILENT_MS;
+use crate::recovery::plan::Plan;
+use crate::recovery::survey::{LogNodeState, Survey, ViewData};
+use beam_remote::log::RemoteLog;
+use beam_remote::view;
+use beam_wire::env::Env;
+use beam_wire::message::log::{Apply, Change, LogRecover, LogStatusReply, Place, RecoverOrder, RecoverPart};
+use beam_wire::message::view::ViewPlace;
+use beam_wire::{CallError, Code, Epoch, Name};
+use futures::future::join_all;
+use std::fmt;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The timeout of a log node's reply.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
+/// The delay between two questions to a node that restarts, and before a retry.
+const ASK_EVERY: Duration = Duration::from_millis(200);
+
+/// A completed step of a plan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// The node has saved its order, and restarts.
+    Accepted { node: Name },
+    /// The node leads the log in a new epoch: writes work again.
+    EpochBegan { node: Name, epoch: Epoch },
+    /// The node has archived its old log, and is empty.
+    Archived { node: Name },
+    /// The node is a learner, and copies the log.
+    Added { node: Name },
+    /// What the promotion of the learners waits for.
+    Waiting { why: String },
+    /// The nodes are voters.
+    Promoted { nodes: Vec<Name> },
+    /// The nodes stay learners, because the log would be less available with them as voters.
+    NotPromoted { nodes: Vec<Name>, why: String },
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Accepted { node } => write!(f, "{node} restarts to carry out its part"),
+            Self::EpochBegan { node, epoch } => {
+                write!(f, "{node} leads the log in epoch {epoch}: writes are accepted again")
+            }
+            Self::Archived { node } => write!(f, "{node} has archived its old log, and is empty"),
+            Self::Added { node } => write!(f, "{node} copies the log"),
+            Self::Waiting { why } => write!(f, "waiting: {why}"),
+            Self::Promoted { nodes } => write!(f, "new voters: {}", names(nodes)),
+            Self::NotPromoted { nodes, why } => write!(
+                f,
+                "not promoted yet: {} ({why}). Start a log node in a further datacenter, and run `beam log recover` again",
+                names(nodes)
+            ),
+        }
+    }
+}
+
+fn names(nodes: &[Name]) -> String {
+    nodes.iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
+}
+
+/// Asks all views that DNS names for their state, and then these log nodes.
+pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
+    let (peers, directory) = log.network();
+    let mut survey = Survey::default();
+    for (node, views) in view::places(env, peers, directory, env.now() + REPLY_TIMEOUT).await {
+        survey.has_views = true;
+        match views {
+            Ok(views) => survey.views.extend(views.into_iter().filter_map(|view| view_data(&node, view))),
+            Err(_) => survey.silent_views.push(node),
+        }
+    }
+    let places: Vec<Place> = survey.views.iter().map(|view| view.place).collect();
+    let deadline = env.now() + REPLY_TIMEOUT;
+    let ask = async |node: &Name| {
+        let reply = log.recover(node, &LogRecover { order: None }, deadline).await?;
+        let proof = match log.prove(node, places.clone(), deadline).await {
+            Err(e) if e.code == Code::UnknownKind => None,
+            proof => Some(proof?),
+        };
+        let left_dns = || CallError::never(Code::Unavailable, "DNS no longer names it");
+        let datacenter = directory.find(node).ok_or_else(left_dns)?.datacenter;
+        Ok::<_, CallError>(LogNodeState { datacenter, reply, proof })
+    };
+    let states = join_all(nodes.iter().map(ask)).await;
+    survey.nodes =
+        nodes.iter().cloned().zip(states.into_iter().map(|state| state.map_err(|e| e.to_string()))).collect();
+    survey
+}
+
+fn view_data(node: &Name, ViewPlace { status, place, .. }: ViewPlace) -> Option<ViewData> {
+    let (oldest, checkpoint) = (status.oldest, status.checkpoint);
+    Some(ViewData { node: node.clone(), serves: status.serves, place: place?, oldest, checkpoint })
+}
+
+/// Carries out the orders of a plan: first the new epoch begins, then the other logs are archived. `report` gets each step when
+/// it is complete.
+pub async fn carry_out(
+    env: &Env,
+    log: &RemoteLog,
+    plan: &Plan,
+    deadline: Instant,
+    mut report: impl FnMut(Step),
+) -> Result<(), CallError> {
+    for order in &plan.orders {
+        let node = order.node.clone();
+        if let RecoverPart::SetAside { .. } = order.part {
+            archive(env, log, order, deadline).await?;
+            report(Step::Archived { node });
+            continue;
+        }
+        send(env, log, order, deadline).await?;
+        report(Step::Accepted { node: node.clone() });
+        let leads = |status: &LogStatusReply| {
+            status.info.epoch == Some(plan.epoch)
+                && status.info.leader.as_ref() == Some(&node)
+                && status.epochs.last().is_some_and(|start| status.info.committed > Some(start.kept))
+        };
+        wait_until(env, log, &node, deadline, leads).await?;
+        report(Step::EpochBegan { node, epoch: plan.epoch });
+    }
+    Ok(())
+}
+
+/// Adds the joining nodes of a plan, and promotes them together. Fails if a step makes no progress for the time `patience`.
+pub async fn add_voters(
+    env: &Env,
+    log: &RemoteLog,
+    plan: &Plan,
+    patience: Duration,
+    mut report: impl FnMut(Step),
+) -> Result<(), CallError> {
+    if plan.joining.is_empty() {
+        return Ok(());
+    }
+    // Other nodes may still have an old log, or none.
+    let log = log.at(plan.founder.clone());
+    for joining in &plan.joining {
+        let add = Change::Add { node: joining.node.clone(), datacenter: joining.datacenter.clone() };
+        if let Some(why) = change(env, &log, &add, patience, &mut report).await? {
+            return Err(CallError::never(Code::Rejected, why));
+        }
+        report(Step::Added { node: joining.node.clone() });
+    }
+    let nodes: Vec<Name> = plan.joining.iter().map(|joining| joining.node.clone()).collect();
+    let refused = change(env, &log, &Change::Promote { nodes: nodes.clone() }, patience, &mut report).await?;
+    report(match refused {
+        None => Step::Promoted { nodes },
+        Some(why) => Step::NotPromoted { nodes, why },
+    });
+    Ok(())
+}
+
+/// Changes the members. Returns why the change is unsafe, if it is: then nothing was changed.
+async fn change(
+    env: &Env,
+    log: &RemoteLog,
+    change: &Change,
+    patience: Duration,
+    report: &mut impl FnMut(Step),
+) -> Result<Option<String>, CallError> {
+    let (mut deadline, mut waits) = (env.now() + patience, None);
+    loop {
+        let attempt = async {
+            let planned = log.change(change, None, deadline).await?;
+            if planned.plan.refused.is_some() || planned.plan.impossible.is_some() {
+                return Ok(planned);
+            }
+            log.change(change, Some(Apply { seen: planned.plan.at, force: false }), deadline).await
+        };
+        // A node that has just restarted may not be reachable for the leader yet, which makes the change impossible for a moment.
+        let why = match attempt.await {
+            Ok(reply) if reply.done.is_some() => return Ok(None),
+            Ok(reply) if reply.plan.impossible.is_none() && reply.plan.refused.is_some() => {
+                return Ok(reply.plan.refused);
+            }
+            Ok(reply) => {
+                if let Some(why) = reply.plan.waits.clone().filter(|why| Some(why) != waits.as_ref()) {
+                    (deadline, waits) = (env.now() + patience, Some(why.clone()));
+                    report(Step::Waiting { why });
+                }
+                reply.plan.impossible.or(reply.plan.waits).unwrap_or_else(|| "the change is not complete".into())
+            }
+            Err(e) => e.to_string(),
+        };
+        if env.now() + ASK_EVERY >= deadline {
+            let message = format!("the log works, but not all its nodes vote yet: {why}. Run `beam log recover` again");
+            return Err(CallError::later(Code::Unavailable, LEADER_SILENT_MS as u32, message));
+        }
+        env.sleep(ASK_EVERY).await;
+    }
+}
+
+/// Archives a superseded log. If its nodes still have a majority, they may elect a leader until they notice the new epoch. That
+/// changes the log and voids the order, which is then given again.
+async fn archive(env: &Env, log: &RemoteLog, order: &RecoverOrder, deadline: Instant) -> Result<(), CallError> {
+    let mut last = "it does not respond".to_owned();
+    while env.now() + ASK_EVERY < deadline {
+        let within = deadline.min(env.now() + REPLY_TIMEOUT);
+        match log.recover(&order.node, &LogRecover { order: None }, within).await {
+            Ok(reply) if reply.end().raft_id != order.seen.raft_id => return Ok(()),
+            Ok(reply) if reply.pending.is_some() => last = "it has not restarted".into(),
+            Ok(reply) => {
+                let order = Some(RecoverOrder { seen: reply.end(), ..order.clone() });
+                if let Err(e) = log.recover(&reply.status.info.node, &LogRecover { order }, within).await {
+                    last = e.to_string();
+                }
+            }
+            Err(e) => last = e.to_string(),
+        }
+        env.sleep(ASK_EVERY).await;
+    }
+    let message = format!("{} has not archived its log in time ({last}). Run `beam log recover` again", order.node);
+    Err(CallError::later(Code::Unavailable, LEADER_SILENT_MS as u32, message))
+}
+
+/// Sends an order, and retries while that may help: a node accepts the same order twice.
+async fn send(env: &Env, log: &RemoteLog, order: &RecoverOrder, deadline: Instant) -> Result<(), CallError> {
+    loop {
+        match log.recover(&order.node, &LogRecover { order: Some(order.clone()) }, deadline).await {
+            Ok(_) => return Ok(()),
+            Err(e) if !e.is_retryable() || env.now() + ASK_EVERY >= deadline => return Err(e),
+            Err(e) => tracing::debug!("{} did not accept its order: {e}", order.node),
+        }
+        env.sleep(ASK_EVERY).await;
+    }
+}
+
+async fn wait_until(
+    env: &Env,
+    log: &RemoteLog,
+    node: &Name,
+    deadline: Instant,
+    is_done: impl Fn(&LogStatusReply) -> bool,
+) -> Result<(), CallError> {
+    let mut last = "it does not respond".to_owned();
+    while env.now() + ASK_EVERY < deadline {
+        match log.status(node, deadline.min(env.now() + REPLY_TIMEOUT)).await {
+            Ok(status) if is_done(&status) => return Ok(()),
+            Ok(status) => last = format!("its state is {:?}", status.info),
+            Err(e) => last = e.to_string(),
+        }
+        env.sleep(ASK_EVERY).await;
+    }
+    let message =
+        format!("{node} accepted its order, but has not completed it in time ({last}). Check the log of that node");
+    Err(CallError::later(Code::Unavailable, LEADER_SILENT_MS as u32, message))
+}

@@ -1,0 +1,354 @@
+//! Decides how a database continues whose log has lost its majority. Data in, data out.
+//!
+//! It continues from the newest version that is left whole. That is the end of the newest [log](super::logs), unless the
+//! [views](super::copies) hold a newer one: then a new log begins after theirs. Either way one node begins a new epoch, the logs of
+//! the others are archived, and they join it.
+//!
+//! There is no plan while the log may still have its majority and views follow it, nor if no version is whole. Nothing is done twice:
+//! the token of a plan is a hash of everything it depends on, and each node compares its state with the one that the plan saw. The
+//! number of the new epoch comes from the same hash: two plans, made on two sides of a partition, get two epochs, and the nodes of one
+//! refuse those of the other.
+
+use super::copies::{Copies, Relation, Whole};
+use super::logs::{Logs, Responding};
+use super::survey::{Survey, ViewData};
+use crate::types::LogNode;
+use beam_wire::codec;
+use beam_wire::ids::{Epoch, LogIndex, Name, Version};
+use beam_wire::message::log::{Base, EpochStart, LogEnd, LogIdentity, Member, RecoverOrder, RecoverPart, shared_up_to};
+use serde::Serialize;
+use std::collections::BTreeSet;
+
+/// The range from which the step to the new epoch is drawn: two plans get the same epoch once in a million times.
+const EPOCHS_DRAWN: u64 = 1 << 20;
+
+/// How the database continues.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Plan {
+    /// Identifies the plan, and the state of the nodes that it was made from.
+    pub token: u64,
+    /// The epoch in which the log continues.
+    pub epoch: Epoch,
+    /// What is kept.
+    pub source: Source,
+    /// A node that is in the epoch, or will be.
+    pub founder: Name,
+    /// What each node has to do, the founder first.
+    pub orders: Vec<RecoverOrder>,
+    /// The nodes that become voters afterwards.
+    pub joining: Vec<LogNode>,
+    /// Log nodes that do not respond, and why.
+    pub unreachable: Vec<(Name, String)>,
+    /// What the operator must know before applying the plan.
+    pub warnings: Vec<Warning>,
+}
+
+/// What an epoch continues from.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Source {
+    /// The founder's log.
+    Log {
+        first: LogIndex,
+        last: LogIndex,
+        /// The last entry that a log node or a view knows to be committed.
+        committed: LogIndex,
+    },
+    /// A version that these views hold whole.
+    Views { version: Version, views: Vec<Name> },
+    /// The epoch has begun, and works.
+    Begun,
+}
+
+/// What an operator must know before applying a plan.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Warning {
+    /// Acknowledged entries after this one are lost, if there are any.
+    EntriesLost { after: LogIndex },
+    /// The last entries are kept without knowing whether they were committed.
+    MaybeUncommitted { count: u64, last: LogIndex },
+    /// These views have acknowledged entries up to `applied` that the views of other ranges lack. They go back to `kept`.
+    ViewsGoBack { views: Vec<Name>, applied: LogIndex, kept: LogIndex },
+    /// These views have data that the plan does not continue.
+    ViewsApart { views: Vec<Name> },
+    /// These view nodes may have a newer version.
+    ViewsSilent { views: Vec<Name> },
+    /// A node has older entries than the chosen one. They were truncated, and are archived.
+    OlderEntries { node: Name, first: LogIndex, chosen: Name, chosen_first: LogIndex },
+    /// The newest log has entries that the views don't. They are archived.
+    LogNotKept { node: Name, last: Version, is_apart: bool },
+    /// A superseded log has committed entries up to `committed`, of which the database has kept those up to `kept`.
+    LostEntriesArchived { node: Name, kept: LogIndex, committed: LogIndex },
+    /// The entries up to the views' version are in no log.
+    NoEarlierEntries,
+    /// If the unreachable nodes still run, both sides accept writes.
+    UnreachableMayRun,
+}
+
+/// Why there is no plan.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoRecovery {
+    /// No log node responds. The views hold this version whole.
+    NoReply { whole: Option<Version> },
+    /// No responding node has a log, and the views hold no version whole.
+    NoLog { nodes: Vec<Name> },
+    /// The newest log was truncated, and the views do not hold everything before its first entry.
+    NotWhole { node: Name, first: LogIndex, whole: Option<Version> },
+    /// A majority of the voters responds.
+    HasMajority { responding: usize, voters: usize, leader: Option<Name> },
+    /// A leader responds that has a majority.
+    HasLeader { leader: Name, ms_ago: u64 },
+    /// A node recently heard from a leader that does not respond here.
+    LeaderElsewhere { node: Name, leader: Option<Name>, ms_ago: u64 },
+    /// The log was recovered on two sides of a partition.
+    Diverged { a: Name, epoch_a: Epoch, b: Name, epoch_b: Epoch },
+    /// Two nodes have different logs.
+    TwoLogs { a: Name, log_a: LogIdentity, b: Name, log_b: LogIdentity },
+    /// Views follow the log, and others hold a version of another history.
+    TwoDatabases { following: Vec<Name>, version: Version, apart: Vec<Name> },
+    /// Only views have this version, and a node that is needed to continue from it is of an older release.
+    OlderRelease { version: Version },
+    /// A node has not carried out an earlier plan yet.
+    OtherPlanPending { node: Name, token: u64 },
+}
+
+/// Makes the plan.
+pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
+    let logs = Logs::of(survey)?;
+    let majority = logs.majority();
+    let has_majority = matches!(majority, Some(NoRecovery::HasLeader { .. } | NoRecovery::HasMajority { .. }));
+    let copies = Copies::new(survey, logs.newest.map(|newest| newest.state), logs.committed(), has_majority);
+    let newest_whole = copies.whole_versions().iter().map(|whole| whole.version).max();
+    if logs.all.is_empty() {
+        return Err(NoRecovery::NoReply { whole: newest_whole });
+    }
+    let planner = Planner { cluster, survey, logs, copies };
+    let newer = match majority {
+        Some(NoRecovery::LeaderElsewhere { .. }) => None,
+        _ => planner.newer_than_log(has_majority),
+    };
+    // Where views follow the log, the operator decides which of the two databases is given up.
+    let rivals = newer.as_ref().and_then(|whole| planner.two_databases(whole));
+    let plan = match (newer.filter(|_| rivals.is_none()), planner.logs.newest, majority) {
+        (Some(whole), ..) => planner.continue_views(&whole)?,
+        (None, Some(newest), Some(majority)) => planner.complete(newest).ok_or(rivals.unwrap_or(majority))?,
+        (None, Some(newest), None) if planner.copies.continue_with_log() => planner.continue_log(newest),
+        (None, Some(newest), None) => {
+            let (node, first) = (newest.name.clone(), newest.info().first);
+            return Err(NoRecovery::NotWhole { node, first, whole: newest_whole });
+        }
+        (None, None, _) => {
+            return Err(NoRecovery::NoLog { nodes: planner.logs.all.iter().map(|node| node.name.clone()).collect() });
+        }
+    };
+    planner.with_token(plan)
+}
+
+struct Planner<'a> {
+    cluster: &'a Name,
+    survey: &'a Survey,
+    logs: Logs<'a>,
+    copies: Copies<'a>,
+}
+
+impl Planner<'_> {
+    /// The newest version that views hold whole, and that the log does not lead to.
+    fn newer_than_log(&self, has_majority: bool) -> Option<Whole> {
+        let Self { logs, copies, .. } = self;
+        let is_log_usable = copies.continue_with_log();
+        let is_newer = |whole: &Whole| {
+            let Version { epoch, index } = whole.version;
+            match logs.newest {
+                Some(newest) if !whole.is_apart && Some(epoch) == newest.epoch() => {
+                    !has_majority && (index > copies.committed || (index == copies.committed && !is_log_usable))
+                }
+                // An earlier recovery gave these entries up. That is undone only if it has left nothing whole.
+                Some(newest) if !whole.is_apart => {
+                    !is_log_usable && Some(index) > shared_up_to(&newest.state.reply.status.epochs, epoch)
+                }
+                _ => true,
+            }
+        };
+        copies.whole_versions().into_iter().filter(is_newer).max_by_key(|whole| (whole.version, whole.log))
+    }
+
+    fn two_databases(&self, whole: &Whole) -> Option<NoRecovery> {
+        // After a recovery, such a view would take its own entry at that index for the one that was kept.
+        let is_mistakable = |view: &ViewData| view.place.log == whole.log && view.place.version >= whole.version;
+        let following = || self.copies.that_are(Relation::Within);
+        let are_two = whole.is_apart && (self.copies.follow_log() || following().any(is_mistakable));
+        let (version, apart) = (whole.version, whole.views.clone());
+        are_two.then(|| NoRecovery::TwoDatabases { following: nodes_of(following()), version, apart })
+    }
+
+    /// The newest log begins an epoch.
+    fn continue_log(&self, newest: Responding<'_>) -> Plan {
+        let (first, last) = (newest.info().first, newest.info().last.unwrap_or_default());
+        let (epoch, committed) = (self.new_epoch(newest, None), self.copies.committed);
+        let part = match newest.state.proof {
+            Some(_) => RecoverPart::Continue { epoch, committed },
+            None => RecoverPart::Refound { epoch },
+        };
+        let mut warnings = vec![Warning::EntriesLost { after: last }];
+        if last > committed {
+            warnings.push(Warning::MaybeUncommitted { count: last.0 - committed.0, last });
+        }
+        warnings.extend(going_back(self.copies.that_are(Relation::Ahead), committed));
+        let apart = nodes_of(self.copies.that_are(Relation::Apart));
+        warnings.extend((!apart.is_empty()).then_some(Warning::ViewsApart { views: apart }));
+        for node in self.logs.current().filter(|node| node.info().first < first) {
+            warnings.push(Warning::OlderEntries {
+                node: node.name.clone(),
+                first: node.info().first,
+                chosen: newest.name.clone(),
+                chosen_first: first,
+            });
+        }
+        self.begin(newest, part, epoch, Source::Log { first, last, committed }, warnings)
+    }
+
+    /// A new log begins after a version of the views.
+    fn continue_views(&self, whole: &Whole) -> Result<Plan, NoRecovery> {
+        let Whole { version, log, format, views, is_apart } = whole.clone();
+        // An empty node, if there is one: it has nothing to archive before the epoch exists.
+        let able = self.logs.all.iter().copied().filter(|node| node.state.proof.is_some());
+        let founder = able.min_by_key(|node| (node.epoch().is_some(), node.name));
+        let (founder, format) = founder.zip(format).ok_or(NoRecovery::OlderRelease { version })?;
+        let epoch = self.new_epoch(founder, Some(version));
+        let mut epochs = match self.logs.newest {
+            Some(newest) if !is_apart => newest.state.reply.status.epochs.clone(),
+            // Views know their own epoch only, so nothing of an earlier one is known to be kept.
+            _ => vec![EpochStart { epoch: version.epoch, kept: LogIndex(0) }],
+        };
+        epochs.retain(|start| start.epoch > Epoch(1) && start.epoch <= version.epoch);
+        let part = RecoverPart::Found { base: Base { version, epoch, format }, epochs, log };
+
+        let mut warnings = vec![Warning::EntriesLost { after: version.index }];
+        let holders = self.survey.views.iter().filter(|view| views.contains(&view.node));
+        warnings.extend(going_back(holders, version.index));
+        if let Some(newest) = self.logs.newest {
+            let last =
+                Version { epoch: newest.epoch().unwrap_or(epoch), index: newest.info().last.unwrap_or_default() };
+            if is_apart || last > version {
+                warnings.push(Warning::LogNotKept { node: newest.name.clone(), last, is_apart });
+            }
+        }
+        warnings.push(Warning::NoEarlierEntries);
+        Ok(self.begin(founder, part, epoch, Source::Views { version, views }, warnings))
+    }
+
+    /// The plan in which one node begins an epoch, and all others join it.
+    fn begin(
+        &self,
+        founder: Responding<'_>,
+        part: RecoverPart,
+        epoch: Epoch,
+        source: Source,
+        mut warnings: Vec<Warning>,
+    ) -> Plan {
+        let others = || self.logs.all.iter().copied().filter(|node| node.name != founder.name);
+        let archive = RecoverPart::SetAside { epoch, founder: founder.name.clone() };
+        let archived = others().filter(|node| node.epoch().is_some()).map(|node| order(node, archive.clone()));
+        let orders = [order(founder, part)].into_iter().chain(archived).collect();
+        let (unreachable, silent) = (self.unreachable(), &self.survey.silent_views);
+        warnings.extend((!silent.is_empty()).then(|| Warning::ViewsSilent { views: silent.clone() }));
+        warnings.extend((!unreachable.is_empty()).then_some(Warning::UnreachableMayRun));
+        let (founder, joining) = (founder.name.clone(), others().map(log_node).collect());
+        Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings }
+    }
+
+    /// The log works. What an earlier recovery or a restore has left to do, if anything.
+    fn complete(&self, newest: Responding<'_>) -> Option<Plan> {
+        let (epoch, founder, members) = (newest.epoch()?, newest.name.clone(), &newest.info().members);
+        let archive = RecoverPart::SetAside { epoch, founder: founder.clone() };
+        let orders = self.logs.superseded().map(|node| order(node, archive.clone())).collect();
+        let should_vote = |node: &Responding<'_>| {
+            let mut listed = members.iter().filter(|member| member.node == *node.name).peekable();
+            match listed.peek() {
+                // A node with a log of this epoch was removed by an operator.
+                None => node.epoch() != Some(epoch),
+                // Learners may be wanted as such. A voter that has lost its disk replaces itself.
+                Some(_) => listed.all(|member| !member.voter) && depend_on_one_datacenter(members),
+            }
+        };
+        let joining: Vec<_> = self.logs.all.iter().copied().filter(should_vote).map(log_node).collect();
+        let has_lost_entries = |node: Responding<'_>| {
+            let kept = shared_up_to(&newest.state.reply.status.epochs, node.epoch()?)?;
+            let committed = node.info().committed.filter(|committed| *committed > kept)?;
+            Some(Warning::LostEntriesArchived { node: node.name.clone(), kept, committed })
+        };
+        let warnings = self.logs.superseded().filter_map(has_lost_entries).collect();
+        let (source, unreachable) = (Source::Begun, self.unreachable());
+        let plan = Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings };
+        (!plan.orders.is_empty() || !plan.joining.is_empty()).then_some(plan)
+    }
+
+    /// An epoch above all that a log node or the views' version is in.
+    fn new_epoch(&self, founder: Responding<'_>, base: Option<Version>) -> Epoch {
+        let newest =
+            self.logs.all.iter().map(|node| node.info().epoch).max().flatten().max(base.map(|base| base.epoch));
+        let drawn = hash(&(self.cluster, "epoch", founder.name, base, self.facts())) % EPOCHS_DRAWN;
+        Epoch(newest.map_or(1, |epoch| epoch.0) + 1 + drawn)
+    }
+
+    fn unreachable(&self) -> Vec<(Name, String)> {
+        let why = |(node, state): &(Name, Result<_, String>)| Some((node.clone(), state.as_ref().err()?.clone()));
+        self.survey.nodes.iter().filter_map(why).collect()
+    }
+
+    /// The state of the log nodes that a new epoch depends on.
+    fn facts(&self) -> Vec<(&Name, LogEnd)> {
+        let mut facts: Vec<_> = self.logs.all.iter().map(|node| (node.name, node.state.reply.end())).collect();
+        facts.sort();
+        facts
+    }
+
+    /// Sets the token, unless a node still has to carry out another plan. What changes without affecting the plan is not included,
+    /// such as the end of a log that works.
+    fn with_token(&self, mut plan: Plan) -> Result<Plan, NoRecovery> {
+        let ordered: Vec<_> = plan.orders.iter().map(|order| (&order.node, &order.seen)).collect();
+        let token = hash(&(self.cluster, "plan", plan.epoch, ordered, &plan.joining));
+        let pending = |node: &Responding<'_>| {
+            Some((node.name.clone(), node.state.reply.pending.filter(|other| *other != token)?))
+        };
+        if let Some((node, token)) = self.logs.all.iter().find_map(pending) {
+            return Err(NoRecovery::OtherPlanPending { node, token });
+        }
+        plan.token = token;
+        plan.orders.iter_mut().for_each(|order| order.token = token);
+        Ok(plan)
+    }
+}
+
+fn order(node: Responding<'_>, part: RecoverPart) -> RecoverOrder {
+    RecoverOrder { token: 0, node: node.name.clone(), seen: node.state.reply.end(), part }
+}
+
+fn log_node(node: Responding<'_>) -> LogNode {
+    LogNode { node: node.name.clone(), datacenter: node.state.datacenter.clone() }
+}
+
+/// The warning about those of the views that have applied more than is kept.
+fn going_back<'a>(views: impl Iterator<Item = &'a ViewData>, kept: LogIndex) -> Option<Warning> {
+    let ahead: Vec<_> = views.filter(|view| view.place.version.index > kept).collect();
+    let applied = ahead.iter().map(|view| view.place.version.index).max()?;
+    Some(Warning::ViewsGoBack { views: nodes_of(ahead.into_iter()), applied, kept })
+}
+
+fn nodes_of<'a>(views: impl Iterator<Item = &'a ViewData>) -> Vec<Name> {
+    views.map(|view| view.node.clone()).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// Whether the loss of one datacenter would leave the voters without a majority.
+fn depend_on_one_datacenter(members: &[Member]) -> bool {
+    let voters: Vec<_> = members.iter().filter(|member| member.voter).collect();
+    let left_without = |lost: &Name| voters.iter().filter(|voter| voter.datacenter != *lost).count();
+    voters.iter().any(|voter| 2 * left_without(&voter.datacenter) <= voters.len())
+}
+
+fn hash(facts: &impl Serialize) -> u64 {
+    let hash = blake3::hash(&codec::encode(facts));
+    u64::from_le_bytes(hash.as_bytes()[..8].try_into().expect("a hash has 32 bytes"))
+}
+
+#[cfg(test)]
+mod tests;

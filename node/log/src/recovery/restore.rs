@@ -1,0 +1,97 @@
+//! Builds a log from the entries of a backup, as the beginning of a new epoch.
+
+use super::new_epoch::NewEpoch;
+use crate::storage::error::StoreError;
+use crate::storage::files::change::Change;
+use crate::storage::files::metadata::Metadata;
+use crate::storage::files::open::{OpenedLog, open};
+use crate::storage::files::write_queue::WriteQueue;
+use crate::storage::lineage_file;
+use crate::storage::machine_state::MachineState;
+use crate::storage::options::StoreOptions;
+use crate::types::{Course, Entry, EntryContent, EpochStart, LogCommand};
+use beam_disk::Disk;
+use beam_wire::ids::LogIndex;
+use beam_wire::message::log::{Lineage, LogIdentity};
+use openraft::EntryPayload;
+use std::sync::Arc;
+
+/// The term of all restored entries: a backup does not hold the original terms.
+const RESTORED_TERM: u64 = 1;
+
+/// A log that is being restored.
+pub struct RestoredLog {
+    queue: WriteQueue,
+    metadata: Metadata,
+    epochs: Vec<EpochStart>,
+    /// Those of them that no appended entry has begun yet, the next one last.
+    unannounced: Vec<EpochStart>,
+    new_epoch: NewEpoch,
+    next: u64,
+    has_data: bool,
+}
+
+impl RestoredLog {
+    /// Creates the log on an empty disk. `epochs` began at one of the entries, or before the first. `log` is the
+    /// identity of the log that was backed up, if the backup knows it.
+    pub fn create(
+        disk: Arc<dyn Disk>,
+        options: StoreOptions,
+        first: LogIndex,
+        epochs: Vec<EpochStart>,
+        log: Option<LogIdentity>,
+        new_epoch: NewEpoch,
+    ) -> Result<Self, StoreError> {
+        let mut metadata = Metadata::new(options.cluster.clone(), new_epoch.raft_id);
+        metadata.purged = first.0.checked_sub(1).map(|index| new_epoch.log_id(RESTORED_TERM, index));
+        let OpenedLog { queue, metadata, .. } = open(disk.clone(), &options, metadata)?;
+        if let Some(log) = log {
+            lineage_file::write(&*disk, &Lineage { log, base: None })?;
+        }
+        let unannounced = epochs.iter().rev().filter(|start| start.kept.next() >= first).copied().collect();
+        Ok(Self { queue, metadata, epochs, unannounced, new_epoch, next: first.0, has_data: false })
+    }
+
+    /// Whether any entry was appended by a client.
+    pub fn has_data(&self) -> bool {
+        self.has_data
+    }
+
+    /// Appends the next entries.
+    pub fn append(mut self, contents: Vec<EntryContent>) -> Result<Self, StoreError> {
+        let mut entries = Vec::with_capacity(contents.len());
+        for content in contents {
+            // Members that join learn of an epoch from the first entry with data after those that it has kept.
+            let has_data = matches!(content, EntryContent::Data { .. });
+            let began = self.unannounced.pop_if(|start| has_data && start.kept.0 < self.next);
+            let payload = match (content, began) {
+                (EntryContent::Skip, _) => EntryPayload::Blank,
+                (EntryContent::Data { origin, body }, None) => {
+                    self.has_data = true;
+                    EntryPayload::Normal(LogCommand::Data { origin, body })
+                }
+                (EntryContent::Data { origin, body }, Some(EpochStart { epoch, kept })) => {
+                    EntryPayload::Normal(LogCommand::Begin { epoch, kept, origin, body })
+                }
+            };
+            entries.push(Entry { log_id: self.new_epoch.log_id(RESTORED_TERM, self.next), payload });
+            self.next += 1;
+        }
+        self.queue.write_now(vec![Change::Append(entries)])?;
+        Ok(self)
+    }
+
+    /// Begins the new epoch after the last entry, and closes the log.
+    pub fn finish(mut self, last: LogIndex) -> Result<(), StoreError> {
+        assert_eq!(last.0 + 1, self.next, "all entries were appended");
+        let machine = MachineState {
+            applied: Some(self.new_epoch.log_id(RESTORED_TERM, last.0)),
+            truncated: self.metadata.purged,
+            memberships: Vec::new(),
+            course: Course { epochs: self.epochs, ..Course::default() },
+        };
+        self.new_epoch.begin(&mut self.queue, &self.metadata, machine, RESTORED_TERM, last, last)?;
+        self.queue.write_now(vec![Change::Close])?;
+        self.queue.finish()
+    }
+}

@@ -1,0 +1,78 @@
+//! Dispatches each call to the module that answers it.
+
+use super::contexts::Log;
+use super::{append, contact, info, read, truncate};
+use crate::membership::change;
+use crate::recovery::recover;
+use beam_wire::error::{CallError, Code};
+use beam_wire::message::{Kind, log as message};
+use beam_wire::quic::{Handle, Incoming};
+use openraft::async_runtime::WatchSender;
+
+pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
+    match call.kind {
+        Kind::LogAppend => append::append(&log.appends(), call.open()?).await,
+        Kind::LogRead | Kind::LogFollow => {
+            let reading = async {
+                match call.kind {
+                    Kind::LogRead => read::read(&log.places(), call.open()?).await,
+                    _ => read::follow(&log.places(), call.open()?).await,
+                }
+            };
+            tokio::select! { biased;
+                removed = log.readiness.removed.refusal(&log.group.options.node) => Err(removed),
+                read = Box::pin(reading) => read,
+            }
+        }
+        Kind::LogProve => {
+            let mut call: Handle<message::LogProve> = call.open()?;
+            let reply = log.places().prove(&call.request).await?;
+            call.reply(&reply).await
+        }
+        Kind::LogPlace => {
+            let mut call: Handle<message::LogPlace> = call.open()?;
+            let place = Box::pin(log.places().complete(call.request.place)).await?;
+            call.reply(&place).await
+        }
+        Kind::LogTail => {
+            let mut call: Handle<message::LogTail> = call.open()?;
+            let version = log.tail().get(&call.request, call.deadline).await?;
+            call.reply(&version).await
+        }
+        Kind::LogInfo => {
+            let mut call: Handle<message::LogInfo> = call.open()?;
+            call.reply(&info::info(&log.group, &log.readiness.store)).await
+        }
+        Kind::LogStatus => {
+            let mut call: Handle<message::LogStatus> = call.open()?;
+            call.reply(&log.status().get().await).await
+        }
+        Kind::LogRecover => {
+            let mut call: Handle<message::LogRecover> = call.open()?;
+            let reply = recover::recover(log, &call.request).await?;
+            call.reply(&reply).await
+        }
+        Kind::LogDiscard => {
+            let mut call: Handle<message::LogDiscard> = call.open()?;
+            let version = truncate::truncate(&log.forwarder(), &log.leadership, &call.request, call.deadline).await?;
+            call.reply(&version).await
+        }
+        Kind::LogChange => {
+            let mut call: Handle<message::LogChange> = call.open()?;
+            let answer = change::change(&log.changes(), &call.request, call.deadline).await?;
+            call.reply(&answer).await
+        }
+        Kind::LogWitness => {
+            let mut call: Handle<message::LogWitness> = call.open()?;
+            let reply = log.network.witness().answer(&log.group, call.peer.identity.name(), &call.request);
+            call.reply(&reply).await
+        }
+        Kind::LogContact => contact::report(log.in_contact.subscribe(), call.open()?).await,
+        Kind::RaftPipe => log.receive().replicate(call.open()?).await,
+        Kind::RaftHeartbeat => log.receive().heartbeat(call.open()?).await,
+        Kind::RaftVote => log.receive().vote(call.open()?).await,
+        Kind::RaftSnapshot => log.receive().snapshot(call.open()?).await,
+        Kind::RaftTransfer => log.receive().transfer(call.open()?).await,
+        other => Err(CallError::never(Code::UnknownKind, format!("log nodes do not answer {other:?}"))),
+    }
+}

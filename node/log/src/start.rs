@@ -1,0 +1,221 @@
+//! The start of a log node: it opens the store, starts openraft, and starts the tasks around it, each with what it needs.
+
+use super::append::{self, queue::Queue};
+use super::contexts::Log;
+use super::identity::{self, Identity};
+use super::outage::{Outage, out_of_service};
+use super::readiness::Readiness;
+use crate::consensus::bootstrap::Bootstrap;
+use crate::consensus::commits;
+use crate::consensus::commits::Commits;
+use crate::consensus::full_disks;
+use crate::consensus::full_disks::FullDisks;
+use crate::consensus::group::{Group, names};
+use crate::consensus::leadership::Leadership;
+use crate::consensus::lease;
+use crate::consensus::lease::{Lease, Promises};
+use crate::consensus::machine::Machine;
+use crate::consensus::network::Network;
+use crate::consensus::options::LogOptions;
+use crate::consensus::succession;
+use crate::consensus::succession::Succession;
+use crate::consensus::transfer::Transfers;
+use crate::consensus::{connections, election, heartbeat, hung_disk, round_trips, step_down};
+use crate::membership::removed;
+use crate::membership::removed::Removed;
+use crate::membership::{change, witness};
+use crate::recovery::rebuild::rebuild;
+use crate::recovery::startup;
+use crate::recovery::startup::Outcome;
+use crate::recovery::superseded;
+use crate::recovery::superseded::Superseded;
+use crate::storage::error::StoreError;
+use crate::storage::rejoin_marker;
+use crate::storage::rejoin_marker::RejoinMarker;
+use crate::storage::store::LogStore;
+use crate::types::{LogId, LogNode, LogTypes, Watch};
+use beam_disk::Disk;
+use beam_wire::env::Env;
+use beam_wire::error::CallError;
+use beam_wire::ids::Name;
+use beam_wire::quic::Peers;
+use beam_wire::quic::directory::Directory;
+use bytes::Bytes;
+use openraft::Raft;
+use openraft::type_config::TypeConfigExt;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::sync::watch;
+
+/// Why a log node does not start.
+#[derive(Debug, thiserror::Error)]
+pub enum LogError {
+    #[error("invalid log options: {0}")]
+    Options(String),
+    #[error("cannot open the log: {0}")]
+    Store(#[from] StoreError),
+    #[error("cannot start Raft: {0}")]
+    Raft(String),
+    #[error("{node} is not a log node of the topology ({members})")]
+    NotAMember { node: Name, members: String },
+}
+
+impl LogError {
+    /// What the node answers in place of its log role, if the disk is the cause and the node may run without the role.
+    /// Damaged files count only with `despite_damage`.
+    pub fn outage(&self, despite_damage: bool) -> Option<CallError> {
+        let Self::Store(error) = self else { return None };
+        let is_damaged = matches!(error, StoreError::Corrupt { .. });
+        (error.is_disk_failure() || is_damaged && despite_damage).then(|| out_of_service(self))
+    }
+}
+
+/// Opens the log, and starts openraft and the tasks around it.
+pub(super) async fn start(
+    env: Env,
+    mut options: LogOptions,
+    peers: Peers,
+    directory: Directory,
+    disk: Arc<dyn Disk>,
+    first_entry: Bytes,
+) -> Result<Log, LogError> {
+    if !options.members.iter().any(|member| member.node == options.node) {
+        let members = names(options.members.iter().map(|m| &m.node));
+        return Err(LogError::NotAMember { node: options.node, members });
+    }
+    let started = env.now();
+    carry_out_pending(&env, &disk, &options).await?;
+    let rejoins = complete_rebuild(&env, &disk).await?;
+    let store = LogStore::open(&env, disk.clone(), options.store.clone()).await?;
+    let identity = Arc::new(Identity::open(&env, disk.clone(), &store).await?);
+    let bootstrap = Arc::new(Bootstrap::new());
+    let machine = Machine::new(store.clone(), bootstrap.on_apply());
+    let truncated = machine.truncated();
+    let network =
+        Network::new(env.clone(), options.cluster.clone(), options.node.clone(), peers, directory, store.clone());
+    network.witness().load(disk.clone()).await;
+    let round_trips = match options.timer_settings.is_complete() {
+        true => BTreeMap::new(),
+        false => round_trips::measure(&env, &network, &options.others()).await,
+    };
+    options.fit_timers(&round_trips);
+    let config = Arc::new(options.openraft().map_err(|e| LogError::Options(e.to_string()))?);
+    let promises = Promises::after_earlier_ones(&env, &disk, &options, started, store.vote().is_some()).await?;
+    let promises = Arc::new(promises);
+    let raft = Raft::new(store.raft_id(), config, network.clone(), store.clone(), machine);
+    let raft = raft.await.map_err(|e| match store.failure() {
+        Some(why) => LogError::Store(std::io::Error::other(why).into()),
+        None => LogError::Raft(e.to_string()),
+    })?;
+    let queue = Arc::new(Queue::new(env.random_u64(), options.queue_bytes_max));
+    let group = Group { env: env.clone(), options: Arc::new(options), raft, committed: store.watch_committed() };
+    let (removed, superseded) = (Arc::new(Removed::new()), Arc::new(Superseded::new()));
+    let (leadership, transfers) =
+        (Arc::new(Leadership::new(env.clone(), group.options.election_max)), Arc::new(Transfers::new(group.clone())));
+    let succession = Succession::new(
+        group.clone(),
+        network.clone(),
+        store.clone(),
+        leadership.clone(),
+        transfers.clone(),
+        superseded.clone(),
+        promises.clone(),
+    );
+    let lease = Lease {
+        group: group.clone(),
+        network: network.clone(),
+        store: store.clone(),
+        leadership: leadership.clone(),
+        transfers: transfers.clone(),
+        received: Default::default(),
+    };
+    let log = Log {
+        network,
+        readiness: Readiness { store: store.clone(), bootstrap, removed, superseded },
+        identity,
+        leadership,
+        transfers,
+        succession: Arc::new(succession),
+        promises,
+        outage: Arc::new(Outage::new()),
+        lease: Arc::new(lease),
+        commits: Arc::new(Commits::new(group.clone(), store.clone())),
+        full_disks: Arc::new(FullDisks::new(group.clone(), store)),
+        queue,
+        in_contact: LogTypes::watch_channel(false).0,
+        timer_warnings: Arc::default(),
+        disk,
+        restart: watch::Sender::new(None),
+        group,
+    };
+    start_tasks(&log, first_entry, truncated, rejoins);
+    Ok(log)
+}
+
+/// Starts the tasks of a log node, each with the parts that it depends on.
+fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, rejoins: bool) {
+    let Log { group, network, leadership, full_disks, timer_warnings, disk, .. } = log;
+    let Readiness { store, removed, superseded, .. } = &log.readiness;
+    let (group, network, leadership) = (|| group.clone(), || network.clone(), || leadership.clone());
+    let store = || store.clone();
+
+    let tasks = log.group.env.tasks();
+    // The role ends with any of these: see `outage`.
+    tasks.own("log.raft", group().supervise()).detach();
+    tasks.own("log.bootstrap", log.bootstrapper().run(first_entry, truncated.clone())).detach();
+    tasks.own("log.append", append::run(log.appends())).detach();
+    tasks.own("log.truncate", log.truncation().run(truncated)).detach();
+
+    tasks.serve("log.commits", commits::follow(log.commits.clone())).detach();
+    tasks.serve("log.answer", commits::answer(log.commits.clone(), log.queue.clone())).detach();
+    tasks.serve("log.tell", commits::tell(group(), network())).detach();
+    tasks.serve("log.heartbeat", heartbeat::run(log.keepalives())).detach();
+    tasks.serve("log.contact", log.contact().run()).detach();
+    tasks.serve("log.step_down", step_down::run(group(), leadership())).detach();
+    tasks.serve("log.election", election::run(group(), leadership(), store(), superseded.clone())).detach();
+    tasks.serve("log.succession", succession::run(log.succession.clone())).detach();
+    tasks.serve("log.leader_placement", log.leader_placement().run()).detach();
+    tasks.serve("log.removed", removed::watch(group(), network(), store(), leadership(), removed.clone())).detach();
+    tasks.serve("log.finish_change", change::finish(log.changes())).detach();
+    tasks.serve("log.round_trips", round_trips::watch(group(), network(), timer_warnings.clone())).detach();
+    tasks.serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone())).detach();
+    tasks
+        .serve("log.identity", identity::find(log.identity.clone(), group(), network(), log.readiness.clone()))
+        .detach();
+    tasks.serve("log.connections", connections::run(group(), network())).detach();
+    tasks.serve("log.full_disks", full_disks::run(full_disks.clone(), network())).detach();
+    tasks.serve("log.hung_disk", hung_disk::run(group(), store(), leadership(), log.outage.clone())).detach();
+    if log.group.options.read_lease {
+        tasks.serve("log.lease", lease::run(log.lease.clone())).detach();
+    }
+    tasks.serve("log.rejoin", log.rejoin().run(rejoins)).detach();
+    tasks.serve("log.witness.report", witness::report(group(), network())).detach();
+    tasks.serve("log.witness.keep", witness::keep(group(), network(), disk.clone())).detach();
+}
+
+/// Archives the log if its rebuild has begun. Returns whether the node has to rejoin after a rebuild.
+async fn complete_rebuild(env: &Env, disk: &Arc<dyn Disk>) -> Result<bool, StoreError> {
+    let files = disk.clone();
+    let marker = env.blocking(move || rejoin_marker::read(&*files)).await?;
+    if let Some(RejoinMarker::RemovingOldLog(_)) = marker {
+        let files = disk.clone();
+        let archived = env.blocking(move || rebuild(&*files, false)).await?.archived;
+        disk.settled().await?;
+        tracing::warn!("the old log is archived, and this node rejoins with an empty one: {}", archived.join(", "));
+    }
+    Ok(marker.is_some())
+}
+
+/// Carries out the order that a recovery has left for this start.
+async fn carry_out_pending(env: &Env, disk: &Arc<dyn Disk>, options: &LogOptions) -> Result<(), StoreError> {
+    let (files, store, body) = (disk.clone(), options.store.clone(), options.begin_body);
+    let node = LogNode { node: options.node.clone(), datacenter: options.datacenter.clone() };
+    let outcome = env.blocking(move || startup::carry_out_pending(files, &store, &node, body)).await?;
+    disk.settled().await?;
+    match outcome {
+        None => {}
+        Some(outcome @ Outcome::Ignored(_)) => tracing::error!("{outcome}"),
+        Some(outcome) => tracing::warn!("{outcome}"),
+    }
+    Ok(())
+}

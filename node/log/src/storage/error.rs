@@ -1,0 +1,77 @@
+//! Why a log cannot be opened or used.
+
+use beam_disk::DiskSpace;
+use beam_wire::ids::Name;
+use std::io;
+
+/// Why a log does not open, or can no longer be used.
+#[derive(Debug, thiserror::Error)]
+pub enum StoreError {
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error("{file}: {source}")]
+    Database { file: String, source: redb::Error },
+    #[error("{file} is open in another process: one log node per directory")]
+    InUse { file: String },
+    #[error("{file} has format {found}, but this version of Beam reads up to {known}: start the version that wrote it")]
+    UnknownFormat { file: String, found: u32, known: u32 },
+    #[error("the log was closed while its disk was full ({space}): pending writes were dropped")]
+    Full { space: DiskSpace },
+    #[error(
+        "{file}: {why}. A damaged log is not served. Rebuild it from the other log nodes: stop this node, run \
+         `beam log rebuild --data DIR` on its machine, and start it again (`beam log verify` lists all damage)"
+    )]
+    Corrupt { file: String, why: String },
+    #[error("there is no log in this directory")]
+    NoLog,
+    #[error("`beam log rebuild` was interrupted: run it again, then start the node")]
+    RebuildInterrupted,
+    #[error("this log belongs to the cluster {found}, not to {wanted}")]
+    OtherCluster { found: Name, wanted: Name },
+    #[error(
+        "{file} exists, but the metadata file `meta` is missing: this log has lost data. Run `beam log rebuild`; the \
+         node then rejoins as a new member"
+    )]
+    NoMetadata { file: String },
+}
+
+impl StoreError {
+    pub(crate) fn database(file: &str, source: redb::Error) -> Self {
+        match source {
+            redb::Error::DatabaseAlreadyOpen => Self::InUse { file: file.into() },
+            source => Self::Database { file: file.into(), source },
+        }
+    }
+
+    /// The I/O error that openraft expects.
+    pub(crate) fn to_io(&self) -> io::Error {
+        let kind = match self {
+            Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => e.kind(),
+            Self::InUse { .. } => io::ErrorKind::ResourceBusy,
+            Self::Full { .. } => io::ErrorKind::StorageFull,
+            Self::Corrupt { .. } | Self::UnknownFormat { .. } => io::ErrorKind::InvalidData,
+            _ => io::ErrorKind::Other,
+        };
+        io::Error::new(kind, self.to_string())
+    }
+
+    /// Whether the disk is full or has failed, and not the node's setup or the contents of its files.
+    pub(crate) fn is_disk_failure(&self) -> bool {
+        match self {
+            Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => {
+                !matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ResourceBusy)
+            }
+            Self::Database { source: redb::Error::PreviousIo, .. } => true,
+            _ => false,
+        }
+    }
+
+    /// Whether the disk is full, and nothing else is wrong.
+    pub(crate) fn is_disk_full(&self) -> bool {
+        let full = |e: &io::Error| matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+        match self {
+            Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => full(e),
+            _ => false,
+        }
+    }
+}

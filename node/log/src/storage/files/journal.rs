@@ -1,0 +1,223 @@
+//! The journal: small appends become durable here, and are written to a segment together, later.
+//!
+//! A commit of redb writes several pages and makes the file longer, which the file system must record, too. The journal has its full size
+//! from the beginning, so an append overwrites a block and syncs it. Once the journal is full, or an append is large, all of its entries go
+//! to the segment, and it begins anew at its first block.
+//!
+//! Each record names the one before it, so remains of earlier records are told from the end. Entries are only removed from the log after
+//! the journal was cleared ([`Journal::clear`]): whatever is left of it otherwise is also in the segments.
+//!
+//! Remains are read at every block, also in the middle of what was a body. So the journal takes no body that would pass for a record there.
+
+use crate::storage::error::StoreError;
+use crate::storage::format::record::{BLOCK_BYTES, Checksum, Record, decode_record, encode_records, hides_record};
+use crate::storage::read_budget::entry_bytes;
+use crate::types::Entry;
+use beam_disk::{Disk, DiskFile};
+use bytes::Bytes;
+use redb::StorageBackend;
+use std::io;
+use std::sync::Arc;
+
+pub const JOURNAL: &str = "journal";
+/// Its name until it is complete.
+pub const NEW_JOURNAL: &str = "journal.new";
+
+/// The entries of the journal take at most this part of its size, and those of one append half of that. Writing more of them to a segment
+/// would delay the next append noticeably. The rest of the journal is padding of small records.
+const FILLED_ONE_IN: usize = 4;
+
+/// See the top of this file.
+pub struct Journal {
+    disk: Arc<dyn Disk>,
+    /// The size of a new file in blocks. Without any, all appends go to the segments.
+    blocks: u32,
+    file: Option<JournalFile>,
+    /// Entries that are in no segment.
+    entries: Vec<Entry>,
+    /// What they take in memory.
+    bytes: usize,
+}
+
+struct JournalFile {
+    file: DiskFile,
+    blocks: u32,
+    /// Where the next record begins.
+    next: u32,
+    /// The checksum of the last record.
+    previous: Checksum,
+    is_clear: bool,
+}
+
+impl Journal {
+    /// Opens the journal. `known` is the newest entry that is in a segment or was removed.
+    pub fn open(disk: Arc<dyn Disk>, bytes: u64, known: Option<u64>) -> Result<Self, StoreError> {
+        let blocks = u32::try_from(bytes / BLOCK_BYTES as u64).unwrap_or(u32::MAX);
+        let mut journal = Self { disk, blocks, file: None, entries: Vec::new(), bytes: 0 };
+        if !journal.disk.list()?.iter().any(|name| name == JOURNAL) {
+            return Ok(journal);
+        }
+        journal.disk.reload(JOURNAL)?;
+        let file = journal.disk.open(JOURNAL)?;
+        let mut contents = vec![0; usize::try_from(named(file.len())?).unwrap_or(usize::MAX)];
+        named(file.read(0, &mut contents))?;
+        let contents = Contents(contents.into());
+        let Read { entries, next, previous } = contents.read(known)?;
+        let mut file = JournalFile { file, blocks: contents.blocks(), next, previous, is_clear: false };
+        // The operating system may have kept pages that a failed sync has not written. Only writing them again makes sure.
+        if !entries.is_empty() {
+            named(file.file.write(0, &contents.0[..next as usize * BLOCK_BYTES]))?;
+            named(file.file.sync_data())?;
+        }
+        // Remains of an append that a crash has interrupted: they must not be taken for damage later.
+        if contents.records(next).any(|record| is_after(&record, entries.last().map(|e| e.log_id.index).or(known))) {
+            file.clear_from(next)?;
+        }
+        journal.file = Some(file);
+        journal.bytes = entries.iter().map(entry_bytes).sum();
+        journal.entries = entries;
+        Ok(journal)
+    }
+
+    /// Entries that are in no segment.
+    pub fn entries(&self) -> &[Entry] {
+        &self.entries
+    }
+
+    /// Makes entries durable. False if there is no room for them, if a segment takes them faster, or if a body would pass for a record.
+    pub fn append(&mut self, entries: &[Entry]) -> Result<bool, StoreError> {
+        let bytes: usize = entries.iter().map(entry_bytes).sum();
+        let bytes_max = (self.blocks as usize * BLOCK_BYTES / FILLED_ONE_IN).max(BLOCK_BYTES);
+        if self.blocks == 0 || self.bytes + bytes > bytes_max || bytes > bytes_max / 2 {
+            return Ok(false);
+        }
+        if self.file.is_none() {
+            self.file = Some(JournalFile::create(&*self.disk, self.blocks)?);
+        }
+        let is_appended = self.file.as_mut().expect("it was just created").append(entries)?;
+        if is_appended {
+            self.entries.extend_from_slice(entries);
+            self.bytes += bytes;
+        }
+        Ok(is_appended)
+    }
+
+    /// All entries are in the segments now.
+    pub fn set_written(&mut self) {
+        self.entries.clear();
+        self.bytes = 0;
+        if let Some(file) = &mut self.file {
+            file.next = 0;
+        }
+    }
+
+    /// The entries up to an index are removed.
+    pub fn remove_up_to(&mut self, index: u64) {
+        self.entries.retain(|entry| entry.log_id.index > index);
+        self.bytes = self.entries.iter().map(entry_bytes).sum();
+    }
+
+    /// Overwrites all records. Their entries must be in the segments.
+    pub fn clear(&mut self) -> Result<(), StoreError> {
+        assert!(self.entries.is_empty(), "all entries are in the segments");
+        match &mut self.file {
+            Some(file) if !file.is_clear => {
+                file.clear_from(0)?;
+                (file.next, file.is_clear) = (0, true);
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl JournalFile {
+    fn create(disk: &dyn Disk, blocks: u32) -> Result<Self, StoreError> {
+        let file = disk.create(NEW_JOURNAL)?;
+        named(file.write(0, &vec![0; blocks as usize * BLOCK_BYTES]))?;
+        named(file.sync_data())?;
+        disk.rename(NEW_JOURNAL, JOURNAL)?;
+        disk.sync_dir()?;
+        Ok(Self { file, blocks, next: 0, previous: Checksum::default(), is_clear: true })
+    }
+
+    fn append(&mut self, entries: &[Entry]) -> Result<bool, StoreError> {
+        let mut bytes = Vec::with_capacity(BLOCK_BYTES);
+        let previous = encode_records(entries, self.previous, self.next, &mut bytes);
+        let next = self.next + (bytes.len() / BLOCK_BYTES) as u32;
+        if next > self.blocks || hides_record(&bytes) {
+            return Ok(false);
+        }
+        self.is_clear = false;
+        named(self.file.write(u64::from(self.next) * BLOCK_BYTES as u64, &bytes))?;
+        named(self.file.sync_data())?;
+        (self.next, self.previous) = (next, previous);
+        Ok(true)
+    }
+
+    fn clear_from(&mut self, block: u32) -> Result<(), StoreError> {
+        let zeros = vec![0; (self.blocks - block) as usize * BLOCK_BYTES];
+        named(self.file.write(u64::from(block) * BLOCK_BYTES as u64, &zeros))?;
+        named(self.file.sync_data())
+    }
+}
+
+/// Adds the file's name to an error.
+fn named<T>(result: io::Result<T>) -> Result<T, StoreError> {
+    result.map_err(|e| io::Error::new(e.kind(), format!("{JOURNAL}: {e}")).into())
+}
+
+/// The contents of the file.
+struct Contents(Bytes);
+
+/// What a journal holds beyond what is known.
+struct Read {
+    entries: Vec<Entry>,
+    next: u32,
+    previous: Checksum,
+}
+
+impl Contents {
+    fn blocks(&self) -> u32 {
+        (self.0.len() / BLOCK_BYTES) as u32
+    }
+
+    fn record(&self, block: u32) -> Option<Record> {
+        decode_record(&self.0.slice(block as usize * BLOCK_BYTES..))
+    }
+
+    /// Everything from a block on that is an intact record, connected or not.
+    fn records(&self, from: u32) -> impl Iterator<Item = Record> {
+        (from..self.blocks()).filter_map(|block| self.record(block))
+    }
+
+    fn read(&self, known: Option<u64>) -> Result<Read, StoreError> {
+        let corrupt = |why| Err(StoreError::Corrupt { file: JOURNAL.into(), why });
+        let (mut entries, mut next, mut previous): (Vec<Entry>, u32, Option<Checksum>) = (Vec::new(), 0, None);
+        let mut last = known;
+        while next < self.blocks()
+            && let Some(record) = self.record(next)
+            && previous.is_none_or(|previous| previous == record.previous)
+        {
+            (next, previous) = (next + record.blocks, Some(record.checksum));
+            for entry in record.entries.into_iter().filter(|entry| Some(entry.log_id.index) > known) {
+                let index = entry.log_id.index;
+                if let Some(last) = last.filter(|last| index != last + 1) {
+                    return corrupt(format!("entry {index} follows entry {last}"));
+                }
+                last = Some(index);
+                entries.push(entry);
+            }
+        }
+        // A record that was written when this one was durable, with entries that are nowhere else.
+        if self.records(next).any(|later| later.durable > next && is_after(&later, last)) {
+            let after = last.map_or("all".into(), |last| format!("those after {last}"));
+            return corrupt(format!("its block {next} is damaged: entries are missing ({after})"));
+        }
+        Ok(Read { entries, next, previous: previous.unwrap_or_default() })
+    }
+}
+
+fn is_after(record: &Record, last: Option<u64>) -> bool {
+    record.entries.last().map(|entry| entry.log_id.index) > last
+}

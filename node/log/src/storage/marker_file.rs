@@ -1,0 +1,82 @@
+//! Small files beside the log that hold one value: complete and durable, or absent.
+//!
+//! ```text
+//!  0        1          9
+//!  +--------+----------+------------------+
+//!  | format | checksum | postcard value   |
+//!  +--------+----------+------------------+
+//! ```
+//!
+//! The checksum is the first 8 bytes of BLAKE3 of the value.
+
+use super::error::StoreError;
+use super::reserve_file::drawing_on_reserve;
+use beam_disk::Disk;
+use beam_wire::codec;
+use redb::StorageBackend;
+use serde::{Serialize, de::DeserializeOwned};
+
+/// Format byte, then checksum.
+const HEADER_BYTES: usize = 9;
+
+pub struct MarkerFile {
+    pub name: &'static str,
+    /// Its name until it is durable.
+    pub temporary_name: &'static str,
+    /// The format that this version writes, and the only one that it reads.
+    pub format: u8,
+    /// Added to the error if the file is damaged: how to continue.
+    pub if_damaged: &'static str,
+}
+
+impl MarkerFile {
+    /// Reads the value. None if the file is absent.
+    pub fn read<T: DeserializeOwned>(&self, disk: &dyn Disk) -> Result<Option<T>, StoreError> {
+        if !disk.list()?.iter().any(|name| name == self.name) {
+            return Ok(None);
+        }
+        let corrupt =
+            |why: String| StoreError::Corrupt { file: self.name.into(), why: format!("{why}{}", self.if_damaged) };
+        let file = disk.open(self.name)?;
+        let mut bytes = vec![0; file.len()? as usize];
+        file.read(0, &mut bytes)?;
+        file.close()?;
+        let Some((header, value)) = bytes.split_at_checked(HEADER_BYTES) else {
+            return Err(corrupt("its header is incomplete".into()));
+        };
+        if header[0] != self.format {
+            let (file, found) = (self.name.into(), header[0].into());
+            return Err(StoreError::UnknownFormat { file, found, known: self.format.into() });
+        }
+        if header[1..] != checksum(value) {
+            return Err(corrupt("checksum mismatch".into()));
+        }
+        codec::decode(value).map(Some).map_err(|e| corrupt(e.to_string()))
+    }
+
+    /// Replaces the value. It is durable on return (on a simulated disk, once [`Disk::settled`] returns).
+    pub fn write<T: Serialize>(&self, disk: &dyn Disk, value: &T) -> Result<(), StoreError> {
+        let value = codec::encode(value);
+        let bytes = [&[self.format][..], &checksum(&value), &value].concat();
+        drawing_on_reserve(disk, || self.replace(disk, &bytes))
+    }
+
+    fn replace(&self, disk: &dyn Disk, bytes: &[u8]) -> Result<(), StoreError> {
+        let file = disk.create(self.temporary_name)?;
+        file.set_len(bytes.len() as u64)?;
+        file.write(0, bytes)?;
+        file.sync_data()?;
+        file.close()?;
+        disk.rename(self.temporary_name, self.name)?;
+        Ok(disk.sync_dir()?)
+    }
+
+    pub fn remove(&self, disk: &dyn Disk) -> Result<(), StoreError> {
+        disk.remove(self.name)?;
+        Ok(disk.sync_dir()?)
+    }
+}
+
+fn checksum(value: &[u8]) -> [u8; 8] {
+    blake3::hash(value).as_bytes()[..8].try_into().expect("a hash has 32 bytes")
+}

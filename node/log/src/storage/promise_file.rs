@@ -1,0 +1,25 @@
+//! The file `promise`: for how long this node promises a leader to elect no other. The next start waits that long, whatever
+//! its own timers are.
+
+use super::error::StoreError;
+use super::marker_file::MarkerFile;
+use beam_disk::Disk;
+use std::time::Duration;
+
+const FILE: MarkerFile = MarkerFile { name: "promise", temporary_name: "promise.new", format: 1, if_damaged: "" };
+
+/// None if that is unknown: an earlier version has run here last, or the file is damaged.
+pub fn read(disk: &dyn Disk) -> Result<Option<Duration>, StoreError> {
+    match FILE.read(disk) {
+        Err(e @ (StoreError::Corrupt { .. } | StoreError::UnknownFormat { .. })) => {
+            tracing::warn!("the length of earlier promises is unknown: {e}");
+            Ok(None)
+        }
+        result => result,
+    }
+}
+
+/// Durable on return (on a simulated disk, once [`Disk::settled`] returns).
+pub fn write(disk: &dyn Disk, lasts: Duration) -> Result<(), StoreError> {
+    FILE.write(disk, &lasts)
+}

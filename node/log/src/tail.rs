@@ -1,0 +1,133 @@
+//! The newest index of the log: as this node knows it, or including everything that was acknowledged before the call.
+//!
+//! The second asks all voters at once ([`read_index`]), which takes one round trip to the leader. If they don't agree, as during an
+//! election, or while some run an earlier version, the leader itself is asked to confirm that it leads.
+
+use super::error::stopped;
+use super::forward::Forwarder;
+use crate::consensus::commits::Commits;
+use crate::consensus::leadership::Leadership;
+use crate::consensus::lease::Lease;
+use crate::consensus::network::HeartbeatBody;
+use crate::consensus::read_index::{Position, position, read_index};
+use beam_wire::codec;
+use beam_wire::error::CallError;
+use beam_wire::ids::{Name, Version};
+use beam_wire::message::log::LogTail;
+use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
+use futures::stream::{FuturesUnordered, StreamExt};
+use openraft::async_runtime::WatchReceiver;
+use openraft::errors::RaftError;
+use openraft::raft::linearizable_read::LinearizerOption;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long one confirmation of the leader may take before it is requested again.
+const CONFIRM_WITHIN: Duration = Duration::from_secs(1);
+
+/// The dependencies of this call.
+pub(super) struct Tail {
+    pub forwarder: Forwarder,
+    pub leadership: Arc<Leadership>,
+    pub commits: Arc<Commits>,
+    pub lease: Arc<Lease>,
+}
+
+impl Tail {
+    pub async fn get(&self, call: &LogTail, deadline: Option<Instant>) -> Result<Version, CallError> {
+        let Forwarder { group, readiness, .. } = &self.forwarder;
+        if !call.linearizable {
+            return readiness.version(self.commits.newest().unwrap_or(0));
+        }
+        // Both attempts together take no longer than one, and the second leaves time to say why it fails.
+        let began = group.env.now();
+        let latest = began + group.options.append_timeout;
+        let deadline = deadline.map_or(latest, |deadline| deadline.min(latest));
+        let within = (deadline.saturating_duration_since(began) / 2).min(CONFIRM_WITHIN);
+        if !call.forwarded
+            && let Ok(Some(index)) = group.env.timeout(within, self.newest_of_any_leader()).await
+        {
+            return readiness.version(index);
+        }
+        let deadline = Some(deadline);
+        self.forwarder.at_leader(call, deadline, || self.confirmed()).await
+    }
+
+    /// As [`Tail::newest`], with a further attempt whenever the leader changes: the earlier ones may wait for a leader that is lost.
+    async fn newest_of_any_leader(&self) -> Option<u64> {
+        let mut changes = self.forwarder.group.raft.server_metrics();
+        let mut attempts = FuturesUnordered::new();
+        loop {
+            drop(changes.borrow_and_update());
+            attempts.push(self.newest());
+            tokio::select! { biased;
+                index = attempts.next() => return index.flatten(),
+                changed = changes.changed() => changed.ok()?,
+            }
+        }
+    }
+
+    /// The newest index, by the leader's lease or by the voters. None if neither is possible.
+    async fn newest(&self) -> Option<u64> {
+        match self.lease.read_index() {
+            Some(index) => self.commits.reach(index).await.then_some(index),
+            None => self.agreed().await,
+        }
+    }
+
+    /// The newest index, judged from where the voters stand. None if they don't agree.
+    async fn agreed(&self) -> Option<u64> {
+        let Forwarder { group, readiness, .. } = &self.forwarder;
+        readiness.epoch().ok()?;
+        let mut positions = BTreeMap::new();
+        let ask = |(id, node): (u64, _)| async move { (id, self.position_of(id, &node).await) };
+        let voters = group.other_voters().into_iter().map(|(id, node)| (id, node.node));
+        let mut answers: FuturesUnordered<_> = voters.map(ask).collect();
+        loop {
+            // Taken again after each answer: this node may have been elected meanwhile.
+            positions.insert(group.id(), position(group, &readiness.store, &self.leadership)?);
+            if let Some(index) = read_index(&positions) {
+                return self.commits.reach(index).await.then_some(index);
+            }
+            match answers.next().await? {
+                (id, Ok(position)) => drop(positions.insert(id, position)),
+                (id, Err(e)) => tracing::debug!("log node {id:x} didn't say where it stands: {e}"),
+            }
+        }
+    }
+
+    async fn position_of(&self, id: u64, node: &Name) -> Result<Position, CallError> {
+        let network = &self.forwarder.network;
+        let body = RaftBytes(codec::encode(&HeartbeatBody::Position).into());
+        let call = RaftHeartbeat { envelope: network.envelope(node, id), body };
+        Ok(codec::decode(&network.ask(node, &call, CONFIRM_WITHIN).await?.0)?)
+    }
+
+    /// The newest index, once a majority confirms that this node leads.
+    async fn confirmed(&self) -> Result<Option<Version>, CallError> {
+        // A leader that has stepped down must stay silent, or the others elect no new one.
+        if self.leadership.has_stepped_down() {
+            return Ok(None);
+        }
+        let Forwarder { group, network, readiness } = &self.forwarder;
+        // Followers may have acknowledged entries that this node doesn't know to be committed yet.
+        let last = readiness.store.state().last.map_or(0, |id| id.index);
+        // Only answers to requests sent after this call prove that the node still leads.
+        network.require_new_answers();
+        let confirm = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(CONFIRM_WITHIN);
+        match group.raft.get_read_linearizer(confirm).await {
+            Ok(read) => {
+                let index = read.read_log_id().index().max(last);
+                let reached = group.env.timeout(CONFIRM_WITHIN, self.commits.reach(index)).await;
+                if reached == Ok(true) { readiness.version(index).map(Some) } else { Ok(None) }
+            }
+            Err(RaftError::Fatal(e)) => Err(stopped(e).into()),
+            Err(RaftError::APIError(e)) => {
+                tracing::debug!("leadership not confirmed: {e}");
+                Ok(None)
+            }
+        }
+    }
+}

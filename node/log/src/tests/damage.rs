@@ -1,0 +1,156 @@
+//! Damaged bytes anywhere in any file: the log is unchanged, or reports the damage. It never returns other entries,
+//! fewer entries, or another vote, and nothing panics.
+
+use super::*;
+use crate::storage::files::journal::JOURNAL;
+use crate::storage::files::metadata::METADATA;
+use crate::storage::verify::verify;
+use beam_disk::sim::{SimDisk, SimDiskOptions};
+use redb::StorageBackend;
+
+const ENTRIES: u64 = 14;
+
+/// A log of several segments, closed or left open by a crash. If it has a journal, its last entries are there.
+async fn log(closed: bool, journal_blocks: u64) -> SimDisk {
+    let disk = SimDisk::new(&Env::current(), SimDiskOptions::default());
+    let mut store = open_with_journal(&disk, journal_blocks).await.unwrap();
+    for index in 0..ENTRIES {
+        append(&mut store, [data(1, index)]).await.unwrap();
+    }
+    store.save_vote(&vote(3)).await.unwrap();
+    store.save_committed(Some(id(1, ENTRIES - 1))).await.unwrap();
+    store.save().await.unwrap();
+    if closed {
+        store.close().await.unwrap();
+    }
+    disk.copy()
+}
+
+/// The log as a node reads it.
+#[derive(Debug, PartialEq)]
+enum Seen {
+    Unchanged,
+    Error(String),
+    Other(String),
+}
+
+async fn look(disk: &SimDisk) -> Seen {
+    let store = match open(disk).await {
+        Ok(store) => store,
+        Err(e) => return Seen::Error(e.to_string()),
+    };
+    let read = async {
+        let mut entries = Vec::new();
+        for index in 0..ENTRIES {
+            entries.extend(store.entries(index, index, usize::MAX).await?);
+        }
+        io::Result::Ok(entries)
+    };
+    let wanted: Vec<Entry> = (0..ENTRIES).map(|index| data(1, index)).collect();
+    match read.await {
+        Err(e) => Seen::Error(e.to_string()),
+        Ok(entries) if entries == wanted && store.vote() == Some(vote(3)) => Seen::Unchanged,
+        Ok(entries) => Seen::Other(format!("{:?} and the vote {:?}", indexes(&entries), store.vote())),
+    }
+}
+
+/// Flips one bit of every byte that is not zero, and of some zeros, one at a time.
+async fn damage_everywhere(closed: bool, journal_blocks: u64, every: usize) {
+    let intact = log(closed, journal_blocks).await;
+    assert_eq!(look(&intact.copy()).await, Seen::Unchanged);
+    let (mut found, mut harmless) = (0, 0);
+    for name in intact.list().unwrap() {
+        let bytes = intact.bytes(&name).unwrap();
+        let places = bytes.iter().enumerate().filter(|(at, byte)| **byte != 0 || at % 997 == 0);
+        for (n, (at, _)) in places.enumerate().filter(|(n, _)| n % every == 0) {
+            let bits = 1u8 << ((n / every) % 8);
+            let disk = intact.copy();
+            disk.flip(&name, at as u64, bits).unwrap();
+            // Verified first: opening a log repairs it.
+            let verified = verify(Arc::new(disk.copy()), |_| ()).map(|v| (v.entries, v.damages.is_empty()));
+            match look(&disk).await {
+                Seen::Unchanged => harmless += 1,
+                Seen::Error(why) => {
+                    let names_a_file = ["segment-", METADATA, JOURNAL].iter().any(|file| why.contains(file));
+                    assert!(names_a_file, "{name} at {at}, bits {bits}: {why}");
+                    assert!(
+                        !matches!(verified, Ok((_, true))),
+                        "{name} at {at}, bits {bits}: nothing found, but {why}"
+                    );
+                    found += 1;
+                }
+                Seen::Other(what) => panic!("{name} at {at}, bits {bits}: {what}"),
+            }
+        }
+    }
+    println!("{found} found, {harmless} harmless");
+    assert!(found > 30 && harmless > 10, "{found} found, {harmless} harmless");
+}
+
+#[test]
+fn damage_in_a_closed_log_is_found_or_harmless() {
+    run(damage_everywhere(true, 0, 53));
+}
+
+#[test]
+fn damage_in_a_log_after_a_crash_is_found_or_harmless() {
+    run(damage_everywhere(false, 0, 59));
+}
+
+#[test]
+fn damage_in_a_journal_after_a_crash_is_found_or_harmless() {
+    run(damage_everywhere(false, 6, 61));
+}
+
+/// Damages an entry, and returns its file.
+fn damage_entry(disk: &SimDisk, index: u64) -> String {
+    let EntryPayload::Normal(LogCommand::Data { body, .. }) = data(1, index).payload else { panic!("it is data") };
+    let names = disk.list().unwrap().into_iter().filter(|name| name.starts_with("segment-"));
+    let mut damaged = None;
+    // Unused pages may hold a copy.
+    for name in names {
+        let bytes = disk.bytes(&name).unwrap();
+        for (at, _) in bytes.windows(body.len()).enumerate().filter(|(_, w)| **w == body[..]) {
+            disk.corrupt(&name, at as u64 + 20).unwrap();
+            damaged = Some(name.clone());
+        }
+    }
+    damaged.expect("it is on the disk")
+}
+
+/// Prevents a node from serving a damaged disk.
+#[test]
+fn damage_that_a_reader_finds_ends_the_writer() {
+    run(async {
+        let disk = log(true, 0).await;
+        let name = damage_entry(&disk, 4);
+        let node = Env::current().child("node");
+        let store = LogStore::open(&node, Arc::new(disk), options()).await.unwrap();
+        assert!(store.read(4, 4, 1000).await.unwrap_err().to_string().contains("entry 4"));
+        let ended = node.tasks().ended().await;
+        assert_eq!(ended.name, "log.writer");
+        assert!(ended.why.contains(&name) && ended.why.contains("entry 4"), "{}", ended.why);
+        assert!(ended.why.contains("beam log rebuild"), "{}", ended.why);
+        assert!(append_only(&mut store.clone(), [data(1, ENTRIES)]).await.is_err());
+    });
+}
+
+/// Prevents damage that is reported without its place, or that hides further damage.
+#[test]
+fn verify_reports_all_damage() {
+    run(async {
+        let disk = log(true, 0).await;
+        let names: Vec<String> = disk.list().unwrap().into_iter().filter(|name| name.starts_with("segment-")).collect();
+        assert!(names.len() >= 4);
+        let [first, again, third] = [1, 2, 10].map(|index| damage_entry(&disk, index));
+        assert!(first == names[0] && again == names[0] && third == names[2], "{names:?}");
+        let file = disk.open(&names[1]).unwrap();
+        file.set_len(file.len().unwrap() - 100).unwrap();
+        let mut reported = Vec::new();
+        let verified = verify(Arc::new(disk), |progress| reported.push(progress.segments)).unwrap();
+        assert_eq!(reported, Vec::from_iter(0..=names.len()));
+        let has = |name: &str, what: &str| verified.damages.iter().any(|d| d.file == name && d.why.contains(what));
+        assert!(has(&names[0], "entry 1") && has(&names[0], "entry 2") && has(&names[2], "entry 10"), "{verified:?}");
+        assert!(has(&names[1], "bytes long, but was"), "{verified:?}");
+    });
+}

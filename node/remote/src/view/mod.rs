@@ -1,0 +1,70 @@
+//! Typed calls to views, and a live table of all views that DNS names.
+//!
+//! [`RemoteViews`] stays connected with each view and follows its reports: what it serves, and how far it has applied the log. It also
+//! records what only the caller can measure: requests in flight, and latencies ([`Record`]). The caller chooses which view to ask.
+
+mod call;
+mod follow;
+mod places;
+mod record;
+mod table;
+
+pub use places::places;
+pub use record::{Asking, Record, Waiting};
+pub use table::RemoteViews;
+
+use beam_wire::message::Call;
+use beam_wire::message::view::ViewStatusReply;
+use beam_wire::{CallError, Name};
+use futures::future::BoxFuture;
+use futures::stream::BoxStream;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// The views that can be asked, and calls to them. Over the network, or in memory in tests.
+pub trait Views: Send + Sync + 'static {
+    /// All views that are connected and have reported their state, by the names of their nodes. If a node has several views, it passes each
+    /// call to the one that can answer.
+    fn table(&self) -> Arc<[View]>;
+
+    /// The view of a node, if it is in the table.
+    fn find(&self, node: &Name) -> Option<View> {
+        self.table().iter().find(|view| view.node == *node).cloned()
+    }
+
+    /// Whether there is such a view, connected or not.
+    fn names(&self, node: &Name) -> bool {
+        self.find(node).is_some()
+    }
+
+    /// Waits until the table differs from what it was at the call.
+    fn changed(&self) -> BoxFuture<'_, ()>;
+
+    /// Calls a view's node. Dropping the stream cancels the call at once.
+    fn call<C: Call>(
+        &self,
+        view: &View,
+        asking: Asking,
+        request: C,
+        deadline: Instant,
+    ) -> BoxStream<'static, Result<C::Reply, CallError>>;
+}
+
+/// A view as it is known now. A node may hold several.
+#[derive(Clone)]
+pub struct View {
+    /// The name of its node.
+    pub node: Name,
+    /// Its datacenter.
+    pub datacenter: Name,
+    /// It is in the caller's datacenter.
+    pub home: bool,
+    /// Of its SRV record: views of its datacenter with a lower value are asked first (RFC 2782).
+    pub priority: u16,
+    /// Of its SRV record: its share of requests.
+    pub weight: u16,
+    /// What it reported last.
+    pub status: Arc<ViewStatusReply>,
+    /// What the caller has measured.
+    pub record: Arc<Record>,
+}

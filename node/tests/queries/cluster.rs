@@ -1,0 +1,114 @@
+//! For tests: a cluster of three datacenters in this process.
+
+use beam_client::{Builder, Client, Position, Statement};
+use beam_engine::STACK_BYTES;
+use beam_engine::testing::{Database, Table, convert};
+use beam_node::local::Local;
+use beam_node::local::ports::free_address;
+use beam_node::local::wan::{Lab, Wan};
+use beam_rdf::convert::from_quad;
+use beam_wire::env::Sizes;
+use beam_wire::topology::Topology;
+use oxrdf::{Dataset, GraphName, NamedOrBlankNode, Triple};
+use std::time::Duration;
+
+pub struct Cluster {
+    /// What queries read.
+    pub position: Position,
+    client: Client,
+    local: Option<Local>,
+    runtime: tokio::runtime::Runtime,
+    _directory: tempfile::TempDir,
+}
+
+impl Cluster {
+    /// Each partition has a view in two of the datacenters. The first view is also an api node.
+    pub fn start(partitions: usize) -> Cluster {
+        let mut text = "cluster = 'test'\nzone = 'beam.test'\n[verdicts]\nslots_log2 = 12\n".to_owned();
+        let mut nodes: Vec<_> = (0..3).map(|datacenter| (datacenter, "roles = ['log', 'api']".to_owned())).collect();
+        text.extend((0..3).map(|datacenter| format!("[[datacenter]]\nname = 'd{datacenter}'\n")));
+        let roles = |i| if i == 0 { "['view', 'api']" } else { "['view']" };
+        nodes.extend(
+            (0..2 * partitions)
+                .map(|i| (i % 3, format!("roles = {}\npartition = '{}/{partitions}'", roles(i), i / 2 + 1))),
+        );
+        for (i, (datacenter, roles)) in nodes.iter().enumerate() {
+            let address = free_address().unwrap();
+            text += &format!("[[node]]\nname = 'n{i}'\ndatacenter = 'd{datacenter}'\naddress = '{address}'\n{roles}\n");
+        }
+        let (topology, directory) = (Topology::parse(&text, "topology.toml").unwrap(), tempfile::tempdir().unwrap());
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build().unwrap();
+        let (local, client) = runtime.block_on(async {
+            let (wan, datacenters) = (Wan::new(Lab::None, &topology), topology.datacenters.clone());
+            let local =
+                Local::start_with_sizes(topology, directory.path(), "127.0.0.1:0".parse().unwrap(), wan, Sizes::tiny())
+                    .await
+                    .unwrap();
+            let client = local.connect(&datacenters[0], &datacenters[..1]).await.unwrap();
+            (local, client.within(Duration::from_secs(120)))
+        });
+        Cluster { position: Position::Latest, client, local: Some(local), runtime, _directory: directory }
+    }
+
+    /// The newest version.
+    pub fn version(&self) -> Position {
+        Position::Exact(self.runtime.block_on(self.client.query_all("ASK {}", Position::Latest)).unwrap().version)
+    }
+
+    fn content(&self) -> Dataset {
+        let (_, rows) =
+            self.query("SELECT ?s ?p ?o ?g { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }", None).unwrap();
+        let quad = |row: Vec<_>| {
+            let [Some(s), Some(p), Some(o), graph]: [Option<oxrdf::Term>; 4] = row.try_into().unwrap() else {
+                panic!("unbound")
+            };
+            let graph =
+                graph.map_or(GraphName::DefaultGraph, |graph| NamedOrBlankNode::try_from(graph).unwrap().into());
+            Triple::from_terms(s, p, o).unwrap().in_graph(graph)
+        };
+        rows.into_iter().map(quad).collect()
+    }
+}
+
+fn statement(text: &str, base: Option<&str>) -> Statement {
+    base.into_iter().fold(Statement::new(text), Statement::base_iri)
+}
+
+impl Database for Cluster {
+    fn replace(&mut self, dataset: &Dataset) {
+        self.position = Position::Latest;
+        let (before, mut changes) = (self.content(), Builder::new());
+        for (from, to, change) in
+            [(&before, dataset, Builder::delete as fn(&mut _, _, _) -> _), (dataset, &before, Builder::insert)]
+        {
+            for quad in from.iter().filter(|quad| !to.contains(*quad)).map(|quad| from_quad(quad.into_owned()).unwrap())
+            {
+                change(&mut changes, quad.fact, quad.graph).unwrap();
+            }
+        }
+        if !changes.is_empty() {
+            self.runtime.block_on(self.client.write(changes)).unwrap();
+        }
+    }
+
+    fn query(&self, text: &str, base: Option<&str>) -> Result<Table, String> {
+        let asked = async { self.client.query_statement(&statement(text, base), self.position).await?.all().await };
+        let result = self.runtime.block_on(asked).map_err(|error| error.to_string())?;
+        let triples = result.triples.into_iter().map(|triple| triple.map(Some).into());
+        Ok((result.shape, convert(&result.rows.into_iter().chain(triples).collect::<Vec<_>>())))
+    }
+
+    fn update(&mut self, text: &str, base: Option<&str>) -> Result<Dataset, String> {
+        self.runtime
+            .block_on(self.client.update_statement(&statement(text, base), None, false))
+            .map_err(|error| error.to_string())?;
+        Ok(self.content())
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.runtime.block_on(self.local.take().expect("it runs").stop());
+    }
+}

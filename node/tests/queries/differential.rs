@@ -1,0 +1,90 @@
+//! Clusters give the results of the oracle.
+
+use crate::cluster::Cluster;
+use beam_engine::testing::differential::{compare, difference, iri};
+use beam_engine::testing::{Database, Memory};
+use oxrdf::{Dataset, GraphName, Quad};
+
+#[test]
+fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
+    for (partitions, rounds) in [(1, 24..36), (2, 36..44), (5, 44..48)] {
+        compare(&mut Cluster::start(partitions), rounds, 8, |cluster, [dataset, next], round| {
+            cluster.replace(dataset);
+            if round % 3 == 1 {
+                let old = cluster.version();
+                cluster.replace(next);
+                cluster.position = old;
+            }
+        });
+    }
+}
+
+#[test]
+fn traversals_give_the_results_of_the_oracle_also_at_old_versions() {
+    // Each node has few neighbours, except the hub, whose list is too long for a traversal.
+    let graph = |step: usize| -> Dataset {
+        let edge = |from: usize, predicate, to: usize| {
+            let [from, to] = [from, to].map(|i| iri(&format!("n{}", i % 64)));
+            let graph = if predicate == "g" { iri("g").into() } else { GraphName::DefaultGraph };
+            Quad::new(from, iri(predicate), to, graph)
+        };
+        let edges = |i: usize| {
+            [edge(i, "p", i + step), edge(i, "q", i * i), edge(i, "g", 3 * i), edge(i, "r", i / 2), edge(i, "hub", 0)]
+        };
+        (0..64).flat_map(edges).collect()
+    };
+    let patterns = [
+        "NODE :p ?a . ?a :q ?b . ?b :p ?c . ?d :r ?c . ?d :p ?e",
+        "?a :p NODE . ?a :q ?b ; :r ?c . ?b :r ?d ; :hub :n0 . ?c :p ?d",
+        "?a :r NODE ; :q :n4 ; :p ?b . ?b :p/:p ?c",
+        "NODE :r+ ?a . ?a :p ?b",
+        "NODE (:r|^:p/:hub)* ?a",
+        "?a :p ?b . ?b :r* NODE",
+        "NODE :hub ?a . ?b :hub ?a . ?b :p ?c",
+        "NODE :p ?a { ?a :q ?b . ?b :r ?c } UNION { ?c :p ?a . ?c :r ?b } ?c :p ?d",
+        "NODE :q ?a OPTIONAL { ?b :q ?a ; :r :n3 } FILTER NOT EXISTS { ?a :q ?a }",
+        "VALUES ?a { NODE :n9 'text' } ?a :p ?b . ?b :q ?c MINUS { ?c :r :n0 }",
+        "NODE :p ?a GRAPH :g { ?a :g ?b . ?b :g ?c . ?d :g ?c } ?d :r ?e",
+    ];
+    let ([old, new], mut cluster) = ([1, 5].map(graph), Cluster::start(3));
+    cluster.replace(&old);
+    let before = cluster.version();
+    cluster.replace(&new);
+    for (position, dataset) in [(before, &old), (cluster.position, &new)] {
+        cluster.position = position;
+        for (pattern, node) in
+            patterns.iter().flat_map(|pattern| [":n0", ":n1", ":n7", ":n36"].map(|node| (pattern, node)))
+        {
+            assert_eq!(
+                difference(&format!("SELECT * {{ {} }}", pattern.replace("NODE", node)), dataset, &cluster),
+                None
+            );
+        }
+    }
+}
+
+#[test]
+fn keys_with_many_facts_are_read_in_pages_also_at_old_versions_and_under_changes() {
+    let spokes = |i: usize| {
+        let (node, graph) =
+            (iri(&format!("n{i}")), if i.is_multiple_of(4) { iri("g").into() } else { GraphName::DefaultGraph });
+        [Quad::new(node.clone(), iri("p"), iri("hub"), graph.clone()), Quad::new(iri("hub"), iri("q"), node, graph)]
+    };
+    let [old, new]: [Dataset; 2] = [0..60, 30..80].map(|nodes| nodes.flat_map(spokes).collect());
+    let (mut cluster, mut memory, hub) = (Cluster::start(2), Memory::default(), iri("hub"));
+    cluster.replace(&old);
+    let before = cluster.version();
+    cluster.replace(&new);
+    for (position, dataset) in [(before, &old), (cluster.position, &new)] {
+        cluster.position = position;
+        for pattern in [format!("?s ?p {hub}"), format!("{hub} ?p ?o"), format!("GRAPH ?g {{ ?s ?p {hub} }}")] {
+            assert_eq!(difference(&format!("SELECT * {{ {pattern} }}"), dataset, &cluster), None);
+        }
+    }
+    let (p, n) = (iri("p"), iri("n31"));
+    let update = format!(
+        "DELETE DATA {{ {n} {p} {hub} }}; INSERT DATA {{ {hub} {p} {n} }}; INSERT {{ ?o ?s ?s }} WHERE {{ ?s {p} ?o }}"
+    );
+    memory.replace(&new);
+    assert_eq!(cluster.update(&update, None).unwrap(), memory.update(&update, None).unwrap());
+}

@@ -1,0 +1,14 @@
+//! Queries on clusters in this process, with tiny sizes.
+
+mod cluster;
+mod differential;
+
+use beam_engine::testing::w3c::run_suites;
+use cluster::Cluster;
+
+#[test]
+fn w3c_suites_pass_on_clusters() {
+    for partitions in [1, 2, 5] {
+        run_suites(&mut Cluster::start(partitions));
+    }
+}

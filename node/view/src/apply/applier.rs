@@ -1,0 +1,502 @@
+//! Applies runs of entries: judges them, and commits what they change in one batch. A large transaction takes several
+//! batches ([`bulk`](super::bulk)).
+
+use super::bulk::BulkApply;
+use super::facts::FactWriter;
+use super::pace::Pace;
+use super::settle::Sweep;
+use super::terms::TermWriter;
+use crate::disk_space::Reserve;
+use crate::integrity::load_checksums;
+use crate::lookup::SharedState;
+use crate::storage::checksums::{ChecksumChanges, ChecksumRanges, Checksums, ChecksumsAt};
+use crate::storage::{Batch, HeldRanges, Progress, StorageError, Store};
+use crate::verdicts::outcomes::Outcome;
+use crate::verdicts::{
+    CommittedBulk, JudgeError, Judged, StoredParts, UnknownFormat, VerdictState, WrittenFacts, checkpoint,
+};
+use beam_disk::budget::Share;
+use beam_wire::command::{BULK_FORMAT, Command, FORMAT, NewEpoch, Verdict};
+use beam_wire::env::Size;
+use beam_wire::message::log::Entry;
+use beam_wire::message::view::Served;
+use beam_wire::{Epoch, LogIndex, Name, Space, TransactionId};
+use bytes::Bytes;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Consecutive entries.
+#[derive(Clone, Debug)]
+pub struct Run {
+    /// The index of the first entry.
+    pub first: LogIndex,
+    /// At least one entry.
+    pub entries: Vec<Entry>,
+}
+
+/// What a view applies, and how.
+#[derive(Clone, Debug)]
+pub struct ApplyOptions {
+    /// The cluster that the log must belong to.
+    pub cluster: Name,
+    /// The ranges that the view holds.
+    pub serves: Vec<Served>,
+    /// The newest command format that the view reads.
+    pub format: u16,
+    /// How long versions stay readable, in indexes.
+    pub history: u64,
+    /// A verdict checkpoint is due after this many indexes.
+    pub checkpoint_indexes: u64,
+}
+
+/// Enough for an hour of heavy writing, and for clients that page through a large result.
+pub const HISTORY: u64 = 1_000_000;
+/// While a version is being copied, it stays readable for up to this many times [`ApplyOptions::history`]. At full load
+/// that is 15 minutes, in which some 30 GB are copied. At ordinary write rates no copy reaches the limit.
+const COPIED_HISTORIES: u64 = 32;
+
+/// The default interval between verdict checkpoints. A restart judges at most this many entries again, which takes
+/// seconds.
+pub const CHECKPOINT_INDEXES: u64 = 65_536;
+
+/// Why a view cannot continue.
+#[derive(Debug, thiserror::Error)]
+pub enum ApplyError {
+    /// Its disk failed.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// The log uses a command format that this program cannot read.
+    #[error(transparent)]
+    UnknownFormat(#[from] UnknownFormat),
+    /// An entry cannot be judged, for another reason than these two.
+    #[error(transparent)]
+    Judge(JudgeError),
+    /// Applying has met a bug.
+    #[error("applying it panicked: {0}")]
+    Panicked(String),
+    /// The process has ended while it applied.
+    #[error("the process was aborted or killed while it applied ({times} in a row)")]
+    Crashed {
+        /// How often.
+        times: u64,
+    },
+    /// The view has applied entries that are not in the log any more.
+    #[error(
+        "this view has applied entries up to {applied} of epoch {ours}, but epoch {found} began after entry {kept}: \
+         the cluster was recovered or restored without the later entries"
+    )]
+    LeftBehind {
+        /// The view's epoch.
+        ours: Epoch,
+        /// The epoch that replaced it.
+        found: Epoch,
+        /// The last entry that both epochs have.
+        kept: LogIndex,
+        /// The newest entry that the view has applied.
+        applied: LogIndex,
+    },
+    /// The view reads the log of another cluster.
+    #[error("the log belongs to cluster {found}, and this node to cluster {ours}: check the topology and the DNS zone")]
+    OtherCluster {
+        /// The cluster named by the log's genesis.
+        found: Name,
+        /// The cluster of this node.
+        ours: Name,
+    },
+}
+
+impl From<JudgeError> for ApplyError {
+    fn from(error: JudgeError) -> ApplyError {
+        match error {
+            JudgeError::UnknownFormat(error) => error.into(),
+            JudgeError::Storage(error) => error.into(),
+            JudgeError::PartTooLarge | JudgeError::Evicted { .. } => ApplyError::Judge(error),
+        }
+    }
+}
+
+/// The state of a view after a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Applied {
+    /// What can be read.
+    pub progress: Progress,
+    /// The last entry judged. Lower than what is applied while a restarted view catches up.
+    pub judged: LogIndex,
+    /// The view needs the log after this index: that of the newest verdict checkpoint, or the one before the first evicted part.
+    pub checkpoint: LogIndex,
+}
+
+/// Applies the log to the disk of a view.
+pub struct Applier {
+    pub(super) options: ApplyOptions,
+    pub(super) store: Store,
+    pub(super) shared: Arc<SharedState>,
+    pub(super) verdicts: VerdictState,
+    pub(super) progress: Progress,
+    /// The large transaction that is being applied: the last entry that was judged.
+    pub(super) bulk: Option<BulkApply>,
+    /// The search for rows of cleared graphs.
+    pub(super) sweep: Option<Sweep>,
+    /// The index of the newest verdict checkpoint.
+    checkpoint: LogIndex,
+    /// Bytes of entries since that checkpoint.
+    unsaved_bytes: u64,
+    pace: Pace,
+    /// The disk space of staged parts.
+    parts_share: Share,
+    terms: TermWriter,
+    pub(super) facts: FactWriter,
+    pub(super) ranges: ChecksumRanges,
+    /// What the current run changes in the checksums.
+    pub(super) changes: ChecksumChanges,
+    /// Positions of checksums that have changed since they were written to disk.
+    unsaved_checksums: BTreeSet<usize>,
+    /// Positions of checksums that may have rows of their own.
+    single_checksums: BTreeSet<usize>,
+}
+
+impl Applier {
+    /// Continues after the last batch in the store.
+    pub fn open(store: Store, options: ApplyOptions) -> Result<Applier, StorageError> {
+        let ranges = ChecksumRanges::of(&HeldRanges::new(&options.serves));
+        let checksums = load_checksums(&store, &ranges, drop)?;
+        let progress = store.progress();
+        let (mut verdicts, outcomes) = checkpoint::load(&store.snapshot())?;
+        let (judged, applied) = (verdicts.judged(), progress.applied);
+        if judged > applied {
+            let why =
+                format!("the verdict checkpoint is of entry {judged}, but only entries up to {applied} are applied");
+            return Err(StorageError::Damaged(why));
+        }
+        verdicts.set_newest_format(options.format);
+        let newest = ChecksumsAt { ranges: checksums, verdicts: verdicts.hash() };
+        let checksums = Checksums::new(
+            ranges.clone(),
+            newest,
+            applied,
+            judged,
+            progress.unsettled.is_empty(),
+            store.sizes().clone(),
+        );
+        let mut parts_share = store.budget().share(store.directory());
+        parts_share.set(verdicts.staged().stored_bytes());
+        let applier = Applier {
+            pace: Pace::default(),
+            parts_share,
+            options,
+            shared: Arc::new(SharedState::new(applied, outcomes, checksums)),
+            verdicts,
+            progress,
+            bulk: None,
+            sweep: None,
+            checkpoint: judged,
+            unsaved_bytes: 0,
+            single_checksums: (0..ranges.served().len()).collect(),
+            terms: TermWriter::new(store.clone(), ranges.clone()),
+            facts: FactWriter::new(store.clone(), ranges.clone()),
+            store,
+            ranges,
+            changes: ChecksumChanges::default(),
+            unsaved_checksums: BTreeSet::new(),
+        };
+        applier.share_history();
+        Ok(applier)
+    }
+
+    /// The state in memory that is shared with readers.
+    pub fn shared(&self) -> &Arc<SharedState> {
+        &self.shared
+    }
+
+    /// The state that verdicts are made from.
+    pub fn verdicts(&self) -> &VerdictState {
+        &self.verdicts
+    }
+
+    /// The first index that it needs from the log.
+    pub fn next(&self) -> LogIndex {
+        self.verdicts.judged().next()
+    }
+
+    /// The current state.
+    pub fn applied(&self) -> Applied {
+        let before_evicted = self.verdicts.staged().first_evicted().map(|first| LogIndex(first.0 - 1));
+        let checkpoint = before_evicted.map_or(self.checkpoint, |before| before.min(self.checkpoint));
+        Applied { progress: self.progress.clone(), judged: self.verdicts.judged(), checkpoint }
+    }
+
+    /// How its caller is to divide entries into runs.
+    pub fn pace(&self) -> &Pace {
+        &self.pace
+    }
+
+    /// See [`Applier::pace`].
+    pub fn set_pace(&mut self, pace: Pace) {
+        self.pace = pace;
+    }
+
+    /// Applies a run completely. An `Ok` result is the same on every view; an `Err` stops only this one.
+    ///
+    /// # Panics
+    /// If the run does not begin at [`Applier::next`].
+    pub fn apply(&mut self, run: &Run) -> Result<Applied, ApplyError> {
+        self.begin(run)?;
+        while self.advance()? {}
+        Ok(self.applied())
+    }
+
+    /// As [`Applier::apply`], but if the run ends with a large transaction, that is applied by [`Applier::advance`].
+    pub fn begin(&mut self, run: &Run) -> Result<Applied, ApplyError> {
+        let mut first = run.first;
+        for entries in run.entries.chunk_by(|a, b| !is_bulk(a) && !is_bulk(b)) {
+            while self.advance()? {}
+            self.apply_entries(first, entries)?;
+            first.0 += entries.len() as u64;
+        }
+        Ok(self.applied())
+    }
+
+    fn apply_entries(&mut self, first: LogIndex, entries: &[Entry]) -> Result<(), ApplyError> {
+        self.verdicts.check_format()?;
+        let Found { transactions, parts, bulk } = self.judge(first, entries)?;
+        let judged = self.verdicts.judged();
+        // A large transaction is the only entry of its chunk, and is not applied yet.
+        let last = if bulk.is_some() { LogIndex(first.0 - 1) } else { judged };
+        let due = bulk.is_none() && self.is_checkpoint_due();
+        if last > self.progress.applied || due || !parts.is_empty() {
+            let store = self.store.clone();
+            let mut batch = store.batch();
+            for (index, id, body) in &parts {
+                self.write_part(&mut batch, *index, *id, body)?;
+            }
+            self.write(&mut batch, &transactions)?;
+            self.commit(batch, last, due)?;
+        } else {
+            self.update_checksums();
+        }
+        if let Some(bulk) = bulk {
+            self.begin_bulk(judged, bulk);
+        }
+        self.share_history();
+        Ok(())
+    }
+
+    /// Adds a part to a batch: its body if the node's budget allows that, else its stub.
+    fn write_part(
+        &mut self,
+        batch: &mut Batch<'_>,
+        index: LogIndex,
+        id: TransactionId,
+        body: &Bytes,
+    ) -> Result<(), StorageError> {
+        // It is stored already if the entry is judged again.
+        if self.store.part(index)?.as_ref() == Some(body) {
+            return Ok(());
+        }
+        if self.parts_share.grow(body.len() as u64) {
+            checkpoint::write_part(batch, index, body);
+        } else if let Some(stub) = self.verdicts.evict_part(index, id) {
+            checkpoint::write_part(batch, index, &stub);
+        }
+        Ok(())
+    }
+
+    /// Adds what transactions write to a batch.
+    pub(super) fn write(
+        &mut self,
+        batch: &mut Batch<'_>,
+        transactions: &[(LogIndex, Box<WrittenFacts>)],
+    ) -> Result<(), ApplyError> {
+        self.terms.write(batch, transactions, &mut self.changes)?;
+        let deletions = self.facts.write(batch, transactions, &mut self.progress, &mut self.changes)?;
+        // Before the batch is committed: readers that see the batch must also find its deletions.
+        for (space, deletions) in [Space::Subject, Space::Object].into_iter().zip(deletions) {
+            self.shared.recent_deletions(space).add(deletions);
+        }
+        Ok(())
+    }
+
+    /// Commits a batch, after which all entries up to `last` are applied. With `checkpoint`, it also has the state of
+    /// the verdicts.
+    pub(super) fn commit(&mut self, mut batch: Batch<'_>, last: LogIndex, checkpoint: bool) -> Result<(), ApplyError> {
+        if checkpoint {
+            let outcomes = self.shared.outcomes();
+            checkpoint::write(&mut batch, &mut self.verdicts, &outcomes, self.checkpoint);
+        }
+        if last > self.progress.applied {
+            self.progress.applied = last;
+            self.progress.rules = self.verdicts.rules().cloned();
+            self.raise_oldest();
+        }
+        batch.put_progress(&self.progress);
+        self.write_checksums(&mut batch);
+        batch.commit()?;
+        self.parts_share.set(self.verdicts.staged().stored_bytes());
+        self.facts.cool(self.progress.oldest)?;
+        if checkpoint {
+            self.checkpoint = self.verdicts.judged();
+            self.unsaved_bytes = 0;
+        }
+        Ok(())
+    }
+
+    /// Whether a checkpoint would save a restart, or a replica that copies this view, much judging.
+    pub fn wants_checkpoint(&self) -> bool {
+        self.bulk.is_none() && self.store.sizes().is_reached(Size::RestingCheckpointBytes, self.unsaved_bytes as usize)
+    }
+
+    /// Whether a checkpoint would be of the newest version.
+    pub fn can_checkpoint(&self) -> bool {
+        self.bulk.is_none() && self.verdicts.rules().is_some() && self.verdicts.judged() == self.progress.applied
+    }
+
+    /// Writes a verdict checkpoint, durably.
+    pub fn write_checkpoint(&mut self) -> Result<Applied, ApplyError> {
+        let store = self.store.clone();
+        self.commit(store.batch(), self.progress.applied, true)?;
+        store.persist()?;
+        Ok(self.applied())
+    }
+
+    /// The first checkpoint is due as soon as the genesis is judged: without one, the view cannot be copied or backed
+    /// up.
+    fn is_checkpoint_due(&self) -> bool {
+        let first = self.checkpoint == LogIndex(0) && self.verdicts.rules().is_some();
+        first
+            || self.verdicts.judged().0 - self.checkpoint.0 >= self.options.checkpoint_indexes
+            || checkpoint::is_due(&self.verdicts, self.unsaved_bytes)
+    }
+
+    /// Raises the oldest readable version, by a sixteenth of the history at a time. Older versions are refused at once,
+    /// and removed only after this is durable.
+    ///
+    /// A version that other nodes copy stays readable while they keep requesting it, but for a limited time, and only
+    /// while the disk has room.
+    fn raise_oldest(&mut self) {
+        let (applied, history) = (self.progress.applied.0, self.options.history);
+        let longest = applied.saturating_sub(history.saturating_mul(COPIED_HISTORIES));
+        let copied = self.shared.oldest_copied(|requested_at| requested_at.0.saturating_add(history) >= applied);
+        let copied = copied.filter(|_| self.store.has_room(Reserve::Copying));
+        let oldest = applied.saturating_sub(history).min(copied.map_or(u64::MAX, |copied| copied.0.max(longest)));
+        if oldest > self.progress.oldest.0 + self.options.history / 16 {
+            self.progress.oldest = LogIndex(oldest);
+        }
+    }
+
+    /// Judges entries. A restarted view has applied some of them already.
+    fn judge(&mut self, first: LogIndex, entries: &[Entry]) -> Result<Found, ApplyError> {
+        let mut found = Found::default();
+        let mut index = first;
+        for entry in entries {
+            let before = self.verdicts.hash();
+            let outcome = match self.verdicts.judge(index, entry, &self.store)? {
+                Judged::NoData => Outcome::Skip,
+                Judged::Refused(verdict) => Outcome::Judged(verdict),
+                Judged::RulesChanged => {
+                    self.check_cluster()?;
+                    Outcome::Judged(Verdict::Committed)
+                }
+                Judged::EpochBegan(begin) => {
+                    self.check_epoch(index, begin)?;
+                    Outcome::Judged(Verdict::Committed)
+                }
+                Judged::Committed(transaction) => {
+                    if index > self.progress.applied {
+                        found.transactions.push((index, transaction));
+                    }
+                    Outcome::Judged(Verdict::Committed)
+                }
+                Judged::Staged(id) => {
+                    if let Entry::Data { body, .. } = entry {
+                        found.parts.push((index, id, body.clone()));
+                    }
+                    Outcome::Judged(Verdict::Committed)
+                }
+                Judged::Bulk(bulk) => {
+                    found.bulk = Some(bulk);
+                    Outcome::Judged(Verdict::Committed)
+                }
+            };
+            self.changes.verdicts(index, self.ranges.verdicts(), before, self.verdicts.hash());
+            let window = self.verdicts.rules().map(|rules| rules.window);
+            self.shared.outcomes().push(index, outcome, window);
+            if let Entry::Data { body, .. } = entry {
+                self.unsaved_bytes += body.len() as u64;
+            }
+            index = index.next();
+        }
+        Ok(found)
+    }
+
+    /// After a restart, entries that are already applied are judged again. If an unknown epoch begins among them, the
+    /// view has applied entries that are no longer in the log.
+    fn check_epoch(&self, index: LogIndex, begin: NewEpoch) -> Result<(), ApplyError> {
+        let Progress { applied, rules, .. } = &self.progress;
+        match rules {
+            Some(rules) if index <= *applied && rules.epoch < begin.epoch => Err(ApplyError::LeftBehind {
+                ours: rules.epoch,
+                found: begin.epoch,
+                kept: begin.kept,
+                applied: *applied,
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    fn check_cluster(&self) -> Result<(), ApplyError> {
+        match self.verdicts.rules() {
+            Some(rules) if rules.cluster != self.options.cluster => {
+                let ours = self.options.cluster.clone();
+                Err(ApplyError::OtherCluster { found: rules.cluster.clone(), ours })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Adds the run's changes to the checksums, and writes those that have changed.
+    fn write_checksums(&mut self, batch: &mut Batch<'_>) {
+        self.update_checksums();
+        let checksums = self.shared.checksums();
+        let (changed, served) = (std::mem::take(&mut self.unsaved_checksums), self.ranges.served());
+        // Each batch of a load changes all of them, and a restart replays each row of the engine's journal.
+        if changed.len() > served.len() / self.store.sizes().get(Size::ChecksumsTogetherOneIn) {
+            self.store.sizes().note_reached(Size::ChecksumsTogetherOneIn);
+            let single = std::mem::take(&mut self.single_checksums);
+            batch.put_checksums(checksums.newest(), single.into_iter().map(|range| &served[range]));
+        } else {
+            changed.iter().for_each(|range| batch.put_checksum(&served[*range], &checksums.newest()[*range]));
+            self.single_checksums.extend(changed);
+        }
+        batch.put_checksums_index(self.progress.applied);
+    }
+
+    pub(super) fn update_checksums(&mut self) {
+        let (changes, settled) = (std::mem::take(&mut self.changes), self.progress.unsettled.is_empty());
+        let changed = self.shared.checksums().add(changes, self.progress.applied, self.verdicts.judged(), settled);
+        self.unsaved_checksums.extend(changed);
+    }
+
+    /// Shares the write history with readers once it covers all applied entries.
+    pub(super) fn share_history(&self) {
+        let covers = self.verdicts.judged() >= self.progress.applied && self.bulk.is_none();
+        if covers && self.verdicts.history().len() > 0 {
+            self.shared.share_history(self.verdicts.history());
+        }
+    }
+}
+
+/// What judging some entries has found.
+#[derive(Default)]
+struct Found {
+    /// The transactions to apply.
+    transactions: Vec<(LogIndex, Box<WrittenFacts>)>,
+    /// The bodies of entries with parts of large transactions.
+    parts: Vec<(LogIndex, TransactionId, Bytes)>,
+    /// The large transaction to apply.
+    bulk: Option<Box<CommittedBulk>>,
+}
+
+/// Whether an entry belongs to a large transaction. It is judged alone, so that all parts before it are stored.
+pub fn is_bulk(entry: &Entry) -> bool {
+    matches!(entry, Entry::Data { body, .. } if Command::format_of(body).is_ok_and(|format| (BULK_FORMAT..=FORMAT).contains(&format)))
+}

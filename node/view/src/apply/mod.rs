@@ -1,0 +1,26 @@
+//! Applying entries of the log to the store: the only code that changes facts.
+//!
+//! The [`Applier`] takes one [`Run`] of entries after another, and for each:
+//!
+//! 1. judges every entry, in order ([`verdicts`](crate::verdicts));
+//! 2. collects the terms and facts of committed transactions that this view holds ([`terms`], [`facts`]);
+//! 3. looks up each fact once, and applies all writes of the run to it in order, so that later entries see earlier
+//!    ones;
+//! 4. commits the result in one batch, together with the progress, the checksums and, when one is due, a verdict
+//!    checkpoint.
+//!
+//! A large transaction takes several batches, before it becomes readable as a whole ([`bulk`]). Graphs are cleared at once,
+//! and their rows follow ([`settle`]).
+//!
+//! Applying reads no clock and asks no other node. An invalid entry gets a verdict, the same on every view; an error
+//! stops only this view, before the entry that causes it ([`Pace`]). After a kill, a view continues exactly where its last batch ended.
+
+mod applier;
+mod bulk;
+mod facts;
+mod pace;
+mod settle;
+mod terms;
+
+pub use applier::{Applied, Applier, ApplyError, ApplyOptions, CHECKPOINT_INDEXES, HISTORY, Run, is_bulk};
+pub use pace::Pace;

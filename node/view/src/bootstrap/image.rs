@@ -1,0 +1,144 @@
+//! Copies the image of a replica that holds the same ranges: its files as they are, and the few rows that are in none.
+//!
+//! One replica sends the rows and names the files. Their blocks come from all replicas that have the same file. If the copy
+//! fails, the next one asks for a new image, and fetches only the blocks that are not on the disk yet.
+
+use crate::disk_space::Reserve;
+use crate::storage::{Download, LAYOUT, Progress, StorageError, Store};
+use beam_remote::copy::error::{COPY_WITHIN, SILENCE_MAX, silent};
+use beam_remote::copy::target::wait_for_room;
+use beam_remote::view::{Asking, View, Views};
+use beam_wire::env::Env;
+use beam_wire::message::view::{FileHashes, ImageChunk, ViewBlock, ViewImage};
+use beam_wire::{CallError, Code, LogIndex};
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// Blocks that are requested from one replica at a time: 4 MiB, enough for the default rate at a round trip of 120 ms.
+const BLOCKS_IN_FLIGHT: usize = 8;
+
+/// A block may wait for the rate limit behind those of other replicas.
+const BLOCK_WITHIN: Duration = Duration::from_secs(60);
+
+/// Why an image was not copied.
+#[derive(Debug, thiserror::Error)]
+pub enum ImageError {
+    /// The disk that it is written to has failed.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// The replica has failed, or refused.
+    #[error(transparent)]
+    Source(#[from] CallError),
+}
+
+/// An image whose rows are in the store.
+pub struct ImageCopy<'a, V> {
+    env: &'a Env,
+    views: &'a V,
+    store: &'a Store,
+    segments: Vec<FileHashes>,
+    history: Option<FileHashes>,
+    progress: Progress,
+}
+
+impl<'a, V: Views> ImageCopy<'a, V> {
+    /// Copies the rows of a replica's image to an empty store.
+    pub async fn begin(env: &'a Env, views: &'a V, source: &View, store: &'a Store) -> Result<Self, ImageError> {
+        let request = ViewImage { serves: source.status.serves.clone(), layout: LAYOUT };
+        let mut chunks = views.call(source, Asking::Copy, request, env.now() + COPY_WITHIN);
+        let (mut segments, mut history) = (Vec::new(), None);
+        loop {
+            let chunk = env.timeout(SILENCE_MAX, chunks.next()).await.map_err(|_| silent())?;
+            match chunk.ok_or_else(|| invalid("an incomplete image"))?? {
+                ImageChunk::Segment(file) if file.is_valid() => segments.push(file),
+                ImageChunk::History(file) if file.is_valid() => history = Some(file),
+                ImageChunk::Segment(_) | ImageChunk::History(_) => return Err(invalid("invalid hashes of a file")),
+                ImageChunk::Rows { table, rows } => {
+                    wait_for_room(env, || store.has_room(Reserve::Copying)).await;
+                    let store = store.clone();
+                    if !env.blocking_aside(move || store.put_image_rows(table, &rows)).await? {
+                        return Err(invalid("invalid rows"));
+                    }
+                }
+                ImageChunk::End { progress } => {
+                    let progress = Progress::of_image(&progress).ok_or_else(|| invalid("no readable version"))?;
+                    return Ok(ImageCopy { env, views, store, segments, history, progress });
+                }
+            }
+        }
+    }
+
+    /// Fetches the files from those of `sources` that have them. After each block, `report` is called with about how many facts
+    /// it has. Afterwards the store has applied the log up to the returned index.
+    pub async fn finish(self, sources: &[View], mut report: impl FnMut(u64)) -> Result<LogIndex, ImageError> {
+        let files: Vec<FileHashes> = self.segments.iter().chain(&self.history).cloned().collect();
+        let blocks: u64 = files.iter().map(|file| file.blocks.len() as u64).sum();
+        let store = self.store.clone();
+        let downloads = self.env.blocking(move || store.downloads(&files)).await?;
+        for download in &downloads {
+            self.fetch_file(download, sources, || report(self.progress.facts.div_ceil(blocks))).await?;
+        }
+        let (store, progress, segments) = (self.store.clone(), self.progress.clone(), self.segments.len());
+        self.env
+            .blocking(move || store.finish_image(&downloads[..segments], downloads.get(segments), &progress))
+            .await?;
+        Ok(self.progress.applied)
+    }
+
+    /// Each source gets the next missing block whenever it has sent one, until it fails.
+    async fn fetch_file(
+        &self,
+        download: &Download,
+        sources: &[View],
+        mut report: impl FnMut(),
+    ) -> Result<(), ImageError> {
+        let (file, found) = (download.hashes().id(), download.clone());
+        let mut missing = VecDeque::from(self.env.blocking_aside(move || found.missing()).await?);
+        let mut idle: VecDeque<usize> = (0..BLOCKS_IN_FLIGHT).flat_map(|_| 0..sources.len()).collect();
+        let (mut fetching, mut failure) = (FuturesUnordered::new(), None);
+        loop {
+            let count = idle.len().min(missing.len());
+            for (source, block) in idle.drain(..count).zip(missing.drain(..count)) {
+                let fetched = self.fetch_block(download, file, block, &sources[source]);
+                fetching.push(async move { (source, block, fetched.await) });
+            }
+            match fetching.next().await {
+                Some((source, _, Ok(()))) => {
+                    idle.push_back(source);
+                    report();
+                }
+                Some((source, block, Err(ImageError::Source(why)))) => {
+                    idle.retain(|other| *other != source);
+                    missing.push_front(block);
+                    failure = Some(why);
+                }
+                Some((.., Err(error))) => return Err(error),
+                None if missing.is_empty() => return Ok(()),
+                None => return Err(failure.unwrap_or_else(silent).into()),
+            }
+        }
+    }
+
+    async fn fetch_block(
+        &self,
+        download: &Download,
+        file: [u8; 32],
+        block: usize,
+        source: &View,
+    ) -> Result<(), ImageError> {
+        wait_for_room(self.env, || self.store.has_room(Reserve::Copying)).await;
+        let request = ViewBlock { serves: source.status.serves.clone(), file, block: block as u32 };
+        let mut replies = self.views.call(source, Asking::Copy, request, self.env.now() + BLOCK_WITHIN);
+        let (reply, download) = (replies.next().await.ok_or_else(|| invalid("no block"))??, download.clone());
+        match self.env.blocking_aside(move || download.put(block, &reply.bytes)).await? {
+            true => Ok(()),
+            false => Err(invalid("a block with a wrong hash")),
+        }
+    }
+}
+
+fn invalid(what: &str) -> ImageError {
+    CallError::elsewhere(Code::Internal, format!("it sent {what}")).into()
+}

@@ -1,0 +1,238 @@
+//! Reads a view's data key by key, as of an earlier version, for other views to copy.
+//!
+//! A view keeps every version back to its oldest one, live or past. So the state at a version can be derived from any
+//! later state: facts that were inserted since are skipped, and those that were deleted since are live. A copy may
+//! therefore consist of slices that were read at different times, from different views, and is still exactly the state
+//! at its version. Live and past versions of a fact are read together, because a version may become past between two
+//! slices.
+
+use crate::storage::{Scan, Snapshot, StorageError, StoredBytes};
+use beam_remote::copy::intervals::{Intervals, contains};
+use beam_segments::keys::{ID_BYTES, Key, Order, read_past_key};
+use beam_wire::env::{Size, Sizes};
+use beam_wire::message::view::{CopiedFact, CopiedTerm, CopyChunk, KeyInterval};
+use beam_wire::{LogIndex, Point, Range, Space, TermId};
+use bytes::Bytes;
+use std::iter::Peekable;
+
+/// The size limit of a slice, in bytes, so that long terms take no longer to read than facts.
+const SLICE_BYTES: usize = 512 << 10;
+/// What a record takes in memory besides its key or term.
+const RECORD_BYTES: usize = 24;
+/// Overhead on the wire, in bytes: of a fact besides the part of its key that is sent, and of a term besides its text.
+const FACT_BYTES: usize = 8;
+const TERM_BYTES: usize = 20;
+
+/// An interval of keys, and all records with these keys.
+pub struct Slice {
+    /// The interval.
+    pub of: KeyInterval,
+    /// Versions that were deleted at or before this index may be missing.
+    pub oldest: LogIndex,
+    space: Space,
+    records: Vec<Record>,
+}
+
+/// A version of a fact, or a term.
+struct Record {
+    key: StoredBytes,
+    inserted: LogIndex,
+    deleted: Option<LogIndex>,
+    text: StoredBytes,
+}
+
+/// What a copying view requests.
+#[derive(Clone, Debug)]
+pub struct Wanted {
+    /// The version.
+    pub at: LogIndex,
+    /// The points that the copying view wants.
+    pub range: Range,
+    /// The keys that are still missing.
+    pub keys: Intervals,
+}
+
+impl Slice {
+    /// Reads records from a key on, at most up to `end`.
+    pub fn read(snapshot: &Snapshot, space: Space, from: Bytes, end: Option<Bytes>) -> Result<Slice, StorageError> {
+        let oldest = snapshot.progress().oldest;
+        let window = KeyInterval { from: from.clone(), to: end.clone() };
+        let (records, next) = match space {
+            Space::Term => terms(snapshot.terms_range(&window)?, snapshot.sizes())?,
+            Space::Subject => versions(snapshot, Order::Spog, &window)?,
+            Space::Object => versions(snapshot, Order::Opsg, &window)?,
+        };
+        // Versions that compaction has dropped meanwhile may be missing.
+        let oldest = oldest.max(snapshot.prunable());
+        Ok(Slice { of: KeyInterval { from, to: next.or(end) }, oldest, space, records })
+    }
+
+    /// The requested records. The last chunk of each interval marks the interval as complete.
+    pub fn chunks(&self, wanted: &Wanted, sizes: &Sizes) -> Vec<CopyChunk> {
+        let mut chunks = Vec::new();
+        for interval in wanted.keys.within(&self.of) {
+            let mut chunk = self.empty();
+            let (mut bytes, mut previous): (_, &[u8]) = (0, &[]);
+            let mut points = PointFilter::new(wanted.range);
+            let begin = self.records.partition_point(|record| record.key[..] < interval.from[..]);
+            for record in self.records[begin..].iter().take_while(|record| contains(&interval, &record.key)) {
+                if record.inserted > wanted.at || !points.contain(&record.key) {
+                    continue;
+                }
+                if sizes.is_reached(Size::CopyChunkBytes, bytes) {
+                    chunks.push(std::mem::replace(&mut chunk, self.empty()));
+                    (bytes, previous) = (0, &[]);
+                }
+                bytes += RECORD_BYTES + record.text.len() + record.key.len();
+                if self.space == Space::Term {
+                    let id = TermId(record.key[..].try_into().expect("checked when it was read"));
+                    chunk.terms.push(CopiedTerm { id, text: Bytes::copy_from_slice(&record.text) });
+                } else {
+                    let shared = shared(previous, &record.key);
+                    let rest = Bytes::copy_from_slice(&record.key[shared..]);
+                    let deleted = record.deleted.filter(|deleted| *deleted <= wanted.at);
+                    chunk.facts.push(CopiedFact { shared: shared as u8, rest, inserted: record.inserted, deleted });
+                    previous = &record.key;
+                }
+            }
+            chunk.done = Some(interval);
+            chunks.push(chunk);
+        }
+        chunks
+    }
+
+    /// The approximate size on the wire if all records were sent, in bytes.
+    pub fn wire_bytes(&self) -> u64 {
+        let (mut bytes, mut previous): (_, &[u8]) = (0, &[]);
+        for Record { key, text, .. } in &self.records {
+            bytes += match self.space {
+                Space::Term => TERM_BYTES + text.len(),
+                Space::Subject | Space::Object => FACT_BYTES + key.len() - shared(previous, key),
+            };
+            previous = key;
+        }
+        bytes as u64
+    }
+
+    fn empty(&self) -> CopyChunk {
+        CopyChunk { oldest: self.oldest, done: None, facts: Vec::new(), terms: Vec::new() }
+    }
+}
+
+/// The approximate size of a chunk on the wire, in bytes.
+pub fn wire_bytes(chunk: &CopyChunk) -> u64 {
+    let facts: usize = chunk.facts.iter().map(|fact| FACT_BYTES + fact.rest.len()).sum();
+    let terms: usize = chunk.terms.iter().map(|term| TERM_BYTES + term.text.len()).sum();
+    (facts + terms + 32) as u64
+}
+
+/// How many bytes a key shares with the key before it.
+fn shared(before: &[u8], key: &[u8]) -> usize {
+    before.iter().zip(key).take_while(|(a, b)| a == b).count()
+}
+
+/// Checks whether the points of keys are in a range. Remembers the last term, because many successive keys begin with
+/// the same one.
+struct PointFilter {
+    range: Range,
+    last: Option<([u8; ID_BYTES], bool)>,
+}
+
+impl PointFilter {
+    fn new(range: Range) -> PointFilter {
+        PointFilter { range, last: None }
+    }
+
+    fn contain(&mut self, key: &[u8]) -> bool {
+        if self.range == Range::ALL {
+            return true;
+        }
+        let first: [u8; ID_BYTES] = key[..ID_BYTES].try_into().expect("checked when it was read");
+        match self.last {
+            Some((same, contained)) if same == first => contained,
+            _ => {
+                let point: Point = TermId(first).point();
+                let contained = self.range.contains(point);
+                self.last = Some((first, contained));
+                contained
+            }
+        }
+    }
+}
+
+/// Records, and the first key after them if there may be more.
+type Read = (Vec<Record>, Option<Bytes>);
+
+fn terms(scan: Scan, sizes: &Sizes) -> Result<Read, StorageError> {
+    let (mut records, mut bytes) = (Vec::new(), 0);
+    for row in scan {
+        let (key, text) = row?;
+        if key.len() != ID_BYTES {
+            return Err(StorageError::Damaged(format!("a key of {} bytes is no id of a term", key.len())));
+        }
+        if sizes.is_reached(Size::CopySliceRecords, records.len()) || bytes >= SLICE_BYTES {
+            return Ok((records, Some(Bytes::copy_from_slice(&key))));
+        }
+        bytes += text.len();
+        records.push(Record { key, inserted: LogIndex(0), deleted: None, text });
+    }
+    Ok((records, None))
+}
+
+/// Live and past versions of facts, in the order of the facts' keys.
+fn versions(snapshot: &Snapshot, order: Order, window: &KeyInterval) -> Result<Read, StorageError> {
+    let unsettled = snapshot.progress().unsettled.clone();
+    let mut live = PeekableScan::new(snapshot.live_range(order, window)?, move |fact, inserted| {
+        let (key, deleted) = (Key::live(order, &fact).as_ref().into(), unsettled.cleared_at(&fact.graph, inserted));
+        Ok(Record { key, inserted, deleted, text: StoredBytes::empty() })
+    });
+    let mut past = PeekableScan::new(snapshot.past_range(order, window), |key, _| {
+        let (fact, deleted, inserted) = read_past_key(&key)?;
+        let key = key[..fact].into();
+        Ok(Record { key, inserted, deleted: Some(deleted), text: StoredBytes::empty() })
+    });
+    let mut records: Vec<Record> = Vec::new();
+    loop {
+        let next = match (live.peek()?, past.peek()?) {
+            (None, None) => return Ok((records, None)),
+            (Some(a), Some(b)) if a.key <= b.key => &mut live,
+            (Some(_), None) => &mut live,
+            (_, Some(_)) => &mut past,
+        };
+        let Some(record) = next.take()? else { return Ok((records, None)) };
+        // A slice has all versions of its last fact.
+        if snapshot.sizes().is_reached(Size::CopySliceRecords, records.len())
+            && records.last().is_some_and(|last| last.key != record.key)
+        {
+            return Ok((records, Some(Bytes::copy_from_slice(&record.key))));
+        }
+        records.push(record);
+    }
+}
+
+/// A scan whose next record can be read without taking it.
+struct PeekableScan {
+    scan: Peekable<Box<dyn Iterator<Item = Result<Record, StorageError>>>>,
+}
+
+impl PeekableScan {
+    fn new<K, V>(
+        scan: impl Iterator<Item = Result<(K, V), StorageError>> + 'static,
+        read: impl Fn(K, V) -> Result<Record, StorageError> + 'static,
+    ) -> PeekableScan {
+        let records = scan.map(move |row| row.and_then(|(key, value)| read(key, value)));
+        let records: Box<dyn Iterator<Item = _>> = Box::new(records);
+        PeekableScan { scan: records.peekable() }
+    }
+
+    fn peek(&mut self) -> Result<Option<&Record>, StorageError> {
+        if let Some(Err(_)) = self.scan.peek() {
+            return Err(self.scan.next().and_then(Result::err).expect("it was just peeked at"));
+        }
+        Ok(self.scan.peek().and_then(|next| next.as_ref().ok()))
+    }
+
+    fn take(&mut self) -> Result<Option<Record>, StorageError> {
+        self.scan.next().transpose()
+    }
+}

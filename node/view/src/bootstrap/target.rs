@@ -1,0 +1,45 @@
+//! A view's store as the target of a copy.
+
+use crate::disk_space::Reserve;
+use crate::storage::{Progress, Rules, StorageError, Store, orders};
+use crate::verdicts::checkpoint;
+use beam_remote::copy::progress::Unfinished;
+use beam_remote::copy::target::{FactVersion, Target};
+use beam_wire::{LogIndex, Space, TermId, Version};
+use bytes::Bytes;
+
+impl Target for Store {
+    type Error = StorageError;
+
+    fn unfinished_copy(&self) -> Result<Option<Unfinished>, StorageError> {
+        Store::unfinished_copy(self)
+    }
+
+    fn save_unfinished_copy(&self, copy: &Unfinished) -> Result<(), StorageError> {
+        Store::save_unfinished_copy(self, copy)
+    }
+
+    fn remove_checkpoint(&self) -> Result<(), StorageError> {
+        Store::remove_checkpoint(self)
+    }
+
+    fn put_checkpoint(&self, pieces: &[(Bytes, Bytes)]) -> Result<(), StorageError> {
+        Store::put_checkpoint(self, pieces)
+    }
+
+    fn put(&self, space: Space, facts: &[FactVersion], terms: Vec<(TermId, Bytes)>) -> Result<(), StorageError> {
+        self.ingest(facts.iter().map(|version| (orders(space), version)), &terms)
+    }
+
+    fn has_room(&self) -> bool {
+        Store::has_room(self, Reserve::Copying)
+    }
+
+    /// Durable. Counters and checksums are computed when the store is next opened.
+    fn finish_copy(&self, at: Version, oldest: LogIndex) -> Result<(), StorageError> {
+        // The facts may be of a newer epoch than the checkpoint.
+        let rules =
+            checkpoint::load(&self.snapshot())?.0.rules().map(|rules| Rules { epoch: at.epoch, ..rules.clone() });
+        Store::finish_copy(self, &Progress { applied: at.index, oldest, rules, ..Progress::default() })
+    }
+}

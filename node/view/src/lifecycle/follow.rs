@@ -1,0 +1,346 @@
+//! Follows the log: collects entries as they arrive, and applies them in runs.
+//!
+//! While one run is applied, on a thread that may block, entries for the next one are collected. So a view at the end
+//! of the log applies entry by entry, and one that is behind applies many at once, at a fraction of the cost per entry.
+//! A large transaction is applied part by part, and entries after it wait. Rows of cleared graphs are settled in between.
+//! About once a second, all applied entries are synced to disk.
+
+use super::crashes::Crashes;
+use crate::apply::{Applied, Applier, ApplyError, Pace, Run, is_bulk};
+use crate::disk_space::Reserve;
+use crate::error::{FailedEntries, ViewError, panic_text};
+use crate::status::SharedStatus;
+use crate::storage::Store;
+use beam_wire::command::Command;
+use beam_wire::env::Env;
+use beam_wire::message::log::{Entries, Entry};
+use beam_wire::message::view::{ViewProblem, ViewState};
+use beam_wire::{CallError, LogIndex};
+use futures::{Stream, StreamExt};
+use std::collections::VecDeque;
+use std::ops::RangeInclusive;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The size limit of the commands in one run, in bytes before compression: some 100,000 facts. A run takes many times
+/// its size in memory, and a look-up of the newest version waits until the run ends.
+const RUN_BYTES: usize = 3 << 20;
+/// Entries in one run, whatever their size.
+const RUN_ENTRIES: usize = 4096;
+/// The size limit of queued commands, in bytes before compression: enough to keep the applying thread busy while the
+/// network delivers more.
+const QUEUE_BYTES: usize = 2 * RUN_BYTES;
+/// Entries of this size that arrive faster than they are applied are taken for a load. Its runs wait for more entries, since
+/// each becomes a segment that must be merged: for as long as these keep coming, up to a limit.
+const LOAD_ENTRY_BYTES: usize = 16 << 10;
+const LOAD_PAUSE: Duration = Duration::from_millis(40);
+const LOAD_WAIT_MAX: Duration = Duration::from_millis(300);
+
+/// How often what was applied is synced to disk.
+const PERSIST_EVERY: Duration = Duration::from_secs(1);
+
+/// A view rests when no entry has arrived for this long.
+const RESTING_AFTER: Duration = Duration::from_secs(2);
+
+/// How often a view whose disk is full tries to free space by itself.
+const RECLAIM_EVERY: Duration = Duration::from_secs(30);
+
+/// Entries that wait to be applied.
+struct Queue {
+    next: LogIndex,
+    entries: VecDeque<Entry>,
+    bytes: usize,
+}
+
+/// What the applying thread does.
+enum Work {
+    Apply(Run),
+    /// Apply the next part of a large transaction.
+    Advance,
+    /// Settle some rows of cleared graphs.
+    Settle,
+    Checkpoint,
+    Persist,
+    /// Free space on a full disk.
+    Reclaim,
+}
+
+/// Applies the entries of `log`, from [`Applier::next`] on, until something fails. No thread writes to the store
+/// when this returns.
+pub async fn follow(
+    env: Env,
+    applier: Applier,
+    store: Store,
+    mut log: impl Stream<Item = Result<Entries, CallError>> + Send + Unpin,
+    status: Arc<SharedStatus>,
+    crashes: Arc<Crashes>,
+) -> Result<(), ViewError> {
+    if let Some(failed) = crashes.take_failed() {
+        return Err(ViewError::Entries(Box::new(failed)));
+    }
+    let applied_at_start = applier.applied().progress.applied;
+    let mut queue = Queue { next: applier.next(), entries: VecDeque::new(), bytes: 0 };
+    let pace = applier.pace().clone();
+    let mut idle = Some(applier);
+    let mut busy = None;
+    let mut persisted = applied_at_start;
+    let mut tick_at = env.now() + PERSIST_EVERY;
+    let mut persist_due = false;
+    // The end of the log when this view first received entries. The view serves once it has applied them up to there.
+    let mut target = None;
+    let mut is_full = false;
+    let mut reclaim_at = env.now();
+    // Parts that were just evicted or fetched are left as they are until then.
+    let evict_at = env.now() + 2 * RECLAIM_EVERY;
+    // Settling takes turns with applying, so that neither waits for the other to end.
+    let mut settled = false;
+    let mut is_checkpointing = false;
+    // When entries last arrived, and until when the next run of a load may wait.
+    let (mut arrived, mut load_until) = (env.now(), env.now());
+    let error = loop {
+        if pace.entries_max(queue.next) == 0 {
+            // The view goes on reading, to learn how far the log is, and whether it was recovered.
+            queue.skip_all();
+        }
+        let run_at = load_until.min(arrived + LOAD_PAUSE);
+        let waits = idle.is_some() && queue.bytes < RUN_BYTES && env.now() < run_at;
+        if let Some(applier) = idle.take() {
+            let applied = applier.applied().progress.applied;
+            let has_resumed = applied > applied_at_start || target.is_some_and(|target| applier.next() > target);
+            if has_resumed && !is_full && !pace.stops() {
+                status.set_resumed();
+            }
+            let work = if persist_due && applied > persisted {
+                Some(Work::Persist)
+            } else {
+                // While the disk is full, this is checked again with the next tick.
+                let was_full = std::mem::replace(&mut is_full, !store.has_room(Reserve::Applying));
+                if is_full != was_full && !pace.stops() {
+                    status.set_disk_full(is_full);
+                    log_disk_space(is_full, queue.next);
+                }
+                // It cannot catch up, so it serves what it has.
+                serve_when(&status, is_full && target.is_some() && applied > LogIndex(0));
+                let has_parts = applier.verdicts().staged().stored_bytes() > 0 && !applier.is_applying();
+                let may_evict = !pace.has_single_entries_from(applier.next()) || env.now() >= evict_at;
+                if is_full && has_parts && may_evict && !pace.stops() {
+                    break ViewError::PartsFillDisk;
+                }
+                let settle = applier.is_unsettled().then_some(Work::Settle);
+                let work = match () {
+                    () if pace == Pace::Halted => None,
+                    () if is_full && env.now() >= reclaim_at => {
+                        reclaim_at = env.now() + RECLAIM_EVERY;
+                        Some(Work::Reclaim)
+                    }
+                    () if is_full => None,
+                    () if applier.is_applying() => Some(Work::Advance),
+                    () if status.is_checkpoint_wanted() && applier.can_checkpoint() => Some(Work::Checkpoint),
+                    () if applier.must_settle() => settle,
+                    () if waits => None,
+                    () if queue.entries.is_empty()
+                        && env.now() >= arrived + RESTING_AFTER
+                        && applier.wants_checkpoint() =>
+                    {
+                        Some(Work::Checkpoint)
+                    }
+                    () if settled => queue.take_run(&pace).map(Work::Apply).or(settle),
+                    () => settle.or_else(|| queue.take_run(&pace).map(Work::Apply)),
+                };
+                settled = matches!(work, Some(Work::Settle));
+                work
+            };
+            persist_due = false;
+            is_checkpointing = matches!(work, Some(Work::Checkpoint));
+            if let Some(Work::Apply(run)) = &work {
+                let is_load = run.entries.iter().filter(|entry| bytes(entry) >= LOAD_ENTRY_BYTES).count() > 1;
+                load_until = env.now() + if is_load { LOAD_WAIT_MAX } else { Duration::ZERO };
+            }
+            match work {
+                Some(work) => {
+                    busy = Some(Box::pin(perform(env.clone(), applier, store.clone(), crashes.clone(), work)))
+                }
+                None => idle = Some(applier),
+            }
+        }
+        tokio::select! {
+            biased;
+            why = status.failed() => break ViewError::Reported(why),
+            (applier, outcome) = async { busy.as_mut().expect("guarded").await }, if busy.is_some() => {
+                busy = None;
+                match outcome? {
+                    Some(applied) => status.set_applied(applied),
+                    None => {
+                        persisted = applier.applied().progress.applied;
+                        status.set_durable(persisted);
+                    }
+                }
+                if is_checkpointing && applier.can_checkpoint() {
+                    status.set_checkpoint_wanted(false);
+                }
+                serve_when(&status, target.is_some_and(|target| applier.next() > target));
+                idle = Some(applier);
+            }
+            more = log.next(), if queue.bytes < QUEUE_BYTES => {
+                let entries = match more {
+                    Some(Ok(entries)) => entries,
+                    ended => {
+                        let needed = queue.end();
+                        break match ended {
+                            Some(Err(why)) => ViewError::Log { from: needed, why },
+                            _ => ViewError::Ended { at: needed },
+                        };
+                    }
+                };
+                // A newer epoch is fine: the log node has checked that the log still contains what this view has
+                // applied, and the entry that began the epoch follows.
+                if let Some(ours) = status.epoch().filter(|ours| *ours > entries.epoch) {
+                    break ViewError::OtherEpoch { found: entries.epoch, ours };
+                }
+                status.set_committed(entries.committed);
+                let target = *target.get_or_insert(entries.committed);
+                serve_when(&status, idle.as_ref().is_some_and(|applier| applier.next() > target));
+                if !entries.entries.is_empty() {
+                    arrived = env.now();
+                }
+                queue.add(entries);
+            }
+            () = env.sleep_until(run_at), if waits => {}
+            () = env.sleep_until(tick_at) => {
+                tick_at = env.now() + PERSIST_EVERY;
+                persist_due = true;
+                // The engine's worker may have failed in the background.
+                let store = store.clone();
+                if let Err(why) = env.blocking(move || store.check_engine()).await {
+                    // Reported at once: a commit that waits for that worker may never end.
+                    status.set_problem(Some(ViewProblem::DiskFailed { why: "the storage engine has failed".into() }));
+                    break why.into();
+                }
+            }
+        }
+    };
+    // The caller may open the store again, so no other thread may still be writing to it.
+    if let Some(busy) = busy
+        && let Err(later) = busy.await.1
+        && !error.is_damage()
+    {
+        return Err(later);
+    }
+    Err(error)
+}
+
+fn log_disk_space(is_full: bool, next: LogIndex) {
+    match is_full {
+        true => tracing::error!(
+            "the disk is full: this view still answers, but applies entries from {next} on only once there is free space"
+        ),
+        false => tracing::info!("the disk has free space again: this view applies entries from {next} on"),
+    }
+}
+
+fn serve_when(status: &SharedStatus, caught_up: bool) {
+    if caught_up && status.state() == ViewState::Booting {
+        status.set_state(ViewState::Serving);
+    }
+}
+
+/// Does one piece of work on a thread that may block. Returns what was applied, if anything was.
+async fn perform(
+    env: Env,
+    mut applier: Applier,
+    store: Store,
+    crashes: Arc<Crashes>,
+    work: Work,
+) -> (Applier, Result<Option<Applied>, ViewError>) {
+    env.blocking(move || {
+        let entries = work.entries(&applier);
+        let applies = matches!(work, Work::Apply(_) | Work::Advance);
+        let run = || catch_unwind(AssertUnwindSafe(|| work.run(&mut applier, &store)));
+        let outcome = if applies { crashes.noted(&entries, run) } else { run() };
+        let outcome = outcome.unwrap_or_else(|panic| Err(ApplyError::Panicked(panic_text(panic))));
+        let outcome =
+            outcome.map_err(|why| ViewError::from(FailedEntries { entries, pace: applier.pace().clone(), why }));
+        (applier, outcome)
+    })
+    .await
+}
+
+impl Work {
+    fn run(self, applier: &mut Applier, store: &Store) -> Result<Option<Applied>, ApplyError> {
+        match self {
+            Work::Apply(run) => applier.begin(&run).map(Some),
+            Work::Advance => applier.advanced().map(Some),
+            Work::Settle => applier.settle().map(Some),
+            Work::Checkpoint => applier.write_checkpoint().map(Some),
+            Work::Persist => {
+                store.persist()?;
+                // Versions are dropped only after it is durable that they can't be read any more.
+                store.allow_pruning(applier.applied().progress.oldest);
+                Ok(None)
+            }
+            Work::Reclaim => {
+                store.reclaim_space()?;
+                Ok(Some(applier.applied()))
+            }
+        }
+    }
+
+    /// The entries that are not applied if this work fails.
+    fn entries(&self, applier: &Applier) -> RangeInclusive<LogIndex> {
+        let Applied { progress, judged, .. } = applier.applied();
+        match self {
+            Work::Apply(run) => run.first..=LogIndex(run.first.0 + run.entries.len() as u64 - 1),
+            Work::Advance => judged..=judged,
+            _ => progress.applied.next()..=progress.applied.next(),
+        }
+    }
+}
+
+impl Queue {
+    fn add(&mut self, entries: Entries) {
+        if entries.entries.is_empty() {
+            return;
+        }
+        // The reader resumes where it was interrupted, so only a bug can skip an entry.
+        assert_eq!(entries.first, self.end(), "the log skipped");
+        self.bytes += entries.entries.iter().map(bytes).sum::<usize>();
+        self.entries.extend(entries.entries);
+    }
+
+    /// The index after the last queued entry.
+    fn end(&self) -> LogIndex {
+        LogIndex(self.next.0 + self.entries.len() as u64)
+    }
+
+    fn skip_all(&mut self) {
+        self.next = self.end();
+        self.entries.clear();
+        self.bytes = 0;
+    }
+
+    fn take_run(&mut self, pace: &Pace) -> Option<Run> {
+        let entries_max = pace.entries_max(self.next).min(RUN_ENTRIES as u64) as usize;
+        let (first, mut entries, mut taken) = (self.next, Vec::new(), 0);
+        while taken < RUN_BYTES && entries.len() < entries_max {
+            let Some(entry) = self.entries.pop_front() else { break };
+            taken += bytes(&entry);
+            let last = is_bulk(&entry);
+            entries.push(entry);
+            if last {
+                break;
+            }
+        }
+        self.bytes -= taken;
+        self.next.0 += entries.len() as u64;
+        (!entries.is_empty()).then_some(Run { first, entries })
+    }
+}
+
+/// The size of a queued entry, in bytes.
+fn bytes(entry: &Entry) -> usize {
+    match entry {
+        Entry::Skip => 64,
+        Entry::Data { body, .. } => 64 + Command::bytes_of(body),
+    }
+}

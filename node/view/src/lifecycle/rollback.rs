@@ -1,0 +1,135 @@
+//! Rebuilds a view whose last entries a recovery has not kept, when its own old files are the only source.
+//!
+//! The log from its beginning, or a replica, is preferred: only those give the very terms that other replicas have. For the same
+//! reason only one view of a range [goes back](crate::bootstrap::rollback), and the others copy from it. It is the one whose node
+//! has the lowest name.
+
+use super::options::ClusterContext;
+use super::rebuild::can_replicas_replace;
+use super::retained::RetainedLog;
+use super::run::{Lifecycle, checkpoint_of};
+use super::standing::Way;
+use crate::bootstrap::rollback::roll_back;
+use crate::error::ViewError;
+use crate::storage::Store;
+use beam_remote::view;
+use beam_remote::view::Views;
+use beam_wire::env::Task;
+use beam_wire::message::view::{Rollback, Served, ViewPlace, ViewProblem, ViewState};
+use beam_wire::{LogIndex, Name};
+use std::time::Duration;
+
+/// Pause between two looks at the log and the other views.
+const PAUSE: Duration = Duration::from_secs(1);
+/// How long a view may take to answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+/// How long to wait for replicas that have data, and may be about to serve it in the new epoch.
+const REPLICAS_WITHIN: Duration = Duration::from_secs(30);
+
+/// Where a view with old files gets its data from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refill {
+    /// It has gone back.
+    Done,
+    /// Replicas hold its ranges.
+    Replicas,
+    /// The old files are of no use: as any view without data.
+    Elsewhere,
+}
+
+impl Lifecycle {
+    /// Fills an empty store from the view's old files, if it has some and nothing else can replace them.
+    pub(super) async fn refill(&self, cluster: &ClusterContext, store: &Store) -> Result<Refill, ViewError> {
+        let Some(aside) = Store::aside_of(&self.options.directory) else { return Ok(Refill::Elsewhere) };
+        let refilled = async {
+            let old = self.open_store(aside).await?;
+            let refill = self.refill_from(cluster, &old, store).await;
+            if !matches!(refill, Ok(Refill::Done)) {
+                self.status.set_rollback(Rollback::No);
+            }
+            refill
+        };
+        match refilled.await {
+            Err(error) if error.is_damage() && !store.has_unfinished_image()? => {
+                tracing::warn!("this view cannot go back to an earlier version of its old files: {error}");
+                Ok(Refill::Elsewhere)
+            }
+            refill => refill,
+        }
+    }
+
+    async fn refill_from(&self, cluster: &ClusterContext, old: &Store, store: &Store) -> Result<Refill, ViewError> {
+        let (views, serves, began) = (cluster.views(&self.env), &self.options.serves, self.env.now());
+        let (oldest, checkpoint) = (old.progress().oldest, checkpoint_of(old)?);
+        let mut was_announced = false;
+        let kept = loop {
+            self.env.sleep(PAUSE).await;
+            let log = RetainedLog::ask(&self.env, &cluster.log, None).await;
+            let Some(first) = log.first else { continue };
+            if first <= LogIndex(1) {
+                return Ok(Refill::Elsewhere);
+            }
+            if can_replicas_replace(&views.table(), &cluster.node, serves, &log) {
+                return Ok(Refill::Replicas);
+            }
+            let Way::GoBack { kept, is_base } = self.way(old).await? else { continue };
+            let has_verdicts = is_base || (checkpoint <= kept && checkpoint.next() >= first);
+            if oldest > kept || !has_verdicts {
+                return Ok(Refill::Elsewhere);
+            }
+            self.status.set_rollback(Rollback::Able);
+            let (peers, directory) = cluster.log.network();
+            let others = view::places(&self.env, peers, directory, self.env.now() + ANSWER_WITHIN).await;
+            let is_patient = self.env.now() < began + REPLICAS_WITHIN;
+            let mut others =
+                others.iter().flat_map(|(node, views)| views.iter().flatten().map(move |view| (node, view)));
+            let must_wait = others.any(|(node, view)| goes_first(node, view, &cluster.node, serves, is_patient));
+            // The others get one round to see this view's claim.
+            if std::mem::replace(&mut was_announced, true) && !must_wait {
+                break kept;
+            }
+        };
+        tracing::warn!("this view goes back to entry {kept}, from its old files: no replica has its ranges");
+        self.status.set_rollback(Rollback::Begun);
+        self.status.set_copied(Some(0));
+        roll_back(&self.env, old, store, serves, kept, |records| self.status.add_copied(records)).await?;
+        Ok(Refill::Done)
+    }
+
+    /// Deletes the view's old files once it serves. None if it has none.
+    pub(super) fn remove_old_files(&self) -> Option<Task> {
+        let directory = self.options.directory.clone();
+        Store::aside_of(&directory)?;
+        let (env, status) = (self.env.clone(), self.status.clone());
+        let removing = async move {
+            loop {
+                let version = status.version();
+                if status.state() == ViewState::Serving {
+                    break;
+                }
+                status.changed_since(version).await;
+            }
+            status.set_rollback(Rollback::No);
+            if matches!(status.problem(), Some(ViewProblem::Diverged { .. })) {
+                status.set_problem(None);
+            }
+            match env.blocking(move || Store::remove_aside(&directory)).await {
+                Ok(()) => tracing::info!("this view serves again, and has deleted its old files"),
+                Err(error) => tracing::warn!("this view serves again, but cannot delete its old files: {error}"),
+            }
+        };
+        Some(self.env.tasks().serve("view.remove_old_files", removing))
+    }
+}
+
+/// Whether the view of another node may soon have some of the ranges that the view of `me` needs.
+fn goes_first(node: &Name, view: &ViewPlace, me: &Name, serves: &[Served], is_patient: bool) -> bool {
+    let overlaps = |a: &Served, b: &Served| a.space == b.space && a.range.intersect(&b.range).is_some();
+    let shares_ranges = view.status.serves.iter().any(|theirs| serves.iter().any(|ours| overlaps(theirs, ours)));
+    let is_first = match view.rollback {
+        Rollback::Begun => true,
+        Rollback::Able => node < me,
+        Rollback::No => is_patient && view.place.is_some(),
+    };
+    node != me && shares_ranges && is_first
+}

@@ -1,0 +1,76 @@
+//! How a pattern is looked up: in which order of terms, from which key on, and when counters or the write history
+//! suffice.
+
+use crate::storage::{Snapshot, StorageError};
+use crate::verdicts::WriteHistory;
+use beam_segments::keys::{Key, Order};
+use beam_wire::command::AccessPath;
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::{Fact, LogIndex, Space, TermId};
+
+/// How one pattern of a request is looked up.
+pub(super) struct Plan {
+    /// The pattern's position in the request.
+    pub number: u32,
+    pub pattern: Pattern,
+    pub order: Order,
+    /// The prefix of the keys of all facts that can match.
+    pub prefix: Key,
+}
+
+impl Plan {
+    pub fn new(number: u32, pattern: &Pattern, space: Space) -> Plan {
+        let order = Order::of(pattern, space);
+        let terms = order.permute([pattern.subject, pattern.predicate, pattern.object, None]);
+        let given: Vec<TermId> = terms.into_iter().map_while(|term| term).collect();
+        Plan { number, pattern: *pattern, order, prefix: Key::prefix(&given) }
+    }
+
+    /// The only fact that can match, if the pattern gives all terms and the graph.
+    pub fn exact(&self) -> Option<Fact> {
+        let Pattern { subject, predicate, object, graph } = self.pattern;
+        let graph = match graph {
+            GraphPattern::Default => TermId::DEFAULT_GRAPH,
+            GraphPattern::Named(graph) => graph,
+            GraphPattern::AnyNamed | GraphPattern::Any => return None,
+        };
+        Some(Fact { subject: subject?, predicate: predicate?, object: object?, graph })
+    }
+
+    /// The number of live facts that match, if there is a counter for the pattern.
+    pub fn count(&self, snapshot: &Snapshot) -> Result<Option<u64>, StorageError> {
+        Ok(match &self.pattern {
+            Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any } => {
+                Some(snapshot.progress().facts)
+            }
+            Pattern { subject: None, predicate: Some(predicate), object: None, graph } => match graph {
+                GraphPattern::Default => Some(snapshot.count(predicate, false)?),
+                GraphPattern::AnyNamed => Some(snapshot.count(predicate, true)?),
+                GraphPattern::Any => Some(snapshot.count(predicate, false)? + snapshot.count(predicate, true)?),
+                GraphPattern::Named(_) => None,
+            },
+            _ => None,
+        })
+    }
+
+    /// Whether a matching fact may have been written after `index`. Each access path that is checked contains all
+    /// matching facts. So if one of the paths was not written, no matching fact was.
+    pub fn may_be_written_after(&self, history: &WriteHistory, index: LogIndex) -> bool {
+        let Pattern { subject, predicate, object, graph } = self.pattern;
+        let narrowest = match (subject, predicate, object) {
+            (Some(s), Some(p), Some(o)) => AccessPath::SubjectPredicateObject(s, p, o),
+            (Some(s), Some(p), None) => AccessPath::SubjectPredicate(s, p),
+            (None, Some(p), Some(o)) => AccessPath::PredicateObject(p, o),
+            (Some(s), None, _) => AccessPath::Subject(s),
+            (None, Some(p), None) => AccessPath::Predicate(p),
+            (None, None, Some(o)) => AccessPath::Object(o),
+            (None, None, None) => AccessPath::Everything,
+        };
+        let graph = match graph {
+            GraphPattern::Default => AccessPath::Graph(TermId::DEFAULT_GRAPH),
+            GraphPattern::Named(graph) => AccessPath::Graph(graph),
+            GraphPattern::AnyNamed | GraphPattern::Any => AccessPath::Everything,
+        };
+        history.last_write(narrowest.hash()) > index && history.last_write(graph.hash()) > index
+    }
+}

@@ -1,0 +1,82 @@
+//! The state in memory that look-ups read while entries are applied.
+
+use super::recent_deletions::RecentDeletions;
+use super::row_cache::RowCache;
+use crate::storage::checksums::Checksums;
+use crate::verdicts::WriteHistory;
+use crate::verdicts::outcomes::Outcomes;
+use beam_wire::{LogIndex, Space};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, OnceLock};
+
+/// The state in memory that the applier shares with readers. Each part has its own lock, and nothing takes two of them
+/// at the same time.
+pub struct SharedState {
+    outcomes: Mutex<Outcomes>,
+    history: OnceLock<WriteHistory>,
+    /// Of the subject and of the object space.
+    recent_deletions: [Mutex<RecentDeletions>; 2],
+    row_cache: RowCache,
+    checksums: Mutex<Checksums>,
+    /// Versions that other nodes copy, each with the index that was applied when it was last requested.
+    copied_versions: Mutex<BTreeMap<LogIndex, LogIndex>>,
+}
+
+const POISONED: &str = "no holder of this lock panics";
+
+impl SharedState {
+    /// The state of a view that has been opened at `applied`.
+    pub fn new(applied: LogIndex, outcomes: Outcomes, checksums: Checksums) -> SharedState {
+        SharedState {
+            outcomes: Mutex::new(outcomes),
+            history: OnceLock::new(),
+            recent_deletions: [applied, applied].map(RecentDeletions::new).map(Mutex::new),
+            row_cache: RowCache::new(),
+            checksums: Mutex::new(checksums),
+            copied_versions: Mutex::default(),
+        }
+    }
+
+    /// The outcomes of recent entries.
+    pub fn outcomes(&self) -> MutexGuard<'_, Outcomes> {
+        self.outcomes.lock().expect(POISONED)
+    }
+
+    /// The write history; none until it covers all entries that are applied.
+    pub fn history(&self) -> Option<&WriteHistory> {
+        self.history.get()
+    }
+
+    /// Shows the write history to readers, from now on.
+    pub fn share_history(&self, history: &WriteHistory) {
+        self.history.get_or_init(|| history.clone());
+    }
+
+    /// The checksums. They may be one run of entries ahead of what can be read.
+    pub fn checksums(&self) -> MutexGuard<'_, Checksums> {
+        self.checksums.lock().expect(POISONED)
+    }
+
+    /// Keeps a version readable while another node copies it: until a whole history has been applied after `applied`.
+    pub fn keep_readable(&self, version: LogIndex, applied: LogIndex) {
+        self.copied_versions.lock().expect(POISONED).insert(version, applied);
+    }
+
+    /// The oldest version that is still being copied. `is_current` returns whether a request at that applied index
+    /// still counts.
+    pub fn oldest_copied(&self, is_current: impl Fn(LogIndex) -> bool) -> Option<LogIndex> {
+        let mut copied = self.copied_versions.lock().expect(POISONED);
+        copied.retain(|_, requested_at| is_current(*requested_at));
+        copied.keys().next().copied()
+    }
+
+    /// Recent results of look-ups.
+    pub fn row_cache(&self) -> &RowCache {
+        &self.row_cache
+    }
+
+    /// Recent deletions in the subject or the object space.
+    pub fn recent_deletions(&self, space: Space) -> MutexGuard<'_, RecentDeletions> {
+        self.recent_deletions[usize::from(space == Space::Object)].lock().expect(POISONED)
+    }
+}

@@ -1,0 +1,64 @@
+//! Looking up terms by their ids, in the term dictionary.
+
+use super::version::{LookupError, check_version};
+use crate::storage::{Snapshot, StorageError, Store};
+use beam_wire::{LogIndex, Term, TermId, Version, codec};
+
+/// Reads a term; none if it is not stored here.
+pub fn read_term(snapshot: &Snapshot, id: &TermId) -> Result<Option<Term>, StorageError> {
+    let Some(term) = snapshot.term(id)? else { return Ok(None) };
+    codec::decode(&term).map(Some).map_err(|e| StorageError::Damaged(format!("a term cannot be decoded: {e}")))
+}
+
+/// A look-up of a batch of ids.
+pub struct TermLookup {
+    snapshot: Snapshot,
+    /// Each with its position in the request. The next one is last.
+    ids: Vec<(u32, TermId)>,
+}
+
+/// The size of a slice, in bytes, without its last term.
+const SLICE_BYTES: usize = 200 << 10;
+/// Ids looked up in one slice: a few milliseconds.
+const SLICE_IDS: usize = 1024;
+
+impl TermLookup {
+    /// Takes a snapshot. The caller has waited until the version is applied.
+    pub fn open(store: &Store, at: Version, ids: Vec<TermId>) -> Result<TermLookup, LookupError> {
+        let snapshot = store.snapshot();
+        let progress = snapshot.progress();
+        let epoch = progress.rules.as_ref().map(|rules| rules.epoch);
+        // Terms are never removed, so no version is too old.
+        check_version(at, epoch, LogIndex(0), progress.applied)?;
+        let mut ids: Vec<(u32, TermId)> = (0..).zip(ids).collect();
+        ids.sort_unstable_by_key(|(_, id)| std::cmp::Reverse(*id));
+        Ok(TermLookup { snapshot, ids })
+    }
+
+    /// Finds more terms. Returns whether this was the last slice. Any slice may be empty.
+    pub fn slice(&mut self) -> Result<(Vec<(u32, Term)>, bool), StorageError> {
+        let (mut terms, mut bytes) = (Vec::new(), 0);
+        for _ in 0..SLICE_IDS {
+            let Some((number, id)) = self.ids.pop() else { return Ok((terms, true)) };
+            let inline = id.inline();
+            let term = if inline.is_some() { inline } else { read_term(&self.snapshot, &id)? };
+            if let Some(term) = term {
+                bytes += 40 + text_bytes(&term);
+                terms.push((number, term));
+            }
+            if bytes >= SLICE_BYTES {
+                break;
+            }
+        }
+        Ok((terms, self.ids.is_empty()))
+    }
+}
+
+fn text_bytes(term: &Term) -> usize {
+    match term {
+        Term::Iri(text) | Term::Blank(text) => text.len(),
+        Term::Literal { lexical, datatype } => lexical.len() + datatype.len(),
+        Term::LangLiteral { lexical, language, .. } => lexical.len() + language.len(),
+        Term::Triple(parts) => parts.iter().map(text_bytes).sum(),
+    }
+}

@@ -1,0 +1,298 @@
+//! Reads the facts of keys: the columns of the base, without the rows that newer layers hide, then those layers, then past versions.
+
+use super::{Result, ViewData};
+use crate::lookup::Lookup;
+use crate::storage::Row;
+use async_fn_stream::try_fn_stream;
+use beam_engine::{Dictionary, Facts, Graphs, Id, Ids, Read, share_of};
+use beam_segments::keys::{Key, Order};
+use beam_segments::{Block, Blocks};
+use beam_wire::env::Size;
+use beam_wire::fact::GraphPattern;
+use beam_wire::{Fact, Space, TermId};
+use futures::stream::BoxStream;
+use std::collections::VecDeque;
+
+/// Rows that are read for the first item. Later ones grow up to [`Size::ReadRows`]. A key counts as `KEY_ROWS`.
+const FIRST_ROWS: usize = 256;
+const KEY_ROWS: usize = 8;
+
+pub fn read<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let mut reader = Reader::new(data, ids, &read)?;
+        let (order, has_newer) = (reader.order, reader.has_newer()?);
+        let share = data.share().filter(|_| reader.is_by_subject());
+        let mut keys: Vec<[Id; 4]> = read.keys.iter().map(|[s, p, o]| order.permute([*s, *p, *o, 0])).collect();
+        keys.sort_unstable();
+        let mut blocks = data.base.as_ref().map(|base| base.blocks(order, &[]));
+        for key in keys {
+            reader.begin(key);
+            let newer = || data.checked(data.snapshot.above_base(order, &reader.prefix()?, share.clone()));
+            let mut newer = has_newer.then(newer).transpose()?.into_iter().flatten().peekable();
+            let mut blocks = blocks.as_mut().map_or(Ok(None), |blocks| reader.seek(blocks))?;
+            loop {
+                let block = data.checked(blocks.as_mut().map_or(Ok(None), |blocks| blocks.read()))?;
+                let block = block.filter(|block| !reader.is_past_share(block));
+                let last = block.filter(|_| newer.peek().is_some()).map(|block| block.row(block.values.len() - 1));
+                let last = last.map(|row| reader.terms(row)).transpose()?;
+                while let Some(row) =
+                    newer.next_if(|row| !matches!((row, &last), (Ok((row, _)), Some(last)) if row > last))
+                {
+                    reader.add_newer(data.checked(row)?, block)?;
+                    if reader.is_full() {
+                        out.emit(reader.take()?).await;
+                    }
+                }
+                block.map(|block| reader.add_block(block)).transpose()?;
+                if reader.is_full() {
+                    out.emit(reader.take()?).await;
+                }
+                if block.is_none() {
+                    break;
+                }
+            }
+        }
+        let mut past = reader.past()?;
+        while let Some(lookup) = &mut past {
+            let slice = lookup.slice().map_err(|error| data.service.refuse(error))?;
+            slice.facts.into_iter().for_each(|(_, fact)| reader.add_fact(fact));
+            out.emit(reader.take()?).await;
+            past.take_if(|_| slice.done);
+        }
+        out.emit(reader.take()?).await;
+        Ok(())
+    }))
+}
+
+struct Reader<'a> {
+    data: &'a ViewData,
+    ids: &'a Ids<'a>,
+    read: &'a Read,
+    order: Order,
+    /// The current key in that order, and how many of its ids are a prefix.
+    key: [Id; 4],
+    length: usize,
+    /// Which of subject, predicate, object and graph each column of a block is.
+    places: [usize; 4],
+    /// Local ids: of the listed graphs, or else of the default graph; and of the subjects of the share.
+    graphs: Vec<u64>,
+    subjects: std::ops::Range<u64>,
+    visible: std::ops::Range<u64>,
+    /// Rows of the next block that newer layers hide, ascending.
+    hidden: VecDeque<[Id; 4]>,
+    /// What was found since the last item.
+    columns: Facts,
+    translated: Vec<Fact>,
+    rows: usize,
+    rows_max: usize,
+}
+
+impl<'a> Reader<'a> {
+    fn new(data: &'a ViewData, ids: &'a Ids<'a>, read: &'a Read) -> Result<Reader<'a>> {
+        let order = match read.given {
+            _ if read.by_object => Order::Opsg,
+            [false, true, _] => Order::Posg,
+            [false, false, true] => Order::Opsg,
+            _ => Order::Spog,
+        };
+        let places = order.permute([0, 1, 2, 3]);
+        let graphs = if let Graphs::Only(graphs) = &read.graphs { &graphs[..] } else { &[TermId::DEFAULT_GRAPH] };
+        let graphs = graphs.iter().filter_map(|graph| data.id(graph).transpose()).map(|id| id.map(u64::from));
+        let mut graphs: Vec<u64> = graphs.collect::<Result<_>>()?;
+        graphs.sort_unstable();
+        let subjects = data.subjects()?.map_or(0..u64::MAX, |ids| ids.start.into()..ids.end.into());
+        Ok(Reader {
+            data,
+            ids,
+            read,
+            order,
+            key: [0; 4],
+            length: places[..3].iter().take_while(|place| read.given[**place]).count(),
+            places,
+            graphs,
+            subjects,
+            visible: data.visible(),
+            hidden: VecDeque::new(),
+            columns: Facts::default(),
+            translated: Vec::new(),
+            rows: 0,
+            rows_max: (FIRST_ROWS * read.keys.len()).min(data.snapshot.sizes().get(Size::ReadRows)),
+        })
+    }
+
+    /// False if no key can have a row above the base. For many keys with one predicate, that is asked once.
+    fn has_newer(&self) -> Result<bool> {
+        let (snapshot, Read { given, keys, .. }) = (&self.data.snapshot, self.read);
+        let has_one_predicate = || given[1] && keys.iter().all(|key| key[1] == keys[0][1]);
+        if !snapshot.has_rows_above_base() || self.order == Order::Opsg || keys.len() < 4 || !has_one_predicate() {
+            return Ok(snapshot.has_rows_above_base());
+        }
+        let predicate = Key::prefix(&[self.ids.term_id(keys[0][1])?]);
+        Ok(self.data.checked(snapshot.above_base(Order::Posg, &predicate, None))?.next().is_some())
+    }
+
+    fn begin(&mut self, key: [Id; 4]) {
+        (self.key, self.rows) = (key, self.rows + KEY_ROWS);
+    }
+
+    fn prefix(&self) -> Result<Key> {
+        Ok(Key::prefix(&self.key[..self.length].iter().map(|id| self.ids.term_id(*id)).collect::<Result<Vec<_>>>()?))
+    }
+
+    /// The object of the key, if it is given and no part of the prefix.
+    fn object(&self) -> Option<Id> {
+        (self.read.given == [true, false, true]).then_some(self.key[2])
+    }
+
+    /// None if the base lacks a term of the key.
+    fn seek<'b>(&self, blocks: &'b mut Blocks) -> Result<Option<&'b mut Blocks>> {
+        let prefix = &self.key[..self.length];
+        if prefix.iter().any(|id| *id >= self.data.ids()) {
+            return Ok(None);
+        }
+        match self.data.snapshot.sizes().is_exceeded(Size::CachedKeys, self.read.keys.len()) {
+            false => self.data.checked(blocks.seek_cached(prefix))?,
+            true => blocks.seek(prefix),
+        }
+        if self.is_by_subject() && self.subjects.start > 0 {
+            let mut row = [0; 4];
+            row[..self.length].copy_from_slice(prefix);
+            row[self.length] = self.subjects.start as Id;
+            blocks.skip_to(row);
+        }
+        Ok(Some(blocks))
+    }
+
+    /// The rows of a key ascend by subject, so those of a share are together.
+    fn is_by_subject(&self) -> bool {
+        self.places[self.length] == 0
+    }
+
+    fn is_past_share(&self, block: &Block) -> bool {
+        self.is_by_subject() && block.ids[self.length][0] >= self.subjects.end
+    }
+
+    fn terms(&self, [a, b, c, d]: [Id; 4]) -> Result<[TermId; 4]> {
+        Ok([self.data.term_id(a)?, self.data.term_id(b)?, self.data.term_id(c)?, self.data.term_id(d)?])
+    }
+
+    fn is_live(&self, fact: &Fact, row: Row) -> Result<bool> {
+        let (snapshot, at) = (&self.data.snapshot, self.data.at.index);
+        let inserted = self.data.checked(snapshot.inserted(fact, row))?;
+        Ok(inserted.is_some_and(|inserted| snapshot.progress().unsettled.is_live(fact, inserted, at)))
+    }
+
+    fn is_in_range(&self, subject: &TermId) -> bool {
+        self.data.range.is_none_or(|range| range.contains(subject.point()))
+    }
+
+    fn add_fact(&mut self, fact: Fact) {
+        let is_wanted = self.read.graphs.contains(&fact.graph) && self.data.share.contains(&share_of(&fact.subject));
+        if is_wanted && self.is_in_range(&fact.subject) {
+            self.translated.push(fact);
+        }
+    }
+
+    /// Adds a row that is not after the end of the block.
+    fn add_newer(&mut self, (terms, row): ([TermId; 4], Row), block: Option<&Block>) -> Result<()> {
+        self.rows += 1;
+        if let (Some(base), Some(block)) = (&self.data.base, block) {
+            self.hidden.extend(self.data.checked(base.local_ids(&terms))?.filter(|row| *row >= block.row(0)));
+        }
+        let (fact, object) = (self.order.restore(terms), self.object().map(|id| self.ids.term_id(id)).transpose()?);
+        if object.is_none_or(|object| object == fact.object) && self.is_live(&fact, row)? {
+            self.add_fact(fact);
+        }
+        Ok(())
+    }
+
+    fn has_graph(&self, graph: u64) -> bool {
+        self.graphs.binary_search(&graph).is_ok() == matches!(self.read.graphs, Graphs::Only(_))
+    }
+
+    fn add_block(&mut self, block: &Block) -> Result<()> {
+        let (subjects, graphs) = (&block.ids[if self.order == Order::Spog { 0 } else { 2 }], &block.ids[3]);
+        self.rows += graphs.len();
+        let is_plain = self.hidden.is_empty()
+            && self.data.range.is_none()
+            && self.object().is_none()
+            && graphs[1..] == graphs[..graphs.len() - 1]
+            && self.has_graph(graphs[0])
+            && are_within(&block.values, &self.visible);
+        if is_plain && self.subjects.end == u64::MAX {
+            for (place, ids) in self.places.iter().zip(&block.ids) {
+                self.columns[*place].extend(ids.iter().map(|id| *id as Id));
+            }
+            return Ok(());
+        }
+        if is_plain {
+            let rows: Vec<usize> = (0..subjects.len())
+                .filter(|i| {
+                    subjects[*i].wrapping_sub(self.subjects.start)
+                        < self.subjects.end.saturating_sub(self.subjects.start)
+                })
+                .collect();
+            self.places
+                .iter()
+                .zip(&block.ids)
+                .for_each(|(place, ids)| self.columns[*place].extend(rows.iter().map(|i| ids[*i] as Id)));
+            return Ok(());
+        }
+        for (i, subject) in subjects.iter().enumerate() {
+            if self.subjects.contains(subject) && self.is_match(block.row(i), *subject as Id, block.values[i])? {
+                self.places.iter().zip(block.row(i)).for_each(|(place, id)| self.columns[*place].push(id));
+            }
+        }
+        self.hidden.clear();
+        Ok(())
+    }
+
+    fn is_match(&mut self, row: [Id; 4], subject: Id, value: u64) -> Result<bool> {
+        while self.hidden.front().is_some_and(|hidden| *hidden < row) {
+            self.hidden.pop_front();
+        }
+        Ok(self.hidden.front() != Some(&row)
+            && self.has_graph(row[3].into())
+            && self.object().is_none_or(|object| object == row[2])
+            && (self.data.range.is_none() || self.is_in_range(&self.data.term_id(subject)?))
+            && (self.visible.contains(&value)
+                || self.is_live(&self.order.restore(self.terms(row)?), Row::from_value(value))?))
+    }
+
+    /// The facts of the version that have been deleted since; none if there can be none.
+    fn past(&self) -> Result<Option<Lookup>> {
+        let space = if self.order == Order::Opsg { Space::Object } else { Space::Subject };
+        let Some(mut lookup) = self.data.deleted(space)? else { return Ok(None) };
+        let patterns = self.read.keys.iter().map(|key| self.read.pattern(self.ids, key, GraphPattern::Any));
+        lookup.plan(&patterns.collect::<Result<Vec<_>>>()?);
+        Ok(Some(lookup))
+    }
+
+    fn is_full(&self) -> bool {
+        self.rows >= self.rows_max
+    }
+
+    fn take(&mut self) -> Result<Facts> {
+        let mut facts = std::mem::take(&mut self.columns);
+        if !self.translated.is_empty() {
+            let translated = self.ids.facts(&std::mem::take(&mut self.translated))?;
+            facts.iter_mut().zip(translated).for_each(|(column, more)| column.extend(more));
+        }
+        if self.is_full() {
+            self.columns.iter_mut().for_each(|column| column.reserve(facts[0].len()));
+        }
+        let sizes = self.data.snapshot.sizes();
+        if self.rows >= sizes.get(Size::ReadRows) {
+            sizes.note_reached(Size::ReadRows);
+        }
+        self.rows = 0;
+        self.rows_max = sizes.get(Size::ReadRows).min(8 * self.rows_max);
+        Ok(facts)
+    }
+}
+
+/// Without branches: a difference has its highest bit set if a value is outside.
+fn are_within(values: &[u64], range: &std::ops::Range<u64>) -> bool {
+    let differences = values.iter().map(|value| value.wrapping_sub(range.start) | (range.end - 1).wrapping_sub(*value));
+    differences.fold(0, |all, difference| all | difference) >> 63 == 0
+}

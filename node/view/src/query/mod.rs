@@ -1,0 +1,187 @@
+//! A view's side of the query engine: one version of its facts as columns of ids.
+//!
+//! The ids are the local ids of the oldest segment, the *base*, which holds most facts. Its columns are used as they are. Rows of
+//! newer layers and past versions are translated ([`facts`]).
+
+mod facts;
+mod indexed;
+mod statistics;
+
+pub use statistics::Statistics;
+
+use crate::lookup::{At, Lookup, LookupError, Request, check_version};
+use crate::serve::service::ViewService;
+use crate::storage::{Row, Snapshot, StorageError, read_counter};
+use beam_engine::QueryError;
+use beam_engine::{ALL_SHARES, Data, Dictionary, Facts, Graphs, Id, Ids, Indexed, Read, Texts};
+use beam_segments::Segment;
+use beam_wire::fact::Pattern;
+use beam_wire::message::query::Estimate;
+use beam_wire::{CallError, LogIndex, Range, Space, TermId, Version};
+use futures::future::{BoxFuture, FutureExt, ready};
+use futures::stream::BoxStream;
+use std::sync::Arc;
+
+/// Terms that are read together.
+const TEXTS_TOGETHER: usize = 32;
+
+type Result<T> = std::result::Result<T, QueryError>;
+
+/// One version of a view. It reads the disk when it is polled, so that must be on a thread that may block.
+pub struct ViewData {
+    service: ViewService,
+    snapshot: Snapshot,
+    base: Option<Arc<Segment>>,
+    at: Version,
+    /// Only subjects at these points; none if the view holds no others.
+    range: Option<Range>,
+    /// Only subjects of this share.
+    share: std::ops::Range<u64>,
+}
+
+impl ViewData {
+    /// All that the view holds. The caller has waited until the version is applied.
+    pub fn whole(service: ViewService, at: Version) -> std::result::Result<ViewData, CallError> {
+        let snapshot = service.store.snapshot();
+        let progress = snapshot.progress();
+        check_version(at, progress.rules.as_ref().map(|rules| rules.epoch), progress.oldest, progress.applied)?;
+        let base = snapshot.segments().last().cloned();
+        Ok(ViewData { service, snapshot, base, at, range: None, share: ALL_SHARES })
+    }
+
+    /// Only the subjects of a range and a share.
+    pub fn only(self, range: Range, [from, to]: [u64; 2]) -> ViewData {
+        let range = Some(range).filter(|range| self.service.held.ranges(Space::Subject) != [*range]);
+        ViewData { range, share: from..to, ..self }
+    }
+
+    /// If the disk has failed, the view stops.
+    #[inline]
+    fn checked<T>(&self, result: std::result::Result<T, impl Into<StorageError>>) -> Result<T> {
+        result.map_err(|error| self.service.refuse(LookupError::Storage(error.into())).into())
+    }
+
+    /// Whether the live rows of the snapshot are exactly the facts of the version.
+    fn is_newest(&self) -> bool {
+        let progress = self.snapshot.progress();
+        progress.applied == self.at.index && progress.unsettled.is_empty()
+    }
+
+    /// The values of rows that are certainly facts of the version.
+    fn visible(&self) -> std::ops::Range<u64> {
+        let (first, is_settled) =
+            (Row::Live(LogIndex(0)).value(), self.snapshot.progress().unsettled.clears.is_empty());
+        first..if is_settled { Row::Live(self.at.index.next()).value() } else { first }
+    }
+
+    /// The subjects of the share; none for all.
+    fn share(&self) -> Option<std::ops::Range<TermId>> {
+        let lowest = |share: u64| TermId(std::array::from_fn(|i| share.to_be_bytes().get(i).copied().unwrap_or(0)));
+        (self.share != ALL_SHARES).then(|| lowest(self.share.start)..lowest(self.share.end))
+    }
+
+    /// The local ids of the share; none for all.
+    fn subjects(&self) -> Result<Option<std::ops::Range<Id>>> {
+        let (Some(base), Some(share)) = (&self.base, self.share()) else { return Ok(None) };
+        let rank = |term| self.checked(base.search(&term)).map(|(Ok(id) | Err(id))| id);
+        Ok(Some(rank(share.start)?..rank(share.end)?))
+    }
+
+    /// For the facts of the version that have been deleted since; none if there can be none.
+    fn deleted(&self, space: Space) -> Result<Option<Lookup>> {
+        if self.is_newest() {
+            return Ok(None);
+        }
+        let ViewData { service, snapshot, at, .. } = self;
+        let request = Request { at: At::Exact(*at), space, range: Range::ALL, patterns: &[], limit: u64::MAX };
+        Ok(Lookup::deleted(snapshot, &service.shared, &service.held, &request)
+            .map_err(|error| service.refuse(error))?)
+    }
+
+    fn id(&self, term: &TermId) -> Result<Option<Id>> {
+        self.checked(self.base.as_ref().map_or(Ok(None), |base| base.local_id(term)))
+    }
+
+    fn read_texts(&self, wanted: Vec<(Id, TermId)>, found: &mut Texts) -> std::result::Result<(), StorageError> {
+        for wanted in wanted.chunks(TEXTS_TOGETHER) {
+            let mut in_base = [false; TEXTS_TOGETHER];
+            if let Some(base) = &self.base {
+                let ids: Vec<Id> = wanted.iter().map(|(id, _)| *id).take_while(|id| *id < base.ids()).collect();
+                base.terms_at(&ids, |i, text| {
+                    in_base[i] = true;
+                    found.add(ids[i], text);
+                })?;
+            }
+            for ((id, term), _) in wanted.iter().zip(in_base).filter(|(_, in_base)| !in_base) {
+                if self.service.held.contains(Space::Term, term.point())
+                    && let Some(text) = self.snapshot.term(term)?
+                {
+                    found.add(*id, &text);
+                }
+            }
+            if found.is_full() {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Dictionary for ViewData {
+    fn ids(&self) -> Id {
+        self.base.as_ref().map_or(0, |base| base.ids())
+    }
+
+    fn search(&self, terms: &[TermId]) -> Result<Vec<Option<Id>>> {
+        self.checked(self.base.as_ref().map_or_else(|| Ok(vec![None; terms.len()]), |base| base.search_all(terms)))
+    }
+
+    fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>> {
+        self.checked(
+            self.base.as_ref().map_or_else(|| Ok(vec![TermId::DEFAULT_GRAPH; ids.len()]), |base| base.term_ids(ids)),
+        )
+    }
+
+    fn term_id(&self, id: Id) -> Result<TermId> {
+        self.checked(self.base.as_ref().expect("there are no ids without it").term_id(id))
+    }
+}
+
+impl Data for ViewData {
+    fn dictionary(&self) -> Option<&dyn Dictionary> {
+        Some(self)
+    }
+
+    fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
+        facts::read(self, ids, read)
+    }
+
+    fn indexed(&self, predicate: Id, graph: &TermId, inverse: bool, keys: usize) -> Result<Option<Indexed>> {
+        indexed::indexed(self, predicate, graph, inverse, keys)
+    }
+
+    fn count(&self, predicate: Option<TermId>, graphs: &Graphs) -> Result<Option<u64>> {
+        let named = *graphs == Graphs::Named;
+        let has_counter = named || *graphs == Graphs::Only(vec![TermId::DEFAULT_GRAPH]);
+        if !has_counter || !self.is_newest() || self.range.is_some() || self.share != ALL_SHARES {
+            return Ok(None);
+        }
+        let count = match predicate {
+            Some(predicate) => self.snapshot.count(&predicate, named),
+            None => self.snapshot.counters().try_fold(0, |sum, row| {
+                let ((_, is_named), count) = row.and_then(|(key, value)| read_counter(&key, &value))?;
+                Ok(if is_named == named { sum + count } else { sum })
+            }),
+        };
+        self.checked(count).map(Some)
+    }
+
+    fn texts<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut Texts) -> BoxFuture<'a, Result<()>> {
+        ready(self.checked(self.read_texts(wanted, found))).boxed()
+    }
+
+    fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>> {
+        let estimate = |pattern| self.checked(self.service.statistics.estimate(&self.snapshot, pattern));
+        ready(patterns.iter().map(estimate).collect()).boxed()
+    }
+}

@@ -1,0 +1,155 @@
+//! Statistics for planning. Counts come from counters and from the indexes of segments, so those of frequent objects are exact.
+//! Distinct values and pairs of predicates are sampled.
+
+use crate::storage::{Snapshot, StorageError};
+use beam_segments::Segment;
+use beam_segments::keys::{Key, Order};
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::query::Estimate;
+use beam_wire::{LogIndex, TermId};
+use foldhash::HashMap;
+use std::hash::Hash;
+use std::sync::{Arc, Mutex, MutexGuard};
+
+/// Pages that are sampled for a predicate.
+const SAMPLES: u64 = 32;
+/// Rows that are read of the facts that no segment has yet.
+const FRESH_MAX: usize = 256;
+const PATTERNS_MAX: usize = 16_384;
+
+/// What a view has found out. Clones share it.
+#[derive(Clone, Default)]
+pub struct Statistics(Arc<Mutex<Known>>);
+
+#[derive(Default)]
+struct Known {
+    /// Each with the number of facts that it was taken of.
+    samples: HashMap<Pattern, (u64, Estimate)>,
+    /// Each with the entry that was applied then.
+    predicates: HashMap<TermId, (LogIndex, Estimate)>,
+}
+
+impl Statistics {
+    /// Of a pattern in all graphs. Its subject is a predicate, and stands for all subjects that have it.
+    pub fn estimate(&self, snapshot: &Snapshot, pattern: &Pattern) -> Result<Estimate, StorageError> {
+        let all = snapshot.progress().facts;
+        let of_predicate = pattern.predicate.map(|predicate| self.of_predicate(snapshot, predicate)).transpose()?;
+        let estimate = of_predicate.unwrap_or(Estimate { facts: all, subjects: all / 8, objects: all / 8 });
+        if let (Some(first), Some(second)) = (pattern.subject, pattern.predicate) {
+            let (of_first, terms) =
+                (self.of_predicate(snapshot, first)?, Vec::from_iter([second].into_iter().chain(pattern.object)));
+            return self.cached(*pattern, of_first.facts + estimate.facts, || {
+                let [facts, subjects] = scaled(sample_pair(snapshot, first, &terms)?, of_first.facts);
+                Ok(Estimate { facts, subjects, objects: estimate.objects.min(facts) })
+            });
+        }
+        let (order, terms) = match (pattern.predicate, pattern.object) {
+            (_, None) => return Ok(estimate),
+            (Some(predicate), Some(object)) => (Order::Posg, vec![predicate, object]),
+            (None, Some(object)) => (Order::Opsg, vec![object]),
+        };
+        let mut facts = snapshot.fresh_rows(order, &Key::prefix(&terms), FRESH_MAX) as u64;
+        for segment in snapshot.segments() {
+            facts += count(segment, order, &terms)?;
+        }
+        Ok(Estimate { facts, ..estimate })
+    }
+
+    fn of_predicate(&self, snapshot: &Snapshot, predicate: TermId) -> Result<Estimate, StorageError> {
+        let applied = snapshot.progress().applied;
+        if let Some((_, estimate)) = self.known().predicates.get(&predicate).filter(|(then, _)| *then == applied) {
+            return Ok(*estimate);
+        }
+        let facts = snapshot.count(&predicate, false)? + snapshot.count(&predicate, true)?;
+        let pattern = Pattern { subject: None, predicate: Some(predicate), object: None, graph: GraphPattern::Any };
+        let sampled = self.cached(pattern, facts, || {
+            let [subjects, objects] = scaled(sample_distinct(snapshot, predicate)?, facts);
+            Ok(Estimate { facts, subjects, objects })
+        })?;
+        let estimate = Estimate { facts, ..sampled };
+        keep(&mut self.known().predicates, predicate, (applied, estimate));
+        Ok(estimate)
+    }
+
+    /// A pattern is sampled again when the number of facts has changed by an eighth.
+    fn cached(
+        &self,
+        pattern: Pattern,
+        facts: u64,
+        sample: impl FnOnce() -> Result<Estimate, StorageError>,
+    ) -> Result<Estimate, StorageError> {
+        if let Some((_, sampled)) =
+            self.known().samples.get(&pattern).filter(|(then, _)| then.abs_diff(facts) <= facts / 8)
+        {
+            return Ok(*sampled);
+        }
+        let estimate = sample()?;
+        keep(&mut self.known().samples, pattern, (facts, estimate));
+        Ok(estimate)
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.0.lock().expect("no holder panics")
+    }
+}
+
+fn keep<K: Eq + Hash, V>(known: &mut HashMap<K, V>, key: K, value: V) {
+    if known.len() >= PATTERNS_MAX {
+        known.clear();
+    }
+    known.insert(key, value);
+}
+
+fn scaled(shares: [f64; 2], facts: u64) -> [u64; 2] {
+    shares.map(|share| (share * facts as f64).ceil() as u64)
+}
+
+fn count(segment: &Arc<Segment>, order: Order, terms: &[TermId]) -> Result<u64, StorageError> {
+    Ok(segment.local_ids(terms)?.map_or(Ok(0), |ids| segment.count(order, &ids[..terms.len()]))?)
+}
+
+/// Distinct subjects and objects for each fact. A fact whose subject has `n` facts stands for `1 / n` subjects.
+fn sample_distinct(snapshot: &Snapshot, predicate: TermId) -> Result<[f64; 2], StorageError> {
+    let sampled = sample(snapshot, predicate, |segment, [p, o, s]| {
+        Ok([segment.count(Order::Spog, &[s, p])?, segment.count(Order::Posg, &[p, o])?].map(|n| 1.0 / n.max(1) as f64))
+    });
+    if let Some(shares) = sampled? {
+        return Ok(shares);
+    }
+    let first = snapshot.live_prefix(Order::Posg, &Key::prefix(&[predicate]))?.take(FRESH_MAX);
+    let first: Vec<_> = first.map(|row| row.map(|(fact, _)| [fact.subject, fact.object])).collect::<Result<_, _>>()?;
+    let distinct = |i: usize| first.iter().map(|terms| terms[i]).collect::<foldhash::HashSet<_>>().len();
+    Ok([0, 1].map(|i| distinct(i) as f64 / first.len().max(1) as f64))
+}
+
+/// For each fact of one predicate: the facts that its subjects have with another predicate, and perhaps an object, and the subjects
+/// that have any.
+fn sample_pair(snapshot: &Snapshot, first: TermId, second: &[TermId]) -> Result<[f64; 2], StorageError> {
+    let sampled = sample(snapshot, first, |segment, [p, _, s]| {
+        let (own, terms) = (segment.count(Order::Spog, &[s, p])?.max(1), [&[segment.term_id(s)?], second].concat());
+        let facts: u64 =
+            snapshot.segments().map(|segment| count(segment, Order::Spog, &terms)).sum::<Result<_, _>>()?;
+        Ok([facts, facts.min(1)].map(|n| n as f64 / own as f64))
+    });
+    // A sample without a match only shows that matches are rare.
+    Ok(sampled?.unwrap_or([1.0; 2]).map(|share| share.max(0.1 / SAMPLES as f64)))
+}
+
+/// The means of two measures over a predicate's facts in the segment that has most of them; none if these are few.
+fn sample(
+    snapshot: &Snapshot,
+    predicate: TermId,
+    measure: impl Fn(&Arc<Segment>, [u32; 3]) -> Result<[f64; 2], StorageError>,
+) -> Result<Option<[f64; 2]>, StorageError> {
+    let sizes = snapshot.segments().map(|segment| Ok((count(segment, Order::Posg, &[predicate])?, segment)));
+    let largest = sizes.collect::<Result<Vec<_>, StorageError>>()?.into_iter().max_by_key(|(rows, _)| *rows);
+    let Some((rows, segment)) = largest.filter(|(rows, _)| *rows > FRESH_MAX as u64) else { return Ok(None) };
+    let (mut blocks, mut samples) = (segment.blocks(Order::Posg, segment.local_id(&predicate)?.as_slice()), Vec::new());
+    while let Some(block) = blocks.read()? {
+        for [p, o, s, _] in (0..block.values.len()).step_by(64).map(|i| block.row(i)) {
+            samples.push(measure(segment, [p, o, s])?);
+        }
+        blocks.skip(rows / SAMPLES);
+    }
+    Ok(Some([0, 1].map(|i| samples.iter().map(|sample| sample[i]).sum::<f64>() / samples.len() as f64)))
+}

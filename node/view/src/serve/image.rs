@@ -1,0 +1,80 @@
+//! Sends this view's image, and the blocks of its files, to new replicas of the same ranges.
+
+use super::service::ViewService;
+use crate::refusal::Refusal;
+use crate::storage::{LAYOUT, StoredFile};
+use beam_wire::CallError;
+use beam_wire::message::view::{FileBlock, ImageChunk, ViewBlock, ViewImage};
+use beam_wire::quic::Handle;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long the files of an image stay on the disk after the last request for one of them, even if they were merged.
+const LEASE: Duration = Duration::from_secs(180);
+
+impl ViewService {
+    pub(super) async fn image(self, mut call: Handle<ViewImage>) -> Result<(), CallError> {
+        let (snapshot, layout) = (self.store.snapshot(), call.request.layout);
+        let mut reader = snapshot.image().filter(|_| layout == LAYOUT).ok_or(Refusal::NoImage { layout })?;
+        loop {
+            self.shared.keep_readable(snapshot.progress().applied, self.status.reply().applied);
+            let chunk;
+            (chunk, reader) = self.env.blocking_aside(move || (reader.read(), reader)).await;
+            let Some(chunk) = chunk.map_err(|e| self.refuse(e.into()))? else { return Ok(()) };
+            match &chunk {
+                ImageChunk::Rows { rows, .. } => {
+                    self.scan.pace(rows.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum()).await;
+                }
+                ImageChunk::End { .. } => self.leases.add(snapshot.files().cloned().collect(), self.env.now()),
+                ImageChunk::Segment(_) | ImageChunk::History(_) => {}
+            }
+            call.reply(&chunk).await?;
+        }
+    }
+
+    pub(super) async fn block(self, mut call: Handle<ViewBlock>) -> Result<(), CallError> {
+        let (id, number) = (&call.request.file, call.request.block as usize);
+        let current = || self.store.snapshot().files().find(|file| file.id() == id).cloned();
+        let file = self.leases.renew(id, self.env.now()).or_else(current);
+        let file = file.filter(|file| number < file.hashes().blocks.len()).ok_or(Refusal::NoBlock)?;
+        let bytes = self.env.blocking_aside(move || file.block(number)).await.map_err(|e| self.refuse(e.into()))?;
+        self.scan.pace(bytes.len() as u64).await;
+        call.reply(&FileBlock { bytes: bytes.into() }).await
+    }
+}
+
+/// The files of the images that replicas are copying. Clones share them.
+#[derive(Clone, Default)]
+pub struct Leases(Arc<Mutex<Vec<Lease>>>);
+
+struct Lease {
+    files: Vec<Arc<StoredFile>>,
+    until: Instant,
+}
+
+impl Leases {
+    fn add(&self, files: Vec<Arc<StoredFile>>, now: Instant) {
+        self.lock().push(Lease { files, until: now + LEASE });
+    }
+
+    /// Extends the leases that have a file, and returns it.
+    fn renew(&self, id: &[u8; 32], now: Instant) -> Option<Arc<StoredFile>> {
+        let mut found = None;
+        for lease in self.lock().iter_mut() {
+            if let Some(file) = lease.files.iter().find(|file| file.id() == id) {
+                (found, lease.until) = (Some(file.clone()), now + LEASE);
+            }
+        }
+        found
+    }
+
+    /// Ends the leases that were not renewed in time.
+    pub fn expire(&self, now: Instant) {
+        self.lock().retain(|lease| lease.until > now);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Vec<Lease>> {
+        self.0.lock().expect("no holder panics")
+    }
+}

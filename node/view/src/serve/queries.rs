@@ -1,0 +1,358 @@
+//! Runs queries and pieces, a slice of work at a time.
+//!
+//! Between two pages of its result a query is parked under a *cursor*. So a slow reader holds no thread, no call, and no room in the
+//! connection that all calls of its api node share.
+
+use super::inline;
+use super::service::ViewService;
+use crate::query::ViewData;
+use crate::refusal::Refusal;
+use async_fn_stream::try_fn_stream;
+use beam_engine::{Event, Options, execute, execute_piece};
+use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Text};
+use beam_quarantine as quarantine;
+use beam_quarantine::{Thread, query_text};
+use beam_wire::env::Control;
+use beam_wire::message::Call;
+use beam_wire::message::contain::ViewPieceOf;
+use beam_wire::message::query::{Estimate, PieceRows, ResultChunk, ViewEstimate, ViewPiece, ViewQuery};
+use beam_wire::quic::Handle;
+use beam_wire::{CallError, Range, Space, Version};
+use futures::future::{FutureExt, maybe_done};
+use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Pauses of the engine and items in a slice.
+const STEPS: usize = 12;
+
+/// The first slice, by which the view's latency is judged, ends at the first pause, or with an item of this size.
+const FIRST_BYTES: usize = 16 << 10;
+
+/// How often a view shows that it is computing, and how long rows wait for more.
+const HEARTBEAT: Duration = Duration::from_millis(50);
+/// How often it shows that within one long step. That is rarer than the hedge delay, because the step may be waiting for a failed disk.
+const HEARTBEAT_IN_A_STEP: Duration = Duration::from_secs(1);
+/// A page ends with the slice in which it reaches this size. The first one ends with its first rows.
+const PAGE_BYTES: usize = 1 << 20;
+/// A query that is parked for longer, or that is the oldest of so many, is dropped. Its api node starts it again.
+const PARKED_MAX: Duration = Duration::from_secs(60);
+const CURSORS_MAX: usize = 1024;
+
+type Work<T> = BoxStream<'static, Result<T, QueryError>>;
+type Parked = BTreeMap<u64, (Instant, Slices<ResultChunk>)>;
+
+/// The parked queries of a view; none once it is closed. Clones share them.
+#[derive(Clone)]
+pub struct Cursors(Arc<Mutex<Option<Parked>>>);
+
+impl Default for Cursors {
+    fn default() -> Cursors {
+        Cursors(Arc::new(Mutex::new(Some(Parked::new()))))
+    }
+}
+
+impl Cursors {
+    /// Drops the queries that nobody has come back for.
+    pub fn expire(&self, now: Instant) {
+        self.parked().iter_mut().for_each(|parked| parked.retain(|_, (since, _)| now - *since < PARKED_MAX));
+    }
+
+    /// Drops all queries, now and later: they keep the store open.
+    pub(super) fn close(&self) {
+        *self.parked() = None;
+    }
+
+    pub(super) fn take(&self, cursor: u64) -> Option<Slices<ResultChunk>> {
+        self.parked().as_mut()?.remove(&cursor).map(|(_, slices)| slices)
+    }
+
+    fn park(&self, cursor: u64, now: Instant, slices: Slices<ResultChunk>) {
+        let Some(parked) = &mut *self.parked() else { return };
+        if parked.len() >= CURSORS_MAX
+            && let Some((_, oldest)) = parked.iter().map(|(cursor, (since, _))| (*since, *cursor)).min()
+        {
+            parked.remove(&oldest);
+        }
+        parked.insert(cursor, (now, slices));
+    }
+
+    fn parked(&self) -> MutexGuard<'_, Option<Parked>> {
+        self.0.lock().expect("no holder panics")
+    }
+}
+
+impl ViewService {
+    pub(super) async fn query(self, call: Handle<ViewQuery>, trace: u128) -> Result<(), CallError> {
+        let ViewQuery { at, sparql, base_iri, scope, wanted, repeatable } = call.request.clone();
+        Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
+        let text = query_text(&sparql);
+        self.guard.quarantine.check(text.fingerprint).await?;
+        let control = Control::default();
+        let running = self.guard.running.begin(trace, text, None, control.clone());
+        self.wait_for(at, call.deadline).await?;
+        let memory_bytes_max = scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
+        let limits = Limits { memory_bytes_max, rights: Rights::of(&scope)?, control, ..Limits::default() };
+        let (service, options) =
+            (self.detached(), Options { wanted, repeatable, version: Some(at), ..self.options(limits) });
+        let is_small = sparql.len() <= inline::TEXT_BYTES_MAX;
+        let (limits, env) = (options.limits.clone(), self.env.clone());
+        let mut parsing = Box::pin(maybe_done(async move {
+            let text = Text { sparql: &sparql, base: base_iri.as_deref(), dataset: scope.dataset.as_ref() };
+            text.cached_query(&limits, &env).await
+        }));
+        // Calls that have arrived with this one are counted only once they have begun.
+        tokio::task::yield_now().await;
+        if is_small {
+            // If that takes more than a moment, the parser pauses, and goes on in a slice.
+            running.steps().run(Thread::Network, || parsing.as_mut().now_or_never());
+        }
+        self.next_stage().await;
+        let work = try_fn_stream(move |out| async move {
+            parsing.as_mut().await;
+            let query = parsing.as_mut().take_output().expect("it is done")?;
+            let data = ViewData::whole(service, at)?;
+            let mut events = execute(&query, &data, options);
+            while let Some(event) = events.try_next().await? {
+                let chunk = match event {
+                    Event::Head(shape) => ResultChunk::Head(shape),
+                    Event::Rows(rows) => ResultChunk::Rows(rows),
+                    Event::End(summary) => ResultChunk::End { facts: summary.facts, plan: summary.plan },
+                };
+                out.emit(chunk).await;
+            }
+            Ok(())
+        });
+        self.page(call, Slices::new(work.boxed(), is_small, Some(running)), true).await
+    }
+
+    /// Replies with the next page of a result.
+    pub(super) async fn page<C: Call<Reply = ResultChunk>>(
+        self,
+        mut call: Handle<C>,
+        mut slices: Slices<ResultChunk>,
+        is_first: bool,
+    ) -> Result<(), CallError> {
+        let (mut bytes, began) = (0, self.env.now());
+        while let Some(chunks) = slices.next(&self, &mut call).await? {
+            if is_first {
+                self.next_stage().await;
+            }
+            for chunk in chunks {
+                call.queue(&chunk)?;
+                match chunk {
+                    ResultChunk::Rows(rows) => bytes += rows.len(),
+                    ResultChunk::End { .. } => return call.flush().await,
+                    _ => {}
+                }
+            }
+            let is_due = bytes >= PAGE_BYTES || bytes > 0 && (is_first || self.env.now() - began >= HEARTBEAT);
+            if is_due && slices.work.is_some() {
+                let cursor = self.env.random_u64();
+                self.cursors.park(cursor, self.env.now(), Slices { is_small: false, returned_at: None, ..slices });
+                call.queue(&ResultChunk::More { cursor })?;
+                return call.flush().await;
+            }
+            call.flush().await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn piece<C: Call<Reply = PieceRows>>(
+        self,
+        mut call: Handle<C>,
+        request: ViewPieceOf,
+        trace: u128,
+    ) -> Result<(), CallError> {
+        let ViewPieceOf { piece: ViewPiece { at, range, piece }, query, memory_bytes } = request;
+        self.guard.quarantine.check(query.fingerprint).await?;
+        let limits = Limits { memory_bytes_max: memory_bytes as usize, ..Limits::default() };
+        let running = self.guard.running.begin(trace, query, Some(&piece.sparql), limits.control.clone());
+        let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
+        self.check_held(Space::Subject, &range)?;
+        self.wait_for(at, call.deadline).await?;
+        let (service, options) = (self.clone(), self.options(limits));
+        let work = Box::pin(try_fn_stream(move |out| async move {
+            let data = ViewData::whole(service, at)?.only(range, piece.share);
+            let mut chunks = execute_piece(&piece, &data, options);
+            while let Some(rows) = chunks.try_next().await? {
+                out.emit(rows).await;
+            }
+            Ok(())
+        }));
+        self.send_all(&mut call, Slices::new(work, is_small, Some(running))).await
+    }
+
+    /// Replies with all items of some work.
+    pub(super) async fn send_all<C: Call<Reply: Item>>(
+        &self,
+        call: &mut Handle<C>,
+        mut slices: Slices<C::Reply>,
+    ) -> Result<(), CallError> {
+        while let Some(chunks) = slices.next(self, call).await? {
+            chunks.iter().try_for_each(|chunk| call.queue(chunk))?;
+            call.flush().await?;
+        }
+        Ok(())
+    }
+
+    /// Waits for a step on another thread, and meanwhile shows the caller that the view is computing.
+    async fn with_heartbeats<C: Call<Reply: Item>, T>(
+        &self,
+        call: &mut Handle<C>,
+        step: impl Future<Output = T>,
+    ) -> Result<T, CallError> {
+        let mut step = pin!(step);
+        loop {
+            tokio::select! {
+                biased;
+                outcome = &mut step => return Ok(outcome),
+                () = self.env.sleep(HEARTBEAT_IN_A_STEP) => call.reply(&C::Reply::heartbeat()).await?,
+            }
+        }
+    }
+
+    pub(super) async fn estimate(self, mut call: Handle<ViewEstimate>) -> Result<(), CallError> {
+        let ViewEstimate { at, range, patterns } = call.request.clone();
+        super::lookups::check_keys(patterns.len())?;
+        self.check_held(Space::Subject, &range)?;
+        self.wait_for(at, call.deadline).await?;
+        let width = |range: &Range| range.last.0.saturating_sub(range.first.0) as f64 + 1.0;
+        let share = width(&range) / self.held.ranges(Space::Subject).iter().map(width).sum::<f64>();
+        let (snapshot, statistics) = (self.store.snapshot(), self.statistics.clone());
+        let estimate =
+            move || patterns.iter().map(|pattern| statistics.estimate(&snapshot, pattern)).collect::<Vec<_>>();
+        for estimate in self.read(estimate).await {
+            let estimate = estimate.map_err(|error| self.refuse(error.into()))?;
+            let [facts, subjects] = [estimate.facts, estimate.subjects].map(|n| (n as f64 * share).ceil() as u64);
+            call.reply(&Estimate { facts, subjects, ..estimate }).await?;
+        }
+        Ok(())
+    }
+
+    pub(super) async fn wait_for(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
+        self.check_epoch(at)?;
+        self.status.applied(&self.env, at.index, deadline).await
+    }
+
+    /// Lets concurrent queries catch up, so that they pass each stage together. The code of one stage is then still in the processor's
+    /// caches, which that of a whole query is not.
+    async fn next_stage(&self) {
+        if self.status.calls() > 1 {
+            tokio::task::yield_now().await
+        }
+    }
+
+    pub(super) fn options(&self, limits: Limits) -> Options {
+        let limits = Limits { pool: self.pool.clone(), ..limits };
+        let spill = Some((self.store.directory().into(), self.store.budget().clone()));
+        Options { spill, ..Options::new(&self.env, limits) }
+    }
+
+    /// For a query that may be parked: it must not own the cursors that own it.
+    fn detached(&self) -> ViewService {
+        let mut service = self.clone();
+        service.cursors = Cursors::default();
+        service
+    }
+}
+
+/// What work returns.
+pub(super) trait Item: Send + 'static {
+    /// Shows that the view is computing.
+    fn heartbeat() -> Self;
+
+    fn bytes(&self) -> usize;
+
+    /// Whether it says that the work is complete.
+    fn is_last(&self) -> bool {
+        false
+    }
+}
+
+impl Item for ResultChunk {
+    fn heartbeat() -> Self {
+        ResultChunk::Working
+    }
+
+    fn bytes(&self) -> usize {
+        if let ResultChunk::Rows(rows) = self { rows.len() } else { 0 }
+    }
+
+    fn is_last(&self) -> bool {
+        matches!(self, ResultChunk::End { .. })
+    }
+}
+
+impl Item for PieceRows {
+    fn heartbeat() -> Self {
+        PieceRows::default()
+    }
+
+    fn bytes(&self) -> usize {
+        self.ids.len()
+    }
+}
+
+/// Polls work where it may block. It never waits for anything: it is pending only when it pauses.
+pub(super) struct Slices<T> {
+    is_small: bool,
+    work: Option<Work<T>>,
+    returned_at: Option<Instant>,
+    /// The query that each slice is a step of; none for work without a text.
+    running: Option<quarantine::Work>,
+}
+
+impl<T: Item> Slices<T> {
+    pub(super) fn new(work: Work<T>, is_small: bool, running: Option<quarantine::Work>) -> Slices<T> {
+        Slices { is_small, work: Some(work), returned_at: None, running }
+    }
+
+    /// The items of one slice, or a heartbeat if one is due. None after the end.
+    async fn next<C: Call<Reply = T>>(
+        &mut self,
+        service: &ViewService,
+        call: &mut Handle<C>,
+    ) -> Result<Option<Vec<T>>, CallError> {
+        let Some(mut work) = self.work.take() else { return Ok(None) };
+        let is_first = self.returned_at.is_none();
+        let slice = move || {
+            let mut items = Vec::new();
+            for _ in 0..STEPS {
+                match work.poll_next_unpin(&mut Context::from_waker(Waker::noop())) {
+                    Poll::Ready(Some(item)) => items.push(item?),
+                    Poll::Ready(None) => return Ok((None, items)),
+                    Poll::Pending if is_first => break,
+                    Poll::Pending => {}
+                }
+                if is_first && items.last().is_some_and(|item| item.bytes() >= FIRST_BYTES) {
+                    break;
+                }
+            }
+            Ok::<_, QueryError>((Some(work), items))
+        };
+        let steps = self.running.as_ref().map(|running| running.steps().clone());
+        let step = move |thread| match steps {
+            Some(steps) => steps.run(thread, slice),
+            None => slice(),
+        };
+        let (work, mut items) =
+            service.with_heartbeats(call, service.read_slice(is_first && self.is_small, step)).await??;
+        if let Some(running) =
+            self.running.as_ref().filter(|_| work.is_none() || items.last().is_some_and(Item::is_last))
+        {
+            running.completed();
+        }
+        let now = service.env.now();
+        if work.is_some() && self.returned_at.is_none_or(|at| now - at >= HEARTBEAT) {
+            self.returned_at = Some(now);
+            items.extend(items.is_empty().then(T::heartbeat));
+        }
+        self.work = work;
+        Ok(Some(items))
+    }
+}

@@ -1,0 +1,211 @@
+//! The service that answers the calls of a view, from when the view has data until that is closed.
+
+use super::image::Leases;
+use super::inline::Inline;
+use super::queries::Cursors;
+use crate::ViewOptions;
+use crate::bootstrap::shared_scan::SharedScan;
+use crate::error::ViewError;
+use crate::lookup::{LookupError, SharedState};
+use crate::query::Statistics;
+use crate::refusal::Refusal;
+use crate::status::SharedStatus;
+use crate::storage::{HeldRanges, Store};
+use crate::watched::Watched;
+use beam_engine::Pool;
+use beam_quarantine::{Guard, Thread};
+use beam_wire::env::Env;
+use beam_wire::{CallError, Range, Space, TermId, Version};
+use std::sync::{Arc, RwLock};
+use tokio::sync::Semaphore;
+
+/// The maximum number of slices read at the same time, each on a thread of its own. More would not be faster on any
+/// disk or machine that we know. Calls take turns slice by slice, so a scan does not delay look-ups of single keys.
+const SLICES_MAX: usize = 16;
+
+/// Answers the calls of a view. Cheap to clone.
+#[derive(Clone)]
+pub struct ViewService {
+    parts: Arc<Parts>,
+    /// The queries that wait for their readers.
+    pub cursors: Cursors,
+}
+
+impl std::ops::Deref for ViewService {
+    type Target = Parts;
+
+    fn deref(&self) -> &Parts {
+        &self.parts
+    }
+}
+
+/// What the clones of a service share.
+pub struct Parts {
+    /// The node's clock and threads.
+    pub env: Env,
+    /// The view's disk.
+    pub store: Store,
+    /// The state in memory that the applier shares.
+    pub shared: Arc<SharedState>,
+    /// The state of the view.
+    pub status: Arc<SharedStatus>,
+    /// What it holds.
+    pub held: Arc<HeldRanges>,
+    /// The scan that other views copy from.
+    pub scan: SharedScan,
+    /// The files that other views copy.
+    pub leases: Leases,
+    /// The memory of all queries.
+    pub pool: Pool,
+    /// What queries are planned by.
+    pub statistics: Statistics,
+    /// Allows one scan of all data at a time.
+    pub scanning: Arc<Semaphore>,
+    /// The queries that its node refuses and runs.
+    pub guard: Guard,
+    slices: Arc<Semaphore>,
+    inline: Inline,
+    calls_max: u32,
+    closed: Watched<bool>,
+}
+
+impl ViewService {
+    /// The service of an open store.
+    pub fn new(
+        env: Env,
+        store: Store,
+        shared: Arc<SharedState>,
+        status: Arc<SharedStatus>,
+        held: Arc<HeldRanges>,
+        options: &ViewOptions,
+    ) -> ViewService {
+        let scan = SharedScan::new(env.clone(), store.clone(), status.clone(), options.copy_bytes_per_second);
+        let parts = Parts {
+            env,
+            store,
+            shared,
+            status,
+            held,
+            scan,
+            leases: Leases::default(),
+            pool: Pool::default(),
+            statistics: Statistics::default(),
+            scanning: Arc::new(Semaphore::new(1)),
+            guard: options.guard.clone(),
+            slices: Arc::new(Semaphore::new(SLICES_MAX)),
+            inline: Inline::new(options.reads_inline),
+            calls_max: options.calls_max,
+            closed: Watched::default(),
+        };
+        ViewService { parts: Arc::new(parts), cursors: Cursors::default() }
+    }
+
+    /// Ends all calls, so that the store can be closed soon.
+    pub fn close(&self) {
+        self.closed.update(|closed| *closed = true);
+        self.cursors.close();
+    }
+
+    /// Answers a call. It fails as soon as the service is closed.
+    pub async fn while_open<T, E: From<Refusal>>(&self, answering: impl Future<Output = Result<T, E>>) -> Result<T, E> {
+        tokio::select! {
+            biased;
+            () = self.closed.wait_for(|closed| closed.then_some(())) => Err(match self.status.damage() {
+                Some(why) => Refusal::Failed(why).into(),
+                None => Refusal::Closed.into(),
+            }),
+            outcome = answering => outcome,
+        }
+    }
+
+    /// As [`ViewService::while_open`], for a call that counts towards the limit. Refused if the limit is reached.
+    pub async fn counted(&self, answering: impl Future<Output = Result<(), CallError>>) -> Result<(), CallError> {
+        let counted = self.status.enter(self.calls_max)?;
+        let outcome = self.while_open(answering).await;
+        counted.answered();
+        outcome
+    }
+
+    /// Runs `read` on a thread that may block.
+    pub async fn read<T: Send + 'static>(&self, read: impl FnOnce() -> T + Send + 'static) -> T {
+        let permit = self.slices.clone().acquire_owned().await.expect("it is never closed");
+        // The thread holds the permit, because it runs on if the call is dropped.
+        self.env
+            .blocking(move || {
+                let _permit = permit;
+                read()
+            })
+            .await
+    }
+
+    /// As [`ViewService::read`]. The first slice of a small request is [expected to be brief](super::inline). `read` learns where it runs.
+    pub async fn read_slice<T: Send + 'static>(
+        &self,
+        is_brief: bool,
+        read: impl FnOnce(Thread) -> T + Send + 'static,
+    ) -> T {
+        let thread = if is_brief && self.inline.is_on() { Thread::Network } else { Thread::Blocking };
+        let env = self.env.clone();
+        let timed = move || {
+            let began = env.now();
+            (read(thread), env.now() - began)
+        };
+        let (slice, took) = if thread == Thread::Network { timed() } else { Box::pin(self.read(timed)).await };
+        if is_brief {
+            self.inline.record(took);
+        }
+        slice
+    }
+
+    /// Refused unless the view holds all of a range.
+    pub fn check_held(&self, space: Space, range: &Range) -> Result<(), Refusal> {
+        match self.held.covers(space, range) {
+            true => Ok(()),
+            false => Err(Refusal::RangeNotHeld { space, range: *range, held: self.held.ranges(space).to_vec() }),
+        }
+    }
+
+    /// Refused unless a version is of the view's epoch.
+    pub fn check_epoch(&self, at: Version) -> Result<(), Refusal> {
+        match self.status.epoch() {
+            Some(epoch) if epoch != at.epoch => Err(Refusal::OtherEpoch { at, epoch }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Converts an error for the client. If the disk failed, the view stops.
+    pub fn refuse(&self, error: LookupError) -> CallError {
+        match error {
+            LookupError::Call(error) => error,
+            LookupError::Storage(error) => {
+                let error = Arc::new(ViewError::from(error));
+                self.status.fail(error.clone());
+                Refusal::Failed(error).into()
+            }
+        }
+    }
+}
+
+/// The first id whose term a view does not hold.
+pub fn not_held<'a>(held: &HeldRanges, ids: &'a [TermId]) -> Option<&'a TermId> {
+    ids.iter().find(|id| !id.is_inline() && !held.contains(Space::Term, id.point()))
+}
+
+/// The current service of a view; none while it has no data, or is being rebuilt. Clones share it.
+#[derive(Clone, Default)]
+pub struct CurrentService(Arc<RwLock<Option<ViewService>>>);
+
+impl CurrentService {
+    /// None while there is nothing to answer from.
+    pub fn get(&self) -> Option<ViewService> {
+        self.0.read().expect("nothing panics while it holds this").clone()
+    }
+
+    /// Replaces the service, and closes the previous one.
+    pub fn replace(&self, service: Option<ViewService>) {
+        let before = std::mem::replace(&mut *self.0.write().expect("nothing panics while it holds this"), service);
+        if let Some(before) = before {
+            before.close();
+        }
+    }
+}

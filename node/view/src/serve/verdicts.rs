@@ -1,0 +1,50 @@
+//! Verdicts of entries: whether their transactions were committed.
+
+use super::service::ViewService;
+use crate::refusal::Refusal;
+use crate::verdicts::outcomes::Outcome;
+use beam_wire::message::view::{VERDICTS_MAX, VerdictsChunk, ViewVerdict, ViewVerdicts};
+use beam_wire::quic::Handle;
+use beam_wire::{CallError, LogIndex};
+
+impl ViewService {
+    pub(super) async fn verdict(self, mut call: Handle<ViewVerdict>) -> Result<(), CallError> {
+        let at = call.request.at;
+        self.check_epoch(at)?;
+        self.status.judged(&self.env, at.index, call.deadline).await?;
+        // An epoch may have begun while the call waited.
+        self.check_epoch(at)?;
+        let outcome = self.shared.outcomes().get(at.index);
+        match outcome {
+            Some(Outcome::Judged(verdict)) => call.reply(&verdict).await,
+            Some(Outcome::Skip) => Err(Refusal::NotJudged(at.index).into()),
+            None => Err(Refusal::VerdictNotKept(at.index).into()),
+        }
+    }
+
+    pub(super) async fn verdicts(self, mut call: Handle<ViewVerdicts>) -> Result<(), CallError> {
+        let ViewVerdicts { after, at } = call.request;
+        if after > at.index {
+            return Err(Refusal::NoEntries { after, until: at.index }.into());
+        }
+        let count = at.index.0 - after.0;
+        if count > VERDICTS_MAX {
+            return Err(Refusal::TooMany { of: "entries", count, max: VERDICTS_MAX }.into());
+        }
+        self.check_epoch(at)?;
+        self.status.judged(&self.env, at.index, call.deadline).await?;
+        self.check_epoch(at)?;
+        let mut verdicts = Vec::new();
+        {
+            let outcomes = self.shared.outcomes();
+            for index in (after.0..at.index.0).map(|before| LogIndex(before).next()) {
+                match outcomes.get(index) {
+                    Some(Outcome::Judged(verdict)) => verdicts.push((index, verdict)),
+                    Some(Outcome::Skip) => {}
+                    None => return Err(Refusal::VerdictNotKept(index).into()),
+                }
+            }
+        }
+        call.reply(&VerdictsChunk { verdicts }).await
+    }
+}

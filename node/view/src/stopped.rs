@@ -1,0 +1,87 @@
+//! Reads the data of views that do not run, for an export without a cluster. Their directories stay as they are.
+
+use super::lookup::read_term;
+use super::storage::{BorrowedStore, OpenError, Snapshot, StorageError};
+use beam_segments::keys::{Order, read_past};
+use beam_wire::message::view::{KeyInterval, Served};
+use beam_wire::{Fact, LogIndex, Name, Range, Space, Term, TermId, Version};
+use bytes::Bytes;
+use std::path::{Path, PathBuf};
+
+/// A view that does not run.
+pub struct StoppedView {
+    /// Its directory.
+    pub directory: PathBuf,
+    /// The newest version that it holds.
+    pub newest: Version,
+    /// The oldest index that it holds.
+    pub oldest: LogIndex,
+    snapshot: Snapshot,
+    store: BorrowedStore,
+}
+
+impl StoppedView {
+    /// The directories of all views in a node's data directory, or in a view's. A node has several during a repartition.
+    pub fn directories_in(directory: &Path) -> Result<Vec<PathBuf>, OpenError> {
+        let io = |why| OpenError::Io { directory: directory.into(), why };
+        let of_node = directory.join("view");
+        let top = if of_node.is_dir() { of_node } else { directory.to_owned() };
+        let mut found = vec![top.clone()];
+        for entry in std::fs::read_dir(&top).map_err(io)? {
+            let name = entry.map_err(io)?.file_name();
+            if name.to_str().is_some_and(|name| name.parse::<u64>().is_ok()) {
+                found.push(top.join(name));
+            }
+        }
+        found.retain(|directory| BorrowedStore::exists(directory));
+        found.sort();
+        Ok(found)
+    }
+
+    /// Opens a view. None if it holds no version yet: it is empty, or was still copying from its replicas.
+    pub fn open(directory: &Path) -> Result<Option<StoppedView>, OpenError> {
+        let store = BorrowedStore::open(directory)?;
+        let snapshot = store.store.snapshot();
+        // A copy gets its progress last.
+        let progress = snapshot.progress();
+        let Some(rules) = &progress.rules else { return Ok(None) };
+        let (newest, oldest) = (Version { epoch: rules.epoch, index: progress.applied }, progress.oldest);
+        Ok(Some(StoppedView { directory: directory.to_owned(), newest, oldest, snapshot, store }))
+    }
+
+    /// The cluster that it belongs to.
+    pub fn cluster(&self) -> &Name {
+        &self.store.cluster
+    }
+
+    /// The ranges that it holds.
+    pub fn serves(&self) -> &[Served] {
+        &self.store.serves
+    }
+
+    /// The facts of a range of the subject space, at an index that it holds.
+    pub fn facts(
+        &self,
+        range: Range,
+        at: LogIndex,
+    ) -> Result<impl Iterator<Item = Result<Fact, StorageError>>, StorageError> {
+        let all = KeyInterval { from: Bytes::new(), to: None };
+        let unsettled = &self.snapshot.progress().unsettled;
+        let live = self.snapshot.live_range(Order::Spog, &all)?.map(move |row| {
+            let (fact, inserted) = row?;
+            Ok::<_, StorageError>(unsettled.is_live(&fact, inserted, at).then_some(fact))
+        });
+        let deleted_since = self.snapshot.past_range(Order::Spog, &all).map(move |row| {
+            let (fact, deleted, inserted) = read_past(Order::Spog, &row?.0)?;
+            Ok::<_, StorageError>((inserted <= at && at < deleted).then_some(fact))
+        });
+        let facts = live.chain(deleted_since).filter_map(Result::transpose);
+        Ok(facts.filter(move |fact| !fact.as_ref().is_ok_and(|fact| !range.contains(fact.point(Space::Subject)))))
+    }
+
+    /// A term of its ranges that is not inline.
+    pub fn term(&self, id: &TermId) -> Result<Term, StorageError> {
+        let term = read_term(&self.snapshot, id)?;
+        term.ok_or_else(|| StorageError::Damaged(format!("the term {id} of a fact is missing")))
+    }
+}

@@ -1,0 +1,81 @@
+//! Files of an image while their blocks arrive, in any order.
+//!
+//! A download is named by the hash of its content, and its blocks are recognized by theirs. So it needs no record of its progress
+//! and no syncs: after any crash, and for any later image with the same file, the intact blocks are kept.
+
+use super::error::StorageError;
+use super::files::{FileRecord, StoredFile, UNSYNCED_BLOCKS_MAX, is_block, read_block};
+use super::store::Store;
+use beam_disk::DiskFile;
+use beam_wire::message::view::FileHashes;
+use redb::StorageBackend;
+use std::sync::Arc;
+
+const SUFFIX: &str = ".download";
+
+/// A file that is being received. Clones share it.
+#[derive(Clone)]
+pub struct Download {
+    record: Arc<FileRecord>,
+    file: Arc<DiskFile>,
+    store: Store,
+}
+
+impl Store {
+    /// Begins or resumes the downloads of these files, and removes all others.
+    pub fn downloads(&self, files: &[FileHashes]) -> Result<Vec<Download>, StorageError> {
+        let (disk, mut downloads) = (&self.files.disk, Vec::new());
+        let mut found: Vec<String> = disk.list()?.into_iter().filter(|name| name.ends_with(SUFFIX)).collect();
+        for (position, hashes) in files.iter().enumerate() {
+            // Two segments of a view can be equal.
+            let equal = files[..position].iter().filter(|other| *other == hashes).count();
+            let name = format!("{}-{equal}{SUFFIX}", blake3::Hash::from(hashes.id()));
+            let file = Arc::new(if found.contains(&name) { disk.open(&name)? } else { disk.create(&name)? });
+            found.retain(|other| *other != name);
+            let record = Arc::new(FileRecord { name, hashes: hashes.clone() });
+            downloads.push(Download { record, file, store: self.clone() });
+        }
+        found.iter().try_for_each(|name| disk.remove(name))?;
+        Ok(downloads)
+    }
+}
+
+impl Download {
+    /// What the file will be.
+    pub fn hashes(&self) -> &FileHashes {
+        &self.record.hashes
+    }
+
+    /// Reads the file, and returns the numbers of the blocks that it lacks.
+    pub fn missing(&self) -> Result<Vec<usize>, StorageError> {
+        let (bytes, mut missing) = (self.file.len()?, Vec::new());
+        for number in 0..self.hashes().blocks.len() {
+            if self.hashes().block(number).end > bytes || read_block(&self.file, self.hashes(), number)?.is_none() {
+                missing.push(number);
+            }
+        }
+        Ok(missing)
+    }
+
+    /// Writes a block. Returns false instead if these are not its bytes.
+    pub fn put(&self, number: usize, bytes: &[u8]) -> Result<bool, StorageError> {
+        if !is_block(self.hashes(), number, bytes) {
+            return Ok(false);
+        }
+        self.file.write(self.hashes().block(number).start, bytes)?;
+        // The disk then writes while further blocks arrive.
+        if (number + 1).is_multiple_of(UNSYNCED_BLOCKS_MAX) {
+            self.file.sync_data()?;
+        }
+        Ok(true)
+    }
+
+    /// Makes it a file of the store. The caller syncs the directory.
+    pub(super) fn finish(&self, kind: &str) -> Result<Arc<StoredFile>, StorageError> {
+        let (files, hashes) = (&self.store.files, self.hashes().clone());
+        let name = files.new_name(kind);
+        self.file.sync_data()?;
+        files.disk.rename(&self.record.name, &name)?;
+        files.read(FileRecord { name, hashes })
+    }
+}

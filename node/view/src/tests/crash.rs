@@ -1,0 +1,178 @@
+//! Faults of the disk at every step of writing, folding and merging segments, and of removing what they replace.
+
+use super::*;
+use crate::ViewError;
+use crate::storage::Disks;
+use beam_disk::Disk;
+use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_wire::env::sim::SimWorld;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+const LENGTH: u64 = 60;
+
+/// The last entries of the runs. Long runs become segments, short ones rows of a generation.
+const RUNS: [u64; 8] = [20, 21, 22, 40, 41, 42, 43, LENGTH];
+
+impl Disks for SimDisk {
+    fn open(&self, _: &Path) -> std::io::Result<Arc<dyn Disk>> {
+        Ok(Arc::new(self.boot()))
+    }
+}
+
+/// A view with its segments on a simulated disk.
+struct Story {
+    model: Model,
+    disk: SimDisk,
+    directory: tempfile::TempDir,
+    chance: StdRng,
+}
+
+impl Story {
+    fn new(seed: u64) -> Story {
+        let disk = SimDisk::seeded(&SimWorld::new(seed).env("disk"), seed, SimDiskOptions::default());
+        let (model, chance) = (Model::random(5, LENGTH as usize), StdRng::seed_from_u64(seed));
+        Story { model, disk, directory: tempfile::tempdir().unwrap(), chance }
+    }
+
+    fn open(&self) -> Result<(Store, Applier), ViewError> {
+        let options = StoreOptions { disks: Arc::new(self.disk.clone()), fold_rows: 8, ..StoreOptions::tiny() };
+        let store = Store::open(self.directory.path(), &model::cluster(), &all(Range::ALL), &options)?;
+        Ok((store.clone(), Applier::open(store, apply_options(&all(Range::ALL), 30, u64::MAX))?))
+    }
+
+    fn follow(&self, store: &Store, applier: &mut Applier) -> Result<(), ViewError> {
+        for until in RUNS.into_iter().filter(|until| *until >= store.progress().applied.0) {
+            if applier.next().0 <= until {
+                applier.apply(&run(&self.model.entries, applier.next(), until))?;
+            }
+            if until == 43 || until == LENGTH {
+                store.fold_and_merge(true)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reopens the view: it is whole, continues to the end, and leaves no other files.
+    fn recovers(&mut self) {
+        let (store, mut applier) = self.open().unwrap();
+        assert_eq!(scan(&store, &applier).unwrap(), None);
+        self.follow(&store, &mut applier).unwrap();
+        assert_eq!(scan(&store, &applier).unwrap(), None);
+        for index in [self.chance.random_range(RUNS[0]..LENGTH), LENGTH] {
+            compare(&self.model, &store, &applier, &all(Range::ALL), index, &mut self.chance);
+        }
+        assert_eq!(self.disk.list().unwrap().len(), store.snapshot().files().count());
+    }
+}
+
+fn scan(store: &Store, applier: &Applier) -> Result<Option<String>, ViewError> {
+    let checksums = applier.shared().checksums();
+    let mut scan = Scan::new(store.snapshot(), checksums.ranges().clone(), (LogIndex(0), LogIndex(LENGTH)));
+    while scan.slice()?.is_some() {}
+    Ok(scan.difference(checksums.newest()))
+}
+
+/// Runs the story once for each operation of the disk, with a fault from that one on. Then the machine crashes.
+fn at_every_step(loss: Loss, fault: impl Fn(&SimDisk, u64)) {
+    for step in 1.. {
+        println!("step {step}");
+        let mut story = Story::new(step);
+        let (store, mut applier) = story.open().unwrap();
+        let synced = store.track_syncs();
+        fault(&story.disk, step);
+        match story.follow(&store, &mut applier) {
+            Ok(()) if story.disk.operations() < step => return assert!(step > 30, "only {step} steps"),
+            Ok(()) => {}
+            Err(error) => assert!(!error.is_damage(), "{error}"),
+        }
+        story.disk.crash(loss);
+        drop((store, applier));
+        let ((journal, end), synced) = (Store::journal(story.directory.path()), synced.load(Ordering::Relaxed));
+        let kept = match loss {
+            Loss::Nothing => end,
+            Loss::Unsynced => synced,
+            Loss::Torn => story.chance.random_range(synced..=end),
+        };
+        std::fs::File::options().write(true).open(journal).unwrap().set_len(kept).unwrap();
+        story.recovers();
+    }
+}
+
+/// For the store, this is also an I/O error: that operation and all later ones fail.
+#[tokio::test]
+async fn a_kill_at_any_step_leaves_the_view_whole() {
+    at_every_step(Loss::Nothing, SimDisk::crash_before);
+}
+
+#[tokio::test]
+async fn a_power_cut_at_any_step_leaves_the_view_whole() {
+    at_every_step(Loss::Unsynced, SimDisk::crash_before);
+}
+
+#[tokio::test]
+async fn torn_files_at_any_step_leave_the_view_whole() {
+    at_every_step(Loss::Torn, SimDisk::crash_before);
+}
+
+#[tokio::test]
+async fn a_full_disk_at_any_step_leaves_the_view_whole() {
+    at_every_step(Loss::Nothing, |disk, step| disk.full_before(step, 1));
+}
+
+#[tokio::test]
+async fn a_failed_fold_or_merge_changes_nothing_and_can_be_repeated() {
+    let mut story = Story::new(1);
+    let (store, mut applier) = story.open().unwrap();
+    RUNS.iter().for_each(|until| drop(applier.apply(&run(&story.model.entries, applier.next(), *until)).unwrap()));
+    let (files, mut failures) = (|| story.disk.list().unwrap(), 0);
+    while store.next_job(true).unwrap().is_some() {
+        let (before, write) = (files(), || store.next_job(true).unwrap().unwrap().write(&|| false));
+        story.disk.full_before(2, 1);
+        assert!(write().is_err_and(|error| error.is_disk_full()));
+        story.disk.fail_syncs(true);
+        assert!(write().is_err_and(|error| !error.is_disk_full() && !error.is_damage()));
+        story.disk.fail_syncs(false);
+        assert_eq!(files(), before);
+        story.disk.fail_reads(1);
+        assert!(write().is_err_and(|error| !error.is_damage()));
+        write().unwrap().switch().unwrap();
+        failures += 1;
+    }
+    assert!(failures >= 2, "a fold and a merge");
+    drop((store, applier));
+    story.recovers();
+}
+
+/// A bit flips in a file before each fold and merge. The damage is reported, or goes away with the file.
+#[tokio::test]
+async fn a_flipped_bit_is_never_merged_into_a_segment() {
+    let mut reported = 0;
+    for seed in 0..24 {
+        let mut story = Story::new(seed);
+        let (store, mut applier) = story.open().unwrap();
+        RUNS.iter().for_each(|until| drop(applier.apply(&run(&story.model.entries, applier.next(), *until)).unwrap()));
+        for job in (0..seed % 4).map_while(|_| store.next_job(true).unwrap()) {
+            job.write(&|| false).unwrap().switch().unwrap();
+        }
+        store.remove_retired().unwrap();
+        let files = story.disk.list().unwrap();
+        let file = &files[story.chance.random_range(0..files.len())];
+        story.disk.flip(file, story.chance.random_range(0..story.disk.len(file).unwrap()), 1 << (seed % 8)).unwrap();
+        let found = scan(&store, &applier).unwrap_err();
+        assert!(found.is_damage() && found.to_string().contains(file), "{found}");
+
+        let merged = store.fold_and_merge(true).map_err(ViewError::from).and_then(|()| scan(&store, &applier));
+        drop((store, applier));
+        match merged {
+            Ok(_) => story.recovers(),
+            Err(error) => {
+                assert!(error.is_damage(), "{error}");
+                story.disk.remove(file).unwrap();
+                assert!(story.open().is_err_and(|error| error.is_damage()), "a missing file is damage too");
+                reported += 1;
+            }
+        }
+    }
+    assert!(reported > 12, "{reported}");
+}

@@ -1,0 +1,41 @@
+//! Verdicts: whether an entry of the log is committed, and if not, why.
+//!
+//! A verdict follows from the log alone, so all views reach the same one without asking each other. It depends on no
+//! disk, clock, network or configuration, but only on the first entry of the log, the genesis, and on later entries. At
+//! index `i`, the first rule that applies decides:
+//!
+//! | condition | verdict |
+//! | --- | --- |
+//! | not a command; a format above the one in force; another epoch; `born` or `read_index` at or after `i` | rejected |
+//! | from format 3 on: too many triple terms | rejected |
+//! | `i − born` above the window W; `born` before a [blank checkpoint](checkpoint::write_blank) | expired |
+//! | its id was committed within the last W indexes | duplicate of that index |
+//! | something that it read was written after `read_index` | conflict |
+//! | a part that it names is not in the log, has expired, or is of another transaction | rejected |
+//! | some pieces form no valid part; from format 3 on, also one that is too large | rejected |
+//! | otherwise | committed |
+//!
+//! A large transaction travels in several entries. Its [parts] are kept until the last entry, which names them, is committed or its id
+//! expires; that entry has the verdict on all of it. Under format 2, older programs commit pieces of any size. This one gives no verdict on
+//! such an entry, and stops before it.
+//!
+//! [`VerdictState`] applies these rules, with the [`WriteHistory`] to find conflicts. [`outcomes`] keeps the recent
+//! verdicts for clients that ask. [`checkpoint`] saves all of it, so that a restart need not read the log from its
+//! beginning.
+//!
+//! The files in `stories/` show each rule and its boundaries.
+
+pub mod checkpoint;
+pub mod detach;
+pub mod evict;
+mod judge;
+pub(crate) mod outcomes;
+mod parts;
+mod write_history;
+
+pub use judge::{CommittedBulk, JudgeError, Judged, UnknownFormat, VerdictState, WrittenFacts};
+pub use parts::{Joined, StoredParts, read_part};
+pub use write_history::WriteHistory;
+
+#[cfg(test)]
+mod tests;

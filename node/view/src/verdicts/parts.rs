@@ -1,0 +1,244 @@
+//! Parts of large transactions, from their entries until the transaction is committed or its id expires.
+//!
+//! Their bodies are stored with the verdict checkpoint, so that they are copied and backed up with it. Here are only their indexes.
+//! A body for which the disk has no room is [evicted](super::evict).
+
+use crate::storage::StorageError;
+use beam_wire::command::{BULK_FORMAT, Bulk, Command, JOINED_BYTES_MAX, Part};
+use beam_wire::{LogIndex, SetHash, TermId, TransactionId, codec};
+use bytes::Bytes;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What the stub of an evicted part begins with. No body does: there is no format 0.
+const STUB: &[u8] = &[0, 0];
+
+/// Where the bodies of parts are stored.
+pub trait StoredParts {
+    /// The body of the entry at an index, if it is a staged part; or its stub.
+    fn part(&self, at: LogIndex) -> Result<Option<Bytes>, StorageError>;
+}
+
+/// The parts of transactions that may still be committed.
+#[derive(Default)]
+pub struct StagedParts {
+    /// Ordered by the age of the ids.
+    parts: BTreeMap<(TransactionId, LogIndex), StagedPart>,
+    /// The entries of those that are evicted.
+    evicted: BTreeSet<LogIndex>,
+    /// The size of all bodies that are stored.
+    stored_bytes: u64,
+    /// Entries whose bodies are no longer needed once the next checkpoint is written.
+    dropped: Vec<LogIndex>,
+}
+
+/// An entry with a part.
+#[derive(Clone, Copy, Debug)]
+pub struct StagedPart {
+    /// Whether it is one of several pieces.
+    piece: bool,
+    /// Whether it may delete facts.
+    deletes: bool,
+    hash: SetHash,
+    /// The size of its body on the disk; 0 if it is evicted.
+    stored_bytes: u32,
+}
+
+impl StagedPart {
+    /// The entry at an index, and the id of its transaction; none if it is no part.
+    pub fn of(index: LogIndex, command: &Command, body: &[u8]) -> Option<(TransactionId, StagedPart)> {
+        let (id, piece, deletes) = match command {
+            Command::Part(part) => (part.id, false, !part.deletes.is_empty()),
+            Command::Piece(piece) => (piece.id, true, true),
+            _ => return None,
+        };
+        let stored_bytes = body.len() as u32;
+        let body = blake3::hash(body);
+        let hash = SetHash::of(
+            &[&[5], &index.0.to_be_bytes()[..], &id.born.0.to_be_bytes(), &id.random.to_be_bytes(), body.as_bytes()]
+                .concat(),
+        );
+        Some((id, StagedPart { piece, deletes, hash, stored_bytes }))
+    }
+
+    /// Reads what is stored for the entry at an index: its body, or its stub.
+    pub fn read(index: LogIndex, stored: &[u8]) -> Result<(TransactionId, StagedPart), StorageError> {
+        let of_stub = |(id, piece, deletes, hash)| (id, StagedPart { piece, deletes, hash, stored_bytes: 0 });
+        let read = match stored.strip_prefix(STUB) {
+            Some(stub) => codec::decode(stub).ok().map(of_stub),
+            None => Command::decode(stored).ok().and_then(|command| StagedPart::of(index, &command, stored)),
+        };
+        read.ok_or_else(|| StorageError::Damaged(format!("the part in entry {index} is invalid")))
+    }
+
+    /// What is stored instead of its body when it is evicted.
+    pub fn stub(&self, id: &TransactionId) -> Vec<u8> {
+        [STUB, &codec::encode(&(id, self.piece, self.deletes, self.hash))].concat()
+    }
+
+    /// Whether what is stored for a part is a stub.
+    pub fn is_stub(stored: &[u8]) -> bool {
+        stored.starts_with(STUB)
+    }
+
+    /// Whether only its stub is stored.
+    pub fn is_evicted(&self) -> bool {
+        self.stored_bytes == 0
+    }
+
+    /// Its share of the hash of the verdict state.
+    pub fn hash(&self) -> SetHash {
+        self.hash
+    }
+}
+
+impl StagedParts {
+    /// Adds the part of an entry.
+    pub fn add(&mut self, index: LogIndex, id: TransactionId, part: StagedPart) {
+        self.parts.insert((id, index), part);
+        self.stored_bytes += u64::from(part.stored_bytes);
+        if part.is_evicted() {
+            self.evicted.insert(index);
+        }
+    }
+
+    /// Notes that a part is evicted, and returns its stub; none if it is not staged.
+    pub fn evict(&mut self, index: LogIndex, id: TransactionId) -> Option<Vec<u8>> {
+        let part = self.parts.get_mut(&(id, index))?;
+        self.stored_bytes -= u64::from(std::mem::take(&mut part.stored_bytes));
+        self.evicted.insert(index);
+        Some(part.stub(&id))
+    }
+
+    /// Whether all parts of a transaction are here and complete. Pieces are read and put together, because only then it shows
+    /// whether they are a valid part. `has_limits` as in [`read_part`].
+    pub fn complete(
+        &self,
+        bulk: &Bulk,
+        stored: &dyn StoredParts,
+        has_limits: bool,
+    ) -> Result<Completeness, StorageError> {
+        let id = bulk.transact.id;
+        let is_evicted = |at: &LogIndex| self.parts.get(&(id, *at)).is_some_and(StagedPart::is_evicted);
+        let evicted: BTreeSet<LogIndex> = bulk.entries().filter(is_evicted).collect();
+        let mut deletes = !bulk.transact.deletes.is_empty();
+        for entries in &bulk.parts {
+            let Some(parts) = entries.iter().map(|at| self.parts.get(&(id, *at))).collect::<Option<Vec<_>>>() else {
+                return Ok(Completeness::Missing);
+            };
+            deletes |= parts.iter().any(|part| part.deletes);
+            if parts.len() == 1 && !parts[0].piece {
+                continue;
+            }
+            if entries.iter().any(is_evicted) {
+                return Ok(Completeness::Evicted(evicted));
+            }
+            match read_part(id, entries, stored, has_limits)? {
+                Joined::Part(..) => {}
+                Joined::Invalid => return Ok(Completeness::Invalid),
+                Joined::TooLarge => return Ok(Completeness::TooLarge),
+            }
+        }
+        Ok(if evicted.is_empty() { Completeness::Complete { deletes } } else { Completeness::Evicted(evicted) })
+    }
+
+    /// Drops the parts of a transaction. Returns their hashes.
+    pub fn drop_of(&mut self, id: &TransactionId) -> SetHash {
+        let mut hash = SetHash::default();
+        while let Some((&key, &part)) = self.parts.range((*id, LogIndex(0))..=(*id, LogIndex(u64::MAX))).next() {
+            self.parts.remove(&key);
+            self.evicted.remove(&key.1);
+            self.dropped.push(key.1);
+            self.stored_bytes -= u64::from(part.stored_bytes);
+            hash += part.hash;
+        }
+        hash
+    }
+
+    /// The oldest id that has parts.
+    pub fn oldest(&self) -> Option<TransactionId> {
+        self.parts.first_key_value().map(|((id, _), _)| *id)
+    }
+
+    /// The transactions that have evicted parts.
+    pub fn with_evicted(&self) -> BTreeSet<TransactionId> {
+        self.parts.iter().filter(|(_, part)| part.is_evicted()).map(|((id, _), _)| *id).collect()
+    }
+
+    /// The first entry whose part is evicted.
+    pub fn first_evicted(&self) -> Option<LogIndex> {
+        self.evicted.first().copied()
+    }
+
+    /// The size of all bodies that are stored, in bytes.
+    pub fn stored_bytes(&self) -> u64 {
+        self.stored_bytes
+    }
+
+    /// The entries that were dropped since the last call.
+    pub fn take_dropped(&mut self) -> Vec<LogIndex> {
+        std::mem::take(&mut self.dropped)
+    }
+}
+
+/// Whether a large transaction has all its parts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Completeness {
+    /// It has.
+    Complete {
+        /// Whether it may delete facts one by one.
+        deletes: bool,
+    },
+    /// An entry that it names is no part of it, or has expired.
+    Missing,
+    /// Some pieces do not form a valid part.
+    Invalid,
+    /// Some pieces exceed [`JOINED_BYTES_MAX`].
+    TooLarge,
+    /// The bodies of these entries are needed, and were evicted.
+    Evicted(BTreeSet<LogIndex>),
+}
+
+/// What the entries of one part hold.
+pub enum Joined {
+    /// A part, and the ids of its terms.
+    Part(Part, Vec<TermId>),
+    /// No valid part of the transaction.
+    Invalid,
+    /// More than [`JOINED_BYTES_MAX`]. The rest was not read.
+    TooLarge,
+}
+
+/// Reads a part from one entry, or from those of its pieces. With `has_limits`, pieces are invalid if api nodes would refuse their
+/// part: they cannot look into pieces.
+pub fn read_part(
+    id: TransactionId,
+    entries: &[LogIndex],
+    stored: &dyn StoredParts,
+    has_limits: bool,
+) -> Result<Joined, StorageError> {
+    let mut pieces = Vec::new();
+    for at in entries {
+        let body = stored.part(*at)?.filter(|body| !StagedPart::is_stub(body));
+        let body = body.ok_or_else(|| StorageError::Damaged(format!("part {at} is missing")))?;
+        match Command::decode_with_ids(&body) {
+            Ok((Command::Part(part), ids)) if entries.len() == 1 && part.id == id => {
+                return Ok(Joined::Part(part, ids));
+            }
+            Ok((Command::Piece(piece), _)) if pieces.len() + piece.bytes.len() > JOINED_BYTES_MAX => {
+                return Ok(Joined::TooLarge);
+            }
+            Ok((Command::Piece(piece), _)) => pieces.extend_from_slice(&piece.bytes),
+            _ => return Ok(Joined::Invalid),
+        }
+    }
+    // Parts are written in format 2. To an older program a newer one is invalid, so it must be to this one.
+    let is_newer = Command::format_of(&pieces).is_ok_and(|format| format > BULK_FORMAT);
+    if is_newer || has_limits && Command::has_too_many_triple_terms(&pieces) {
+        return Ok(Joined::Invalid);
+    }
+    match Command::decode_with_ids(&pieces) {
+        Ok((Command::Part(part), _)) if has_limits && part.check_size().is_err() => Ok(Joined::Invalid),
+        Ok((Command::Part(part), ids)) if part.id == id => Ok(Joined::Part(part, ids)),
+        _ => Ok(Joined::Invalid),
+    }
+}
