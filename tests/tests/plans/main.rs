@@ -1,0 +1,158 @@
+//! Recorded plans. Right rows do not show that a query has become a hundred times slower; its plan, and what it has read, do.
+//!
+//! A script in `scripts/` is a list of queries over [`data`]. Each runs on a cluster of one partition and on one of two, and both must
+//! return the same rows. The tag `[one]` or `[two]` records the plan of that cluster only. `docs/contributing.md` explains the output.
+//!
+//! The output does not depend on the machine: the clusters are simulated, a range has one replica, so nothing is hedged, and the data is
+//! written at once, as one segment. Each script has its own clusters, whose caches are empty at its first query.
+
+use anyhow::{Result, ensure};
+use beam_client::{Client, Operator, Position, QueryResult, Term};
+use beam_rdf::convert::to_oxrdf;
+use beam_tests::SimCluster;
+use beam_wire::env::sim::SimWorld;
+use beam_wire::topology::Topology;
+use beam_wire::{Range, Role};
+use goldenscript::{Command, Context, Runner};
+use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::Duration;
+
+const PREFIX: &str = "PREFIX : <urn:x:>";
+const PATIENCE: Duration = Duration::from_secs(300);
+
+/// More than the 512 facts that a traversal reads in one step, and than the 128 keys of a look-up.
+const PEOPLE: usize = 600;
+
+#[test]
+fn scripts() {
+    beam_remote::testing::stories::run("tests/plans/scripts", 2, || Script([Cluster::start(1), Cluster::start(2)]));
+}
+
+/// People in ten cities. Their bosses form a binary tree below `:p0`, every third has a mail address, and every hundredth is a pilot.
+fn data() -> String {
+    let person = |i: usize| {
+        let mut facts = format!(":p{i} :name 'The person with number {i:03}' ; :age {} ; :city :c{}", i % 60, i % 10);
+        facts += &format!(" ; :knows :p{}, :p{}", (7 * i + 1) % PEOPLE, (i + 60) % PEOPLE);
+        if i > 0 {
+            facts += &format!(" ; :boss :p{}", (i - 1) / 2);
+        }
+        if i.is_multiple_of(3) {
+            facts += &format!(" ; :mail 'p{i}@x'");
+        }
+        if i.is_multiple_of(100) {
+            facts += " ; :job :pilot";
+        }
+        facts + " .\n"
+    };
+    let cities = (0..10).map(|i| format!(":c{i} :label 'City {i}' ; :country :n{} .\n", i % 2));
+    (0..PEOPLE).map(person).chain(cities).collect()
+}
+
+struct Script([Cluster; 2]);
+
+impl Runner for Script {
+    type Command = Command;
+
+    fn run(&mut self, command: &Command, context: &Context) -> Result<String, Box<dyn std::error::Error>> {
+        let [one, two] = self.0.each_ref().map(|cluster| cluster.run(&command.name));
+        let [one, two] = [one?, two?];
+        assert_eq!(rows(&one.result), rows(&two.result), "{}", command.name);
+        let mut lines = vec![abridged(&rows(&one.result))];
+        for (name, recorded) in [("one", one), ("two", two)] {
+            if context.tags.is_empty() || context.tags.contains(name) {
+                let summary = recorded.result.summary;
+                lines.push(format!("{name}: facts={} requests={}", summary.facts_fetched, summary.requests));
+                lines.extend(recorded.plan[1..].iter().map(line));
+            }
+        }
+        Ok(lines.join("\n").replace("urn:x", "").replace("http://www.w3.org/2001/XMLSchema#", ""))
+    }
+}
+
+/// The rows or triples of a result, sorted.
+fn rows(result: &QueryResult) -> Vec<String> {
+    let text = |term: &Term| to_oxrdf(term).expect("the data is RDF").to_string();
+    let rows = result.rows.iter().map(|row| row.iter().map(|cell| cell.as_ref().map_or("-".into(), text)).collect());
+    let triples = result.triples.iter().map(|triple| triple.iter().map(text).collect());
+    let mut rows = Vec::from_iter(rows.chain(triples).map(|terms: Vec<String>| terms.join(" ")));
+    rows.sort();
+    rows
+}
+
+fn abridged(rows: &[String]) -> String {
+    match rows {
+        [first, _, .., last] => format!("{} rows: {first} | … | {last}", rows.len()),
+        _ => format!("{} rows: {}", rows.len(), rows.join(" | ")),
+    }
+}
+
+fn line(operator: &Operator) -> String {
+    let indent = "  ".repeat(operator.depth as usize);
+    let label = operator.label.replace('\n', " . ");
+    match operator.traffic.iter().map(|to| to.calls).sum::<u32>() {
+        0 => format!("{indent}{label}  rows={}", operator.rows),
+        calls => format!("{indent}{label}  rows={} requests={calls}", operator.rows),
+    }
+}
+
+struct Recorded {
+    result: QueryResult,
+    plan: Vec<Operator>,
+}
+
+/// A simulated cluster on a thread of its own. Its time stands still between queries.
+struct Cluster {
+    queries: Sender<String>,
+    answers: Receiver<Result<Recorded>>,
+}
+
+impl Cluster {
+    fn start(partitions: usize) -> Cluster {
+        let (queries, asked) = channel();
+        let (answer, answers) = channel();
+        let story = move || SimWorld::run(1, |world| serve(world, partitions, asked, answer));
+        std::thread::spawn(move || beam_tests::with_large_stack(story));
+        Cluster { queries, answers }
+    }
+
+    fn run(&self, query: &str) -> Result<Recorded> {
+        self.queries.send(format!("{PREFIX} {query}"))?;
+        self.answers.recv()?
+    }
+}
+
+async fn serve(
+    world: SimWorld,
+    partitions: usize,
+    queries: Receiver<String>,
+    answers: Sender<Result<Recorded>>,
+) -> Result<()> {
+    let mut cluster = SimCluster::start(world, 0.0, |topology| shrink(topology, partitions)).await?;
+    let (_, client) = cluster.clients(PATIENCE).await?.pop_first().expect("there is a datacenter");
+    client.update(&format!("{PREFIX} INSERT DATA {{ {} }}", data())).await?;
+    cluster.env().sleep(Duration::from_secs(10)).await;
+    for query in queries {
+        answers.send(record(&client, &query, partitions).await)?;
+    }
+    Ok(())
+}
+
+/// Leaves one datacenter, with one view for each partition.
+fn shrink(topology: &mut Topology, partitions: usize) {
+    topology.verdicts.slots_log2 = 12;
+    topology.datacenters.truncate(1);
+    topology.links.clear();
+    let views = &["view-va-1a", "view-va-2a"][..partitions];
+    topology.nodes.retain(|node| node.datacenter.as_str() == "va");
+    topology.nodes.retain(|node| !node.has_role(Role::View) || views.contains(&node.name.as_str()));
+    if partitions == 1 {
+        topology.nodes.iter_mut().flat_map(|node| &mut node.serves).for_each(|served| served.range = Range::ALL);
+    }
+}
+
+async fn record(client: &Client, query: &str, partitions: usize) -> Result<Recorded> {
+    let result = client.query_all(query, Position::Recent).await?;
+    let plan = client.analyze(query, Position::Recent).await?.operators;
+    ensure!(plan[0].label.contains("in a view") == (partitions == 1), "{}", plan[0].label);
+    Ok(Recorded { result, plan })
+}
