@@ -1,0 +1,14 @@
+// ESLint's configuration for .ci/lint. It is CommonJS because only `require` searches NODE_PATH.
+const js = require("@eslint/js");
+const globals = require("globals");
+
+const PAGE = "node/gateway/src/page/assets/**";
+
+module.exports = [
+  // The second pattern matches scripts without an extension.
+  { files: ["**/*.{js,mjs,cjs}", "**/!(*.*)"], ...js.configs.recommended },
+  { files: [PAGE], languageOptions: { globals: globals.browser } },
+  { ignores: [PAGE], languageOptions: { globals: globals.nodeBuiltin } },
+  // These tests run in Node.js, and send functions to the browser.
+  { files: ["tests/browser/**", "tests/clients/**"], languageOptions: { globals: globals.browser } },
+];
