@@ -38,28 +38,22 @@ impl Appended {
 
     /// Appends entries as one group, and returns when they are on disk.
     pub async fn append(&mut self, count: usize) -> Result<()> {
-        self.append_bodies(vec![self.body.clone(); count]).await
-    }
-
-    /// Appends these bodies as one group, and returns when they are on disk.
-    pub async fn append_bodies(&mut self, bodies: Vec<Bytes>) -> Result<()> {
         let (flushed, is_flushed) = LogTypes::oneshot();
-        let count = bodies.len() as u64;
-        let entries: Vec<Entry> = (self.next..).zip(bodies).map(|(index, body)| self.entry(index, body)).collect();
-        self.next += count;
+        let entries: Vec<Entry> = (self.next..).take(count).map(|index| self.entry(index)).collect();
+        self.next += count as u64;
         self.store.append(entries, IoFlushed::signal(flushed)).await?;
         is_flushed.await.map_err(|_| anyhow!("the log writer has stopped"))?.context("the log writer failed")
     }
 
-    fn entry(&self, index: u64, body: Bytes) -> Entry {
+    fn entry(&self, index: u64) -> Entry {
         let origin = Origin { sequence: index, ..self.origin.clone() };
-        let payload = EntryPayload::Normal(LogCommand::Data { origin, body });
+        let payload = EntryPayload::Normal(LogCommand::Data { origin, body: self.body.clone() });
         Entry { log_id: LogId::new(LeaderId { term: self.term, node_id: 1 }, index), payload }
     }
 }
 
 /// Incompressible bytes.
-pub fn noise(bytes: usize) -> Vec<u8> {
+fn noise(bytes: usize) -> Vec<u8> {
     let mut state = 1u64;
     let mut byte = || {
         state = state.wrapping_mul(6364136223846793005).wrapping_add(1442695040888963407);

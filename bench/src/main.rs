@@ -1,30 +1,14 @@
 //! Benchmarks. Each figure has a baseline (floor) from the same run: absolute figures vary with the machine, ratios hardly do.
 //!
-//!     cargo run --release -p beam-bench -- load FILE
-//!     cargo run --release -p beam-bench -- append
-//!     cargo run --release -p beam-bench -- read
-//!     cargo run --release -p beam-bench -- catch-up
-//!     cargo run --release -p beam-bench -- store
-//!     cargo run --release -p beam-bench -- restart --gib 1,10
-//!     cargo run --release -p beam-bench -- views --facts 5000000
-//!     cargo run --release -p beam-bench -- apply
-//!     cargo run --release -p beam-bench -- shared-scan
-//!     cargo run --release -p beam-bench -- prune
-//!     cargo run --release -p beam-bench -- hedge
-//!     cargo run --release -p beam-bench -- overload
-//!     cargo run --release -p beam-bench -- repartition
-//!     cargo run --release -p beam-bench -- bulk
-//!     cargo run --release -p beam-bench -- wan
-//!     cargo run --release -p beam-bench -- http FILE
-//!     cargo run --release -p beam-bench -- segments FILE
-//!     cargo run --release -p beam-bench -- query FILE QUERIES
+//!     cargo run --release -p beam-bench -- --help
+//!
+//! docs/performance.md has the command of each benchmark, and its current figures.
 
 /// The same allocator as in `beam`.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 mod append;
-mod apply;
 mod bulk;
 mod catch_up;
 mod cluster;
@@ -37,22 +21,18 @@ mod figures;
 mod hedge;
 mod http;
 mod http_client;
-mod load;
 mod loaded;
 mod overload;
 mod peers;
 mod processes;
-mod prune;
 mod query;
 mod read;
 mod repartition;
 mod restart;
 mod segments;
 mod shared_scan;
-mod store;
 mod turns;
 mod usage;
-mod views;
 mod wan;
 mod way;
 
@@ -72,21 +52,11 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Bench {
-    /// Load a file into a local cluster: facts/s, memory, bytes per fact
-    Load(load::Args),
     /// Restart a log store after kill -9 during appends: time until it is ready
     Restart(restart::Args),
-    /// Append to one log store: commits/s and MB/s
-    Store(store::Args),
-    /// Compare the storage engines fjall and redb for views: facts/s, bytes per fact, look-ups
-    Views(views::Args),
-    /// Apply a local log to a view: facts/s, transactions/s
-    Apply(apply::Args),
     /// Bootstrap a replica from a view (shared scan): MB/s compared with raw QUIC, and look-up latency meanwhile
     #[command(alias = "carousel")]
     SharedScan(shared_scan::Args),
-    /// Prune expired versions from a view: versions/s, and look-up latency meanwhile
-    Prune(prune::Args),
     /// Append to three local log nodes: entries/s and latency, compared with one file and with etcd
     Append(append::Args),
     /// Read the log of a restarted node: MB/s, compared with reading its files and with raw QUIC
@@ -130,13 +100,8 @@ fn main() -> ExitCode {
 fn bench() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     let figures = match arguments.bench {
-        Bench::Load(args) => load::run(args)?,
         Bench::Restart(args) => restart::run(args)?,
-        Bench::Store(args) => store::run(args)?,
-        Bench::Views(args) => views::run(args)?,
-        Bench::Apply(args) => apply::run(args)?,
         Bench::SharedScan(args) => shared_scan::run(args)?,
-        Bench::Prune(args) => prune::run(args)?,
         Bench::Append(args) => append::run(args)?,
         Bench::Read(args) => read::run(args)?,
         Bench::CatchUp(args) => catch_up::run(args)?,
@@ -163,25 +128,20 @@ fn bench() -> anyhow::Result<()> {
 mod tests {
     use super::*;
 
-    /// The command lines that docs/performance.md of commit a26f149 shows.
+    /// Command lines that docs/performance.md of commit a26f149 shows.
     #[test]
     fn documented_commands_are_accepted() {
         let documented = [
             "append",
             "append --json --etcd /usr/bin/etcd",
-            "apply",
             "carousel",
             "catch-up",
             "hedge --rate 200 --seconds 20 --cases paused,slow,lossy,late",
-            "load facts.nt",
             "overload",
-            "prune",
             "read",
             "repartition --facts 500000 --rate 200 --writers 2 --seconds 20",
             "bulk --facts 3200000 --rate 200",
             "restart --gib 1,10",
-            "store",
-            "views --facts 5000000",
             "wan --profile global --seconds 10 --html report.html --json",
             "wan --topology topology.toml --in-flight 1 --against run.json",
         ];

@@ -85,11 +85,6 @@ impl SimDisk {
         self.lock().crash(loss, now);
     }
 
-    /// Power fails and stays off until [`SimDisk::crash`], which also decides what is lost.
-    pub fn power_off(&self) {
-        self.lock().on = false;
-    }
-
     /// Power fails just before the n-th changing operation from now (the first is 1).
     pub fn crash_before(&self, n: u64) {
         let mut state = self.lock();

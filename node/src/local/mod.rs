@@ -19,7 +19,7 @@ use beam_wire::env::{Env, UdpSockets};
 use beam_wire::topology::Topology;
 use beam_wire::{ClientRole, Identity, Name};
 use futures::future::{FutureExt, pending, select_all};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -147,12 +147,6 @@ impl Local {
             }
         }
         Ok(())
-    }
-
-    /// The datacenters of which at least one node runs.
-    pub fn datacenters_up(&self) -> BTreeSet<Name> {
-        let up = self.topology.nodes.iter().filter(|n| self.running.contains_key(&n.name));
-        up.map(|n| n.datacenter.clone()).collect()
     }
 
     /// A client with the role admin in a datacenter, which uses the api nodes of the `allowed` ones.
