@@ -16,29 +16,23 @@
 //! by [`Limits`], from its first token on: see [`meter`] and [`Control`]. The only clock is
 //! that of the `Env`. A query cannot open connections: SERVICE and LOAD are rejected.
 
-mod answer;
 mod batch;
 mod bits;
 mod compile;
 mod context;
 mod cost;
 mod data;
-mod effect;
 mod error;
 mod explain;
 mod expression;
-mod graph;
 mod ids;
 mod memory;
 mod meter;
 mod operators;
 mod output;
-mod overlay;
 mod parse;
-mod parsed;
 mod piece;
 mod plan;
-mod reads;
 mod remote;
 mod rewrite;
 mod rights;
@@ -52,28 +46,23 @@ mod tests;
 mod texts;
 mod traversal;
 mod update;
-mod variables;
-mod written;
 
 pub use beam_sparql::words;
 pub use context::Options;
 pub use data::{Data, Dictionary, Facts, Graphs, Indexed, Read};
-pub use effect::effect_of;
 pub use error::QueryError;
 pub use ids::{Id, Ids};
 pub use memory::Pool;
 pub use memory::{Held, Memory};
 pub use output::{CHUNK_BYTES, Event, Summary, execute};
-pub use parse::{Query, Text, Update};
+pub use parse::{Query, Request, Text, Update, Written, decode};
 pub use piece::{ALL_SHARES, execute_piece, share_of};
-pub use reads::Reads;
 pub use remote::Remote;
 pub use rights::{Rights, graph_name};
 pub use source::{BATCH_MAX, FactPages, Found, Pieces, Source, Subjects};
 pub use texts::Texts;
 pub use traversal::{NEXT_STEP_WITHIN, TRANSITIONS_MAX, execute_traversal};
-pub use update::{Changes, FactMap, Large, plan_update};
-pub use written::{Request, Written, decode};
+pub use update::{Changes, FactMap, Large, Reads, effect_of, plan_update};
 
 use beam_wire::env::Control;
 use tokio::time::Instant;

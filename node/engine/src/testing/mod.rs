@@ -5,10 +5,10 @@ mod generate;
 mod oracle;
 pub mod w3c;
 
-use super::answer::Answer;
 use super::source::{BATCH_MAX, Found, Source};
 use super::{Limits, Query, QueryError, Reads, STACK_BYTES, Text, Update, plan_update};
 use crate::Options;
+use crate::update::answer::{Answer, evaluate};
 use beam_rdf::convert::{from_quad, to_oxrdf, to_quad};
 use beam_wire::env::{Dns, DnsError, Env, Sizes, SrvAnswer, UdpSockets};
 use beam_wire::error::CallError;
@@ -74,7 +74,7 @@ impl Database for Memory {
         let mut options = Options { reads: Some(Reads::default()), ..Options::new(&env(), Limits::default()) };
         options.join_steps_max = self.join_steps_max.unwrap_or(options.join_steps_max);
         let query = parse_query(text, base).map_err(|e| e.to_string())?;
-        let found = run(super::answer::evaluate(&query, self, options)).map_err(|e| e.to_string())?;
+        let found = run(evaluate(&query, self, options)).map_err(|e| e.to_string())?;
         Ok((found.shape, convert(&found.rows)))
     }
 
@@ -146,11 +146,7 @@ pub fn answer(query: &Query, source: &dyn Source) -> Result<Answer, QueryError> 
 
 /// Evaluates as a transaction does.
 pub fn answer_within(query: &Query, source: &dyn Source, limits: Limits) -> Result<Answer, QueryError> {
-    run(super::answer::evaluate(
-        query,
-        source,
-        Options { reads: Some(Reads::default()), ..Options::new(&env(), limits) },
-    ))
+    run(evaluate(query, source, Options { reads: Some(Reads::default()), ..Options::new(&env(), limits) }))
 }
 
 pub fn rows(answer: &Answer) -> Vec<Vec<Option<oxrdf::Term>>> {

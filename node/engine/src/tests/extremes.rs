@@ -1,7 +1,7 @@
 //! Queries and updates that are very long, very deep or very hungry: each is answered, or refused within its limits.
 
-use crate::answer::evaluate;
 use crate::testing::{Database, Memory, answer, env, on_a_query_thread, parse_query, rows, run};
+use crate::update::answer::evaluate;
 use crate::{Limits, QueryError, Text, plan_update};
 use crate::{Options, Remote, execute};
 use beam_sparql::DEPTH_MAX;

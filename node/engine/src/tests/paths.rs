@@ -1,8 +1,8 @@
 //! Tests of property paths and of the scope of GRAPH: their results, and how much is fetched for them.
 
-use crate::answer::Answer;
 use crate::testing::{Memory, answer, answer_within, env, rows, run};
 use crate::testing::{parse_query, parse_update};
+use crate::update::answer::Answer;
 use crate::{Limits, QueryError, plan_update};
 use beam_wire::Term;
 use oxrdfio::{RdfFormat, RdfParser};

@@ -1,7 +1,7 @@
 //! Tests of queries and updates: which facts are fetched, what is rejected, and what an update changes.
 
-use crate::answer::evaluate;
 use crate::testing::{Memory, answer, answer_within, env, parse_query, parse_update, rows, run};
+use crate::update::answer::evaluate;
 use crate::{Changes, Found, Limits, QueryError, Source, effect_of, plan_update};
 use crate::{Event, Options, Remote, execute};
 use beam_rdf::read::Quad;

@@ -1,6 +1,6 @@
 //! Keeps the algebra of short texts that come again: the pieces of a query, and the queries of applications. Plans and results are not kept.
 
-use super::{Limits, Query, QueryError, Text};
+use crate::{Limits, Query, QueryError, Text};
 use beam_wire::env::Env;
 use quick_cache::sync::Cache;
 use std::sync::{Arc, LazyLock};
@@ -26,7 +26,7 @@ impl Text<'_> {
     }
 
     /// Parses the text of a piece.
-    pub(super) async fn piece(self, limits: &Limits, env: &Env) -> Result<Arc<Query>, QueryError> {
+    pub(crate) async fn piece(self, limits: &Limits, env: &Env) -> Result<Arc<Query>, QueryError> {
         self.cached(Some(&PIECES), limits, env).await
     }
 

@@ -1,8 +1,7 @@
 //! How many facts an update changes. Inserting a fact that exists changes nothing, nor does deleting one that doesn't.
 
 use super::Changes;
-use super::error::QueryError;
-use super::source::{BATCH_MAX, Source};
+use crate::{BATCH_MAX, QueryError, Source};
 use beam_rdf::read::Quad;
 use beam_wire::TermId;
 use beam_wire::fact::{GraphPattern, Pattern};

@@ -13,28 +13,29 @@
 //! facts one by one is left to the caller ([`FactMap`]), who reads them as a stream. A small graph is cleared fact by fact, so that only
 //! transactions that have read these facts are in conflict with it.
 
+pub mod answer;
+mod effect;
 mod fact_map;
+mod overlay;
+mod reads;
 mod template;
 
+pub use effect::effect_of;
 pub use fact_map::FactMap;
+pub use reads::Reads;
 
-use super::Limits;
-use super::answer::{Answer, evaluate};
-use super::error::QueryError;
-use super::meter::Meter;
-pub use super::overlay::Changes as Planned;
-use super::overlay::{FACT_BYTES, INDEXED_BYTES, Overlay};
-use super::parse::{Footprint, Query, Update};
-use super::reads::Reads;
-use super::rights::{graph_name, only};
-use super::source::Source;
-use crate::{Memory, Options};
+use crate::meter::Meter;
+use crate::parse::Footprint;
+use crate::rights::{graph_name, only};
+use crate::{BATCH_MAX, Limits, Memory, Options, Query, QueryError, Source, Update};
+use answer::{Answer, evaluate};
 use beam_rdf::read::Quad;
 use beam_sparql::algebra::{self, Form, Graphs, Modify, Operation, Quads};
 use beam_wire::command::{FactRef, Transact};
 use beam_wire::env::Env;
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
 use beam_wire::{Term, TermId};
+use overlay::{Changes as Planned, FACT_BYTES, INDEXED_BYTES, Overlay};
 use oxrdf::NamedNode;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -198,7 +199,7 @@ impl Plan<'_> {
     async fn build_index(&mut self) -> Result<(), QueryError> {
         self.meter.take(self.planned.inserts.len() * INDEXED_BYTES)?;
         let inserted: Vec<Fact> = self.planned.inserts.iter().copied().collect();
-        for facts in inserted.chunks(super::BATCH_MAX) {
+        for facts in inserted.chunks(BATCH_MAX) {
             self.meter.prepare_for(3 * FACT_STEPS * facts.len()).await?;
             self.planned.add_to_index(facts);
         }
@@ -238,7 +239,7 @@ impl Plan<'_> {
 
     /// Inserts or deletes facts, whose own memory has been reserved.
     async fn change(&mut self, facts: Vec<Fact>, change: fn(&mut Planned, Fact)) -> Result<(), QueryError> {
-        for facts in facts.chunks(super::BATCH_MAX) {
+        for facts in facts.chunks(BATCH_MAX) {
             self.meter.prepare_for(FACT_STEPS * facts.len()).await?;
             let before = self.planned.inserts.len();
             facts.iter().for_each(|fact| change(&mut self.planned, *fact));
@@ -397,7 +398,7 @@ impl Plan<'_> {
         let is_unknown =
             |id: &TermId| *id != TermId::DEFAULT_GRAPH && !self.planned.terms.contains_key(id) && id.inline().is_none();
         let unknown: Vec<TermId> = ids.into_iter().filter(is_unknown).collect();
-        for batch in unknown.chunks(super::BATCH_MAX) {
+        for batch in unknown.chunks(BATCH_MAX) {
             let fetched = self.source.terms(batch.to_vec()).await?;
             if fetched.len() < batch.len() {
                 return Err(QueryError::term_missing());

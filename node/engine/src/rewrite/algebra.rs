@@ -10,8 +10,9 @@
 //! - `COUNT(DISTINCT *)` ignores the variables that stand for blank nodes.
 //! - ADD, COPY and MOVE become the operations that SPARQL 1.1 Update, 3.2.3 to 3.2.5, defines them by.
 
-use super::meter::Meter;
-use super::{QueryError, graph, variables};
+use super::{graph, variables};
+use crate::QueryError;
+use crate::meter::Meter;
 use beam_sparql::Child;
 use beam_sparql::algebra::{
     Element, Expression, Graphs, Modify, Name, Operation, Path, PathPattern, Pattern, Quads, TermPattern, Transfer,

@@ -1,7 +1,6 @@
 //! A version of the database with unwritten changes on top, as later operations of one update see it.
 
-use super::error::QueryError;
-use super::source::{FactPages, Found, Pieces, Source};
+use crate::{FactPages, Found, Pieces, QueryError, Source};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::{Term, TermId};

@@ -1,9 +1,13 @@
-//! Turns a text into what the engine runs: parses it, and [rewrites](super::rewrite) it, within the limits of its request.
+//! Turns a text into what the engine runs: parses it, and [rewrites](crate::rewrite) it, within the limits of its request.
 
-use super::meter::Meter;
-use super::rewrite::Rewrite;
-use super::{Limits, QueryError};
-use crate::{Held, Memory};
+mod cache;
+mod written;
+
+pub use written::{Request, Written, decode};
+
+use crate::meter::Meter;
+use crate::rewrite::Rewrite;
+use crate::{Held, Limits, Memory, QueryError};
 use beam_rdf::convert::check_iri;
 use beam_rdf::prefixes::COMMON;
 use beam_sparql::algebra::{self, Operation};

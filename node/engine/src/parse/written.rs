@@ -1,6 +1,6 @@
 //! SPARQL as people write and save it. On the command line, common prefixes need no declaration ([`Written`]).
 
-use super::error::QueryError;
+use crate::QueryError;
 use beam_rdf::prefixes::{COMMON, Prefixes};
 
 /// Results are written with so many of a text's prefixes at most: each IRI is compared with all of them.

@@ -1,7 +1,6 @@
 //! Whole results, for updates and tests.
 
-use super::{Query, QueryError, Reads, Source};
-use crate::{Event, Options, Remote, execute};
+use crate::{Event, Options, Query, QueryError, Reads, Remote, Source, execute};
 use beam_wire::message::api::{QueryReply, Shape};
 use beam_wire::{CallError, Term, codec};
 use futures::TryStreamExt;

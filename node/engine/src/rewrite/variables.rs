@@ -1,7 +1,7 @@
 //! Which variables the rows of a pattern may bind, and which all of them bind.
 
-use super::QueryError;
-use super::meter::Meter;
+use crate::QueryError;
+use crate::meter::Meter;
 use beam_sparql::algebra::{Element, Name, Pattern};
 use oxrdf::Variable;
 use std::collections::HashSet;

@@ -4,9 +4,9 @@
 //! The engine treats `GRAPH ?g` as one more variable of every triple pattern inside of it. That is faster, and has the same result
 //! once the pattern is rewritten by [`scope`], except for the patterns of [`needs_each_graph`]. These are evaluated once for each graph.
 
-use super::QueryError;
-use super::meter::Meter;
 use super::variables::{certain, in_scope};
+use crate::QueryError;
+use crate::meter::Meter;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Expression, Name, Pattern};
 use oxrdf::Variable;
