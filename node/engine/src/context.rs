@@ -51,6 +51,8 @@ pub struct Options {
     pub spill: Option<(PathBuf, Budget)>,
     /// A join of more steps runs in parts, in the order of its text.
     pub join_steps_max: usize,
+    /// The optimizations that are switched off, for tests and measurements.
+    pub disabled: Vec<crate::rewrite::Optimization>,
 }
 
 impl Options {
@@ -66,6 +68,7 @@ impl Options {
             reads: None,
             spill: None,
             join_steps_max: JOIN_STEPS_MAX,
+            disabled: Vec::new(),
         }
     }
 }

@@ -10,6 +10,7 @@ use crate::bits::Bits;
 use crate::expression::{Code, Evaluation, Expression, Uses};
 use crate::piece::filter_text;
 use crate::plan::{Action, Mode};
+use crate::rewrite::Optimization;
 use beam_functions::{Cell, List, Value, Volatility};
 use beam_sparql::algebra::{Expression as E, Function, Operator, Pattern};
 use beam_sparql::words;
@@ -22,11 +23,15 @@ const OPERAND_STEPS: usize = 200;
 impl Compiler<'_> {
     pub(super) fn filter(&mut self, block: &mut Block, condition: &E) -> Result<()> {
         let (positive, exists) = if let E::Not(inner) = condition { (&**inner, false) } else { (condition, true) };
-        if let E::Exists(pattern) = positive {
+        if let E::Exists(pattern) = positive
+            && self.optimizes(Optimization::SemiJoin)
+        {
             let inner = self.exists(block, pattern)?;
             return self.correlate(block, inner, Mode::Exists(exists));
         }
-        if let E::And(parts) = condition {
+        if let E::And(parts) = condition
+            && self.optimizes(Optimization::SplitConjunction)
+        {
             return parts.iter().try_for_each(|part| self.filter(block, part));
         }
         self.add_hints(block, condition)?;
@@ -101,7 +106,12 @@ impl Compiler<'_> {
     fn code(&mut self, block: &mut Block, uses: &mut Uses, expression: &E) -> Result<Code> {
         self.meter.take(size_of::<(Operator, Code)>())?;
         self.meter.spend(OPERAND_STEPS)?;
-        if let Some(code) = self.on_ids(uses, expression)? {
+        if let Some(("BOUND", [E::Variable(variable)])) = expression.as_call() {
+            return Ok(Code::Bound(self.used(uses, variable)));
+        }
+        if self.optimizes(Optimization::CompareIds)
+            && let Some(code) = self.on_ids(uses, expression)?
+        {
             return Ok(code);
         }
         if let Some(("STR", [E::Variable(variable)])) = expression.as_call() {
@@ -173,7 +183,6 @@ impl Compiler<'_> {
                 }
                 _ => None,
             },
-            (_, Some(("BOUND", [E::Variable(v)]))) => Some(Code::Bound(self.used(uses, v))),
             (_, Some(("isIRI", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_iri)),
             (_, Some(("isBLANK", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_blank)),
             (_, Some(("isLITERAL", [E::Variable(v)]))) => Some(Code::Kind(self.used(uses, v), TermId::is_literal)),

@@ -5,6 +5,7 @@ use super::block::Block;
 use crate::Result;
 use crate::bits::Bits;
 use crate::plan::Action;
+use crate::rewrite::Optimization;
 use beam_sparql::algebra::{Expression as E, Operator};
 use oxrdf::vocab::xsd;
 use oxrdf::{NamedNodeRef, Variable};
@@ -18,6 +19,26 @@ type Demands<'e> = BTreeMap<&'e Variable, Vec<NamedNodeRef<'e>>>;
 
 impl Compiler<'_> {
     pub(super) fn add_hints(&mut self, block: &mut Block, condition: &E) -> Result<()> {
+        if self.optimizes(Optimization::ConstantIris) {
+            self.add_constant_iris(block, condition)?;
+        }
+        if let E::Compare(Operator::Less | Operator::Greater, operands) = condition {
+            if self.optimizes(Optimization::StrictOrder) {
+                self.add_difference(block, operands.each_ref())?;
+            }
+            if self.optimizes(Optimization::StrictOrderOfStrings)
+                && let [Some(("STR", [a])), Some(("STR", [b]))] = operands.each_ref().map(E::as_call)
+            {
+                self.add_difference(block, [a, b])?;
+            }
+        }
+        if self.optimizes(Optimization::EqualVariables) {
+            self.add_copies(block, condition);
+        }
+        Ok(())
+    }
+
+    fn add_constant_iris(&mut self, block: &mut Block, condition: &E) -> Result<()> {
         for (variable, iris) in self.demands(condition)? {
             let var = self.var(variable);
             if block.may_bind_early(var) {
@@ -25,29 +46,23 @@ impl Compiler<'_> {
                 block.append(self.one_of(var, ids));
             }
         }
-        // No term is less than itself. Ids show that, and a self-join has many such rows.
-        if let E::Compare(Operator::Less | Operator::Greater, operands) = condition {
-            let operands = match operands.each_ref().map(E::as_call) {
-                [Some(("STR", [a])), Some(("STR", [b]))] => [a, b],
-                _ => operands.each_ref(),
-            };
-            if let [E::Variable(_), E::Variable(_)] = operands {
-                self.filter(block, &E::call("sameTerm", operands.map(E::clone).into()).negated())?;
-            }
-        }
-        if let Some([E::Variable(a), E::Variable(b)]) = equated(condition) {
-            let [a, b] = [a, b].map(|variable| self.var(variable));
-            for (from, to) in [(a, b), (b, a)] {
-                if block.may_bind_early(to) {
-                    block.steps.push(self.step(
-                        Action::Copy { from, to },
-                        Bits::from_iter([a, b]),
-                        Bits::from_iter([to]),
-                    ));
-                }
-            }
-        }
         Ok(())
+    }
+
+    fn add_difference(&mut self, block: &mut Block, operands: [&E; 2]) -> Result<()> {
+        let [E::Variable(_), E::Variable(_)] = operands else { return Ok(()) };
+        self.filter(block, &E::call("sameTerm", operands.map(E::clone).into()).negated())
+    }
+
+    fn add_copies(&mut self, block: &mut Block, condition: &E) {
+        let Some([E::Variable(a), E::Variable(b)]) = equated(condition) else { return };
+        let [a, b] = [a, b].map(|variable| self.var(variable));
+        for (from, to) in [(a, b), (b, a)] {
+            if block.may_bind_early(to) {
+                let mentions = Bits::from_iter([a, b]);
+                block.steps.push(self.step(Action::Copy { from, to }, mentions, Bits::from_iter([to])));
+            }
+        }
     }
 
     /// In every row for which the expression is true, each of these variables is bound to one of its IRIs. If the variable is unbound, the

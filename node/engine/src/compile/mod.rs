@@ -22,6 +22,7 @@ use super::memory::Held;
 use super::plan::{Action, Modifier, Node, Slot, Sort, Step};
 use crate::Rights;
 use crate::meter::Meter;
+use crate::rewrite::Optimization;
 use crate::rights::only;
 use beam_sparql::algebra::{Expression, Form, Pattern, Query, TermPattern, TriplePattern};
 use beam_wire::fact::GraphPattern as In;
@@ -240,6 +241,10 @@ impl<'a> Compiler<'a> {
             true => self.modified(node, Modifier::Sort(Sort { keys: Vec::new(), limit: usize::MAX })),
             false => node,
         }
+    }
+
+    fn optimizes(&self, optimization: Optimization) -> bool {
+        !self.cx.options.disabled.contains(&optimization)
     }
 
     fn modified(&mut self, input: Node, modifier: Modifier) -> Node {

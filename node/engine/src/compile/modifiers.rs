@@ -6,6 +6,7 @@ use crate::QueryError;
 use crate::Result;
 use crate::bits::Bits;
 use crate::plan::{Aggregation, Function, Group, Modifier, Node, Sort};
+use crate::rewrite::Optimization;
 use beam_functions::Aggregate;
 use beam_sparql::algebra::{self, AggregateFunction, Expression, OrderKey, Pattern};
 use oxrdf::Variable;
@@ -33,8 +34,8 @@ impl Compiler<'_> {
     }
 
     pub(super) fn distinct(&mut self, pattern: &Pattern) -> Result<Block> {
-        // If only selected variables are sorted, duplicates are dropped first.
-        if let Pattern::Project(inner, variables) = pattern
+        if self.optimizes(Optimization::DistinctBeforeSort)
+            && let Pattern::Project(inner, variables) = pattern
             && let Pattern::OrderBy(inner, keys) = &**inner
             && are_selected(keys, variables)
         {
@@ -67,7 +68,9 @@ impl Compiler<'_> {
         let block = self.pattern(inner)?;
         Ok(self.sealed(block, &Bits::default(), |this, input| {
             let mut input = this.repeatable(input);
-            if let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input {
+            if this.optimizes(Optimization::TopK)
+                && let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input
+            {
                 sort.limit = skip.saturating_add(take);
                 if let Node::Join(join) = &mut **input
                     && sort.limit <= this.cx.full_rows()

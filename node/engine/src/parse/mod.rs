@@ -6,7 +6,7 @@ mod written;
 pub use written::{Request, Written, decode};
 
 use crate::meter::Meter;
-use crate::rewrite::Rewrite;
+use crate::rewrite::Rewriter;
 use crate::{Held, Limits, Memory, QueryError};
 use beam_rdf::convert::check_iri;
 use beam_rdf::prefixes::COMMON;
@@ -61,7 +61,7 @@ impl<'a> Text<'a> {
         let (algebra, footprint) = metered(limits, env, |meter| {
             let mut query =
                 beam_sparql::parse_query(self.sparql, &self.options(meter)).map_err(|e| refusal(e, meter))?;
-            Rewrite::new(meter).pattern(&mut query.pattern)?;
+            Rewriter::new(meter).pattern(&mut query.pattern)?;
             query.dataset = self.given_dataset(meter)?.or(query.dataset);
             Ok(query)
         })
@@ -78,7 +78,7 @@ impl<'a> Text<'a> {
             let mut operations = Vec::with_capacity(update.operations.len());
             for mut operation in update.operations {
                 self.give_dataset(&mut operation, meter)?;
-                Rewrite::new(meter).operation(operation, &mut operations)?;
+                Rewriter::new(meter).operation(operation, &mut operations)?;
             }
             Ok(operations)
         })

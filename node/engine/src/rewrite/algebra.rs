@@ -1,16 +1,6 @@
-//! Rewrites the algebra of a text, so that the engine has fewer cases, and refuses what Beam doesn't support.
-//!
-//! - Blank nodes in patterns become variables that no query can name, numbered in order of appearance.
-//! - An alternative in a path becomes a union, and a sequence a join, except within a closure: the standard counts a solution once for each
-//!   way, an automaton once in all.
-//! - A pattern with a triple term that no fact can have, such as one with a literal as its subject, has no rows.
-//! - GRAPH is evaluated in each graph by itself: see [`graph`].
-//! - BNODE with an argument makes a new node in every solution, the same for the same argument: it gets a node that stands for the
-//!   solution as a second argument.
-//! - `COUNT(DISTINCT *)` ignores the variables that stand for blank nodes.
-//! - ADD, COPY and MOVE become the operations that SPARQL 1.1 Update, 3.2.3 to 3.2.5, defines them by.
+//! Applies each [`Rewrite`] to the algebra of a text, and refuses what Beam doesn't support.
 
-use super::{graph, variables};
+use super::{Rewrite, graph, variables};
 use crate::QueryError;
 use crate::meter::Meter;
 use beam_sparql::Child;
@@ -25,22 +15,23 @@ use std::mem::take;
 
 type Result<T = ()> = std::result::Result<T, QueryError>;
 
-/// The work of visiting a pattern, a triple or an operand.
+/// The work of visiting a pattern, a triple or an operand, in nanoseconds.
 const NODE_STEPS: usize = 50;
 
-/// What the variables that are made here begin with.
+/// The prefix of the variables that rewrites make. No text can name them.
 const HIDDEN: &str = "_:";
 
 /// Rewrites one query, or one operation.
-pub struct Rewrite<'a> {
+pub struct Rewriter<'a> {
     meter: &'a Meter<'a>,
     blanks: HashMap<BlankNode, Variable>,
+    /// How many variables it has made.
     variables: usize,
 }
 
-impl<'a> Rewrite<'a> {
-    pub fn new(meter: &'a Meter<'a>) -> Rewrite<'a> {
-        Rewrite { meter, blanks: HashMap::new(), variables: 0 }
+impl<'a> Rewriter<'a> {
+    pub fn new(meter: &'a Meter<'a>) -> Rewriter<'a> {
+        Rewriter { meter, blanks: HashMap::new(), variables: 0 }
     }
 
     /// Adds what an operation means to `operations`.
@@ -72,50 +63,23 @@ impl<'a> Rewrite<'a> {
         Ok(())
     }
 
+    /// Rewrites a pattern, after all that is below it.
     pub fn pattern(&mut self, pattern: &mut Pattern) -> Result {
         self.meter.spend(NODE_STEPS)?;
         let mut outcome = Ok(());
         pattern.children_mut(&mut |child| self.child(child, &mut outcome));
         outcome?;
-        match pattern {
-            Pattern::Triples(triples) => {
-                let mut is_possible = true;
-                for triple in triples {
-                    self.meter.spend(NODE_STEPS)?;
-                    is_possible &= self.term(&mut triple.subject, 0)? & self.term(&mut triple.object, 0)?;
-                }
-                if !is_possible {
-                    *pattern = self.without_rows(pattern)?;
-                }
-            }
-            Pattern::Path(way) => {
-                let is_possible = self.term(&mut way.subject, 0)? & self.term(&mut way.object, 0)?;
-                *pattern = match is_possible {
-                    true => self.path(&way.subject, &way.path, &way.object)?,
-                    false => self.without_rows(pattern)?,
-                };
-            }
-            Pattern::Values(values) => values.cells.iter().flatten().try_for_each(check_term_depth)?,
-            Pattern::Sequence(elements) => self.number_solutions(elements)?,
-            Pattern::Graph(..) => graph::scope(pattern, self.meter)?,
-            Pattern::Group(inner, _, aggregates)
-                if aggregates.iter().any(|(_, aggregate)| aggregate.distinct && aggregate.argument.is_none()) =>
-            {
-                let mut named = variables::in_scope(inner, self.meter)?;
-                named.retain(|variable| !variable.as_str().starts_with(HIDDEN));
-                **inner = Pattern::Project(Box::new(take(&mut **inner)), named);
-            }
-            Pattern::Service(name, ..) => {
-                let reason = "Beam opens no connections for a query";
-                let name = match name {
-                    Name::Iri(iri) => format!("<{:.200}>", iri.as_str()),
-                    Name::Variable(variable) => format!("?{:.200}", variable.as_str()),
-                };
-                return Err(QueryError::Unsupported(format!("SERVICE {name} is not supported: {reason}")));
-            }
-            _ => {}
-        }
-        Ok(())
+        check_supported(pattern)?;
+        Rewrite::ALL.iter().try_for_each(|rewrite| match rewrite {
+            Rewrite::BlankNodes => self.replace_blank_nodes(pattern),
+            Rewrite::ImpossibleTerms => self.drop_impossible(pattern),
+            Rewrite::LabelledBlankNodes => self.number_solutions(pattern),
+            Rewrite::GraphScope => graph::scope(pattern, self.meter),
+            Rewrite::DistinctSolutions => self.project_solutions(pattern),
+            Rewrite::Paths => self.expand_path(pattern),
+            // It applies to an operation, not to a pattern.
+            Rewrite::Transfers => Ok(()),
+        })
     }
 
     /// Rewrites what is below a pattern or an expression, unless something has failed already.
@@ -131,26 +95,34 @@ impl<'a> Rewrite<'a> {
         }
     }
 
-    /// Replaces the blank nodes of a term by variables. Returns whether a fact can have the term. `depth` triple terms are around it.
-    fn term(&mut self, term: &mut TermPattern, depth: usize) -> Result<bool> {
-        match term {
-            TermPattern::Blank(node) => {
-                if !self.blanks.contains_key(node) {
-                    self.meter.take(size_of::<(BlankNode, Variable)>() + node.as_str().len())?;
-                    let variable = self.hidden_variable();
-                    self.blanks.insert(node.clone(), variable);
-                }
-                *term = TermPattern::Variable(self.blanks[node].clone());
-                Ok(true)
+    fn replace_blank_nodes(&mut self, pattern: &mut Pattern) -> Result {
+        match pattern {
+            Pattern::Triples(triples) => {
+                triples.iter_mut().try_for_each(|t| self.ends([&mut t.subject, &mut t.object]))
             }
-            TermPattern::Triple(triple) => {
-                let has_subject = !matches!(triple.subject, TermPattern::Literal(_) | TermPattern::Triple(_));
-                let has_parts =
-                    self.term(&mut triple.subject, depth + 1)? & self.term(&mut triple.object, depth + 1)?;
-                Ok(has_subject && has_parts && depth < DEPTH_MAX)
-            }
-            _ => Ok(true),
+            Pattern::Path(way) => self.ends([&mut way.subject, &mut way.object]),
+            _ => Ok(()),
         }
+    }
+
+    /// Replaces the blank nodes in the subject and the object of a triple or a path.
+    fn ends(&mut self, ends: [&mut TermPattern; 2]) -> Result {
+        self.meter.spend(NODE_STEPS)?;
+        for term in ends {
+            match term {
+                TermPattern::Blank(node) => {
+                    if !self.blanks.contains_key(node) {
+                        self.meter.take(size_of::<(BlankNode, Variable)>() + node.as_str().len())?;
+                        let variable = self.hidden_variable();
+                        self.blanks.insert(node.clone(), variable);
+                    }
+                    *term = TermPattern::Variable(self.blanks[node].clone());
+                }
+                TermPattern::Triple(triple) => self.ends([&mut triple.subject, &mut triple.object])?,
+                _ => {}
+            }
+        }
+        Ok(())
     }
 
     fn hidden_variable(&mut self) -> Variable {
@@ -158,8 +130,36 @@ impl<'a> Rewrite<'a> {
         Variable::new_unchecked(format!("{HIDDEN}{}", self.variables))
     }
 
-    fn without_rows(&self, pattern: &Pattern) -> Result<Pattern> {
-        Ok(Pattern::Values(Values { variables: variables::in_scope(pattern, self.meter)?, ..Values::default() }))
+    fn drop_impossible(&self, pattern: &mut Pattern) -> Result {
+        let may_match = match pattern {
+            Pattern::Triples(triples) => {
+                triples.iter().all(|t| is_possible(&t.subject, 0) && is_possible(&t.object, 0))
+            }
+            Pattern::Path(way) => is_possible(&way.subject, 0) && is_possible(&way.object, 0),
+            _ => true,
+        };
+        if !may_match {
+            let variables = variables::in_scope(pattern, self.meter)?;
+            *pattern = Pattern::Values(Values { variables, ..Values::default() });
+        }
+        Ok(())
+    }
+
+    fn project_solutions(&self, pattern: &mut Pattern) -> Result {
+        if let Pattern::Group(inner, _, aggregates) = pattern
+            && aggregates.iter().any(|(_, aggregate)| aggregate.distinct && aggregate.argument.is_none())
+        {
+            let mut named = variables::in_scope(inner, self.meter)?;
+            named.retain(|variable| !variable.as_str().starts_with(HIDDEN));
+            **inner = Pattern::Project(Box::new(take(&mut **inner)), named);
+        }
+        Ok(())
+    }
+
+    fn expand_path(&mut self, pattern: &mut Pattern) -> Result {
+        let Pattern::Path(way) = pattern else { return Ok(()) };
+        *pattern = self.path(&way.subject, &way.path, &way.object)?;
+        Ok(())
     }
 
     /// Turns alternatives and sequences into unions and joins.
@@ -201,7 +201,8 @@ impl<'a> Rewrite<'a> {
     }
 
     /// Consecutive BINDs see the same solution. If one has BNODE with an argument, a node for that solution is bound before it.
-    fn number_solutions(&mut self, elements: &mut Vec<Element>) -> Result {
+    fn number_solutions(&mut self, pattern: &mut Pattern) -> Result {
+        let Pattern::Sequence(elements) = pattern else { return Ok(()) };
         let mut solution = None;
         for mut element in take(elements) {
             let mut calls = Vec::new();
@@ -224,6 +225,13 @@ impl<'a> Rewrite<'a> {
     }
 }
 
+/// Whether a fact can have a term. `depth` triple terms are around it.
+fn is_possible(term: &TermPattern, depth: usize) -> bool {
+    let TermPattern::Triple(triple) = term else { return true };
+    let has_subject = !matches!(triple.subject, TermPattern::Literal(_) | TermPattern::Triple(_));
+    has_subject && depth < DEPTH_MAX && is_possible(&triple.object, depth + 1)
+}
+
 /// Finds the arguments of each BNODE that has one. A BNODE inside of another's argument makes that call fail anyway.
 fn find_labelled_blanks<'e>(expression: &'e mut Expression, calls: &mut Vec<&'e mut Vec<Expression>>) {
     if matches!(expression.as_call(), Some(("BNODE", [_]))) {
@@ -239,6 +247,7 @@ fn find_labelled_blanks<'e>(expression: &'e mut Expression, calls: &mut Vec<&'e 
     });
 }
 
+/// The operations of [`Rewrite::Transfers`].
 fn transfer(kind: Transfer, from: Option<NamedNode>, to: Option<NamedNode>) -> Vec<Operation> {
     if from == to {
         return Vec::new();
@@ -259,6 +268,16 @@ fn transfer(kind: Transfer, from: Option<NamedNode>, to: Option<NamedNode>) -> V
     let insert = vec![Quads { graph: to.map(Name::Iri), triples }];
     let copy = Operation::Modify(Box::new(Modify { delete: Vec::new(), insert, using: None, pattern, base: None }));
     before.into_iter().chain([copy]).chain(after).collect()
+}
+
+fn check_supported(pattern: &Pattern) -> Result {
+    let service = match pattern {
+        Pattern::Service(Name::Iri(iri), ..) => format!("<{:.200}>", iri.as_str()),
+        Pattern::Service(Name::Variable(variable), ..) => format!("?{:.200}", variable.as_str()),
+        Pattern::Values(values) => return values.cells.iter().flatten().try_for_each(check_term_depth),
+        _ => return Ok(()),
+    };
+    Err(QueryError::Unsupported(format!("SERVICE {service} is not supported: Beam opens no connections for a query")))
 }
 
 fn check_depth(template: &[Quads]) -> Result {

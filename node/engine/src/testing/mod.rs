@@ -45,8 +45,8 @@ pub struct Memory {
     pub terms: AtomicU64,
     /// The number of look-ups without a bound subject, predicate or object.
     pub scans: AtomicU64,
-    /// Replaces that of [`Options`].
-    pub join_steps_max: Option<usize>,
+    /// Changes the options of each query.
+    pub configure: Option<fn(&mut Options)>,
 }
 
 impl Memory {
@@ -66,13 +66,12 @@ impl Memory {
 
 impl Database for Memory {
     fn replace(&mut self, dataset: &Dataset) {
-        *self =
-            Memory { join_steps_max: self.join_steps_max, ..Memory::new(dataset.iter().map(|quad| quad.into_owned())) };
+        *self = Memory { configure: self.configure, ..Memory::new(dataset.iter().map(|quad| quad.into_owned())) };
     }
 
     fn query(&self, text: &str, base: Option<&str>) -> Result<Table, String> {
         let mut options = Options { reads: Some(Reads::default()), ..Options::new(&env(), Limits::default()) };
-        options.join_steps_max = self.join_steps_max.unwrap_or(options.join_steps_max);
+        self.configure.iter().for_each(|configure| configure(&mut options));
         let query = parse_query(text, base).map_err(|e| e.to_string())?;
         let found = run(evaluate(&query, self, options)).map_err(|e| e.to_string())?;
         Ok((found.shape, convert(&found.rows)))

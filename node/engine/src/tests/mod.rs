@@ -3,4 +3,5 @@
 mod expressions;
 mod extremes;
 mod paths;
+mod rewrites;
 mod stories;

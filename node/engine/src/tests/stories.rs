@@ -19,21 +19,22 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-const PREFIX: &str = "PREFIX : <http://example.com/> PREFIX rdf: <http://www.w3.org/1999/02/22-rdf-syntax-ns#> ";
+pub(super) const PREFIX: &str =
+    "PREFIX : <http://example.com/> PREFIX rdf: <http://www.w3.org/1999/02/22-rdf-syntax-ns#> ";
 
 fn memory(trig: &str) -> Memory {
     let text = format!("@prefix : <http://example.com/> . {trig}");
     Memory::new(RdfParser::from_format(RdfFormat::TriG).for_slice(&text).map(|q| q.expect("TriG")))
 }
 
-fn people() -> Memory {
+pub(super) fn people() -> Memory {
     memory(
         ":alice :knows :bob, :carol ; :name 'Alice' . :bob :knows :carol ; :name 'Bob' .
          :carol :name 'Carol' ; :age 30 . :g { :alice :likes :bob }",
     )
 }
 
-fn ask(source: &Memory, query: &str) -> Vec<String> {
+pub(super) fn ask(source: &Memory, query: &str) -> Vec<String> {
     let query = parse_query(&format!("{PREFIX}{query}"), None).unwrap();
     let mut lines: Vec<String> = rows(&answer(&query, source).unwrap())
         .iter()
@@ -43,12 +44,12 @@ fn ask(source: &Memory, query: &str) -> Vec<String> {
     lines
 }
 
-fn plan(source: &Memory, update: &str) -> Result<Changes, QueryError> {
+pub(super) fn plan(source: &Memory, update: &str) -> Result<Changes, QueryError> {
     let update = parse_update(&format!("{PREFIX}{update}"), None)?;
     run(plan_update(&update, source, Limits::default(), &env()))
 }
 
-fn short(quads: &[Quad]) -> Vec<String> {
+pub(super) fn short(quads: &[Quad]) -> Vec<String> {
     let term = |t: &Term| match t {
         Term::Iri(iri) => iri.replace("http://example.com/", ":"),
         Term::Blank(_) => "_:".into(),
@@ -94,7 +95,6 @@ fn a_selective_query_fetches_little() {
     assert_eq!(source.scans.load(Ordering::Relaxed), 0);
 }
 
-/// Cases in which the evaluator alone does not follow the standard.
 #[test]
 fn each_solution_counts_as_often_as_there_are_ways_to_it() {
     let source = memory(
