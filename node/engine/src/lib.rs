@@ -1,20 +1,27 @@
-//! The query engine: the same operators in views and in api nodes. It does not access the network itself.
+//! The query engine: the same code runs in views and in api nodes. This is the life of one query:
 //!
-//! A [`Text`] is parsed by `beam-sparql` and [rewritten](rewrite). The engine runs a query: in a view over its own data, or in an api
-//! node over a [`Source`]. [`plan_update`] turns an update into the facts that it deletes and inserts, and the access paths that its
-//! conditions have read.
+//! ```sparql
+//! SELECT ?name { ?person :knows/:name ?name FILTER(?person = :alice) } ORDER BY ?name LIMIT 3
+//! ```
 //!
-//! A query is [compiled](compile) into a [`plan`] whose joins have no order yet. [`operators`] pull [batches](batch) of numbered
-//! terms ([`ids`]) through it, and a join chooses its next step for each batch by [`cost`]. [`texts`] are read late: for
-//! [expressions](expression), for sorting, and for the [`output`].
+//! 1. **Text to algebra** ([`parse`]). [`Text::query`] has `beam-sparql` parse the text, and applies the [rewrites](rewrite) that the
+//!    standard demands: the path becomes two triple patterns. The resulting [`Query`] does not depend on any data, so it can be cached.
+//! 2. **Algebra to plan** ([`compile`]). [`execute`] numbers the variables and the constants, and builds a [`plan`]: a limit, above a
+//!    sort, above a join. The steps of the join are the two patterns, the filter, and a table with `:alice`, which an
+//!    [optimization](rewrite::Optimization) has added. They have no order yet.
+//! 3. **Plan to rows** ([`operators`]). The consumer pulls [batches](batch) through the plan. A batch has a column of [`ids`] for each
+//!    variable. For each batch, the join chooses its next step by [`cost`]: here the table, and then the patterns.
+//! 4. **Facts** come from [`Data`]. In a view these are its segments. In an api node it is [`Remote`], which asks the views: it looks up
+//!    keys, sends patterns with one subject as a [fragment](piece), or fetches what is near a few nodes by a [`traversal`].
+//! 5. **Rows to bytes** ([`output`]). [Terms](texts) are read as late as possible: for [expressions](expression), for sorting, and for
+//!    the rows that are returned. The caller gets [`Event`]s: a head, encoded rows, and a [`Summary`].
 //!
-//! Facts come from [`Data`]. In a view these are its segments. In an api node it is [`Remote`], and patterns with the same subject are
-//! sent to the views as [pieces](piece). What is near a few nodes is fetched by a [`traversal`].
+//! An [`update`] is parsed in the same way. [`plan_update`] runs its WHERE as a query, and returns the facts that it deletes and inserts,
+//! with the access paths that it has read. The engine writes nothing itself.
 //!
-//!
-//! A result is that of all facts of one version, or ends with an error. What a query holds, and for how long it runs, is bounded
-//! by [`Limits`], from its first token on: see [`meter`] and [`Control`]. The only clock is
-//! that of the `Env`. A query cannot open connections: SERVICE and LOAD are rejected.
+//! A result is that of all facts of one version, or ends with an error. [`Limits`] bound the memory and the time of a query from its first
+//! token on; work that cannot pause is counted by a [`meter`]. The only clock is that of the `Env`. The engine opens no connections, so
+//! SERVICE and LOAD are rejected.
 
 mod batch;
 mod bits;
@@ -52,8 +59,7 @@ pub use context::Options;
 pub use data::{Data, Dictionary, Facts, Graphs, Indexed, Read};
 pub use error::QueryError;
 pub use ids::{Id, Ids};
-pub use memory::Pool;
-pub use memory::{Held, Memory};
+pub use memory::{Held, Memory, Pool};
 pub use output::{CHUNK_BYTES, Event, Summary, execute};
 pub use parse::{Query, Request, Text, Update, Written, decode};
 pub use piece::{ALL_SHARES, execute_piece, share_of};
@@ -79,19 +85,19 @@ pub const MEMORY_BYTES: usize = 512 << 20;
 /// Limits of one query.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// The facts of one look-up, and those that an update changes one by one.
+    /// The most facts of one look-up, and the most that an update changes one by one.
     pub facts_max: usize,
-    /// What its operators hold together.
+    /// The memory that the parsed text, the plan and the operators may hold together.
     pub memory_bytes_max: usize,
     /// An update that changes more facts, or clears larger graphs, returns [`Large`] changes. None if the cluster cannot write these.
     pub entry_facts_max: Option<usize>,
     /// The caller's deadline.
     pub deadline: Option<Instant>,
-    /// The graphs that it may read and write.
+    /// The graphs that the query may read and write.
     pub rights: Rights,
-    /// The memory that it shares with other queries.
+    /// The memory that all queries of the node share.
     pub pool: Pool,
-    /// How its caller stops it.
+    /// How the caller stops the query.
     pub control: Control,
 }
 

@@ -16,7 +16,7 @@ pub struct Rights {
 }
 
 impl Rights {
-    /// Those of a scope.
+    /// The rights that a scope gives.
     pub fn of(scope: &Scope) -> Result<Rights, QueryError> {
         let ids = |graphs: &GraphSet| {
             if graphs.named.len() > GRAPHS_MAX {
@@ -121,7 +121,7 @@ impl Source for Restricted<'_> {
         self.source.terms(ids)
     }
 
-    /// The engine names only readable graphs in its pieces.
+    /// The engine names only readable graphs in its fragments.
     fn pieces(&self) -> Option<&dyn Pieces> {
         self.source.pieces()
     }

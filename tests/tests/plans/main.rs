@@ -82,6 +82,7 @@ fn rows(result: &QueryResult) -> Vec<String> {
 fn abridged(rows: &[String]) -> String {
     match rows {
         [first, _, .., last] => format!("{} rows: {first} | … | {last}", rows.len()),
+        [only] => format!("1 row: {only}"),
         _ => format!("{} rows: {}", rows.len(), rows.join(" | ")),
     }
 }

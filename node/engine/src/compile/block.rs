@@ -14,24 +14,29 @@ use std::ops::Range;
 /// The left side of a join becomes a subquery at most once for so many steps that a join may have: 32 times in a query.
 const STEPS_PER_NESTED_JOIN: usize = 8;
 
+/// The work of comparing two small sets of variables, in nanoseconds.
+const COMPARISON_STEPS: usize = 10;
+
 /// The variables of the rows around an EXISTS.
 #[derive(Clone, Default)]
 pub struct Outer {
-    /// Every row binds them, so they count as constants.
+    /// The variables that every outer row binds. They count as constants.
     pub certain: Bits,
     pub maybe: Bits,
 }
 
+/// The steps of a pattern, and what is known of its rows.
 #[derive(Default)]
 pub struct Block {
     pub steps: Vec<Step>,
     /// Variables that every row binds, and those that some may.
     pub certain: Bits,
     pub maybe: Bits,
+    /// The variables that would change its rows if they were bound before it.
     pub sensitive: Bits,
     /// Each row comes from a fact of the current graph.
     pub reads_graph: bool,
-    /// It has other rows each time that it is run.
+    /// The block has other rows each time that it runs, as with RAND.
     pub volatile: bool,
 }
 
@@ -66,7 +71,7 @@ impl Block {
 
 impl Compiler<'_> {
     pub(super) fn step(&mut self, action: Action, mentions: Bits, binds: Bits) -> Step {
-        // What it needs and what it follows are no larger.
+        // The factor pays for `needs` and `after`, which are set later and are no larger.
         self.owe(size_of::<Step>() + 2 * (mentions.heap_bytes() + binds.heap_bytes()));
         Step { number: self.number(), action, mentions, binds, needs: Bits::default(), after: Bits::default() }
     }
@@ -85,7 +90,7 @@ impl Compiler<'_> {
         step.needs = reads & &block.certain;
         if !uncertain.is_empty() {
             let recent = self.recent(block.steps.len());
-            self.owed_steps += recent.len() * (10 + uncertain.heap_bytes());
+            self.owed_steps += recent.len() * (COMPARISON_STEPS + uncertain.heap_bytes());
             step.after = recent.filter(|i| block.steps[*i].mentions.meets(&uncertain)).collect();
         }
         block.sensitive |= &(reads & &uncertain);
@@ -132,7 +137,7 @@ impl Compiler<'_> {
         left
     }
 
-    /// The same rows, also when these variables are bound before.
+    /// A block with the same rows, even if the variables `outside` are bound before it.
     pub(super) fn embed(&mut self, block: Block, outside: &Bits) -> Block {
         let hidden = self.hidden(&block, outside);
         if hidden.is_empty() { block } else { self.hide(block, &hidden, Role::Plain) }
@@ -147,7 +152,8 @@ impl Compiler<'_> {
     /// A block that runs without some variables.
     pub(super) fn hide(&mut self, block: Block, hidden: &Bits, role: Role) -> Block {
         let outline = Block { sensitive: &block.sensitive - hidden, volatile: false, ..block.outline() };
-        let (forced, node) = (&outline.sensitive | &self.each_graph, Box::new(Node::Join(self.join(block))));
+        let forced = &outline.sensitive | &self.each_graph;
+        let node = Box::new(Node::Join(self.join(block)));
         let pushable = &(&outline.certain - hidden) | &forced;
         self.subquery(outline, Subquery { node, pushable, forced, role })
     }
@@ -206,7 +212,7 @@ impl Compiler<'_> {
         }
     }
 
-    /// Its seed may bind only what is pushable, if the block is one subquery.
+    /// The operator for a block. If the block is one subquery, the input bindings may have only that subquery's pushable variables.
     pub(super) fn node(&mut self, mut block: Block) -> Node {
         if let [Step { action: Action::Subquery(Subquery { role: Role::Plain | Role::EachKey, .. }), .. }] =
             &block.steps[..]

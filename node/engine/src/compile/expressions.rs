@@ -83,7 +83,7 @@ impl Compiler<'_> {
         let is_volatile = expression.uses.volatile;
         self.add_dependent(block, action(expression), &reads, binds);
         if is_volatile {
-            // Once for each complete row.
+            // A volatile expression must run once for each complete row, so it follows all steps before it.
             let position = block.steps.len() - 1;
             block.steps[position].after = self.recent(position).collect();
             block.volatile = true;

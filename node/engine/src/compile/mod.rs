@@ -1,4 +1,4 @@
-//! Turns the algebra of a query into a plan.
+//! Algebra to plan. The compiler walks the algebra once, and applies the [optimizations](Optimization) on its way.
 //!
 //! SPARQL defines its operators bottom-up; the engine passes bindings sideways and reorders steps. [`block`] keeps track of where that
 //! makes no difference.
@@ -44,10 +44,11 @@ const LABEL_BYTES_MAX: usize = 1000;
 /// A plan.
 pub struct Compiled {
     pub root: Node,
-    /// That of ASK is false.
+    /// The kind of result. For ASK it is `false`, until a row is found.
     pub shape: Shape,
+    /// The variables of the result, in its order.
     pub columns: Vec<Var>,
-    /// Of all variables, for people.
+    /// The name of each variable; empty for those that the compiler has made.
     pub names: Vec<String>,
     /// The memory of the plan.
     _held: Option<Held>,
@@ -95,14 +96,15 @@ struct Compiler<'a> {
     names: Vec<String>,
     /// The variables of the current sub-select.
     scope: HashMap<Variable, Var>,
-    /// Of the innermost GRAPH.
+    /// The name or the variable of the innermost GRAPH.
     graph: Option<Slot>,
-    /// Its variable, if its pattern is run for each graph by itself. It then counts as a constant.
+    /// The variable of that GRAPH, if its pattern is run for each graph by itself. The variable then counts as a constant.
     each_graph: Bits,
     /// The variables of the rows for which the current EXISTS is evaluated.
     outer: Outer,
-    /// Those of the left side of an OPTIONAL, while its filters are compiled.
+    /// The variables of the left side of an OPTIONAL, while its filters are compiled.
     beside: Bits,
+    /// All triple patterns so far, for their statistics.
     triples: Vec<[Slot; 3]>,
     operators: usize,
     /// How often the left side of a join has become a subquery.
@@ -205,8 +207,8 @@ impl<'a> Compiler<'a> {
         }
         let input = self.node(block);
         let triples = self.modified(input, Modifier::Construct { templates, triple });
-        let (vars, ordered) = (triple.into_iter().collect(), self.cx.options.repeatable);
-        Ok(self.modified(triples, Modifier::Distinct { vars, ordered }))
+        let distinct = Modifier::Distinct { vars: triple.into_iter().collect(), ordered: self.cx.options.repeatable };
+        Ok(self.modified(triples, distinct))
     }
 
     fn template_term(&mut self, block: &mut Block, term: &TermPattern) -> Result<Expression> {
@@ -319,7 +321,7 @@ fn is_ordered(node: &Node) -> bool {
         Node::Modified { modifier: Modifier::Sort(_), .. } => true,
         Node::Modified { modifier: Modifier::Slice { .. } | Modifier::Distinct { .. }, input, .. } => is_ordered(input),
         Node::Modified { .. } => false,
-        // The arguments of aggregates over a sub-select.
+        // A join keeps the order of a sub-select if it only computes expressions, such as the arguments of aggregates.
         Node::Join(join) => join.steps.split_first().is_some_and(|(first, rest)| {
             matches!(&first.action, Action::Subquery(subquery) if is_ordered(&subquery.node))
                 && rest.iter().all(Step::is_expression)

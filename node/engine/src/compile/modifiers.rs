@@ -56,7 +56,8 @@ impl Compiler<'_> {
     }
 
     pub(super) fn sort(&mut self, mut block: Block, order: &[OrderKey]) -> Result<Block> {
-        let (pushable, mut keys) = (block.certain.clone(), Vec::new());
+        let pushable = block.certain.clone();
+        let mut keys = Vec::new();
         for key in order {
             keys.push((self.computed(&mut block, &key.expression)?, key.descends));
         }
@@ -79,7 +80,7 @@ impl Compiler<'_> {
                     join.top = Some(sort.clone());
                 }
             }
-            // A piece also returns the rows that it cannot sort.
+            // A fragment has no limit, because it also returns the rows whose terms its view lacks for sorting.
             if this.cx.is_piece { input } else { this.modified(input, Modifier::Slice { skip, take }) }
         }))
     }

@@ -15,6 +15,9 @@ use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, Trip
 use beam_wire::TermId;
 use std::mem::{replace, take};
 
+/// The work of passing one step of a block on to the pattern around it, in nanoseconds.
+const PASSING_STEPS: usize = 20;
+
 impl Compiler<'_> {
     pub(super) fn pattern(&mut self, pattern: &Pattern) -> Result<Block> {
         let block = match pattern {
@@ -38,7 +41,7 @@ impl Compiler<'_> {
             Pattern::Service(..) => Err(QueryError::Unsupported("SERVICE is not supported".into())),
         }?;
         self.owe(size_of::<Block>());
-        self.owed_steps += block.maybe.heap_bytes() + 20 * block.steps.len();
+        self.owed_steps += block.maybe.heap_bytes() + PASSING_STEPS * block.steps.len();
         self.settle()?;
         Ok(block)
     }
@@ -120,7 +123,8 @@ impl Compiler<'_> {
         match (term, term.ground()) {
             (_, Some(constant)) => self.constant(constant),
             (TermPattern::Triple(triple), _) => {
-                let (term, parts) = (self.fresh(), self.slots(block, triple)?);
+                let term = self.fresh();
+                let parts = self.slots(block, triple)?;
                 self.add(block, Action::Unpack { term, parts }, vars_of(&parts).with(term));
                 Ok(Slot::Var(term))
             }
@@ -177,7 +181,9 @@ impl Compiler<'_> {
             Mode::Exists(_) => Bits::default(),
             Mode::Mark(var) => Bits::from_iter([var]),
         };
-        let (reads, pattern, tag) = (inner.mentions(), self.join(inner), self.fresh());
+        let reads = inner.mentions();
+        let pattern = self.join(inner);
+        let tag = self.fresh();
         self.add_dependent(block, Action::Correlated { pattern, tag, mode }, &reads, binds);
         self.settle()
     }
@@ -206,7 +212,8 @@ impl Compiler<'_> {
             let certain = if branches.is_empty() { branch.certain.clone() } else { &all.certain & &branch.certain };
             let reads_graph = all.reads_graph && branch.reads_graph;
             all.append(branch.outline());
-            (all.certain, all.reads_graph) = (certain, reads_graph);
+            all.certain = certain;
+            all.reads_graph = reads_graph;
             mentions |= &branch.mentions();
             branches.push(self.join(branch));
         }
@@ -218,7 +225,8 @@ impl Compiler<'_> {
         let graph = self.name(name)?;
         let is_for_each = graph.var().is_some() && needs_each_graph(Child::Pattern(inner), self.meter)?;
         let each_graph = graph.var().filter(|_| is_for_each).into_iter().collect();
-        let outer = (self.graph.replace(graph), replace(&mut self.each_graph, each_graph));
+        let outer_graph = self.graph.replace(graph);
+        let outer_each_graph = replace(&mut self.each_graph, each_graph);
         let mut block = self.pattern(inner)?;
         if !self.each_graph.is_empty() {
             block = Block { reads_graph: false, ..self.hide(block, &Bits::default(), Role::Plain) };
@@ -229,7 +237,8 @@ impl Compiler<'_> {
             block = self.embed(block, &graphs.maybe);
             block.append(graphs);
         }
-        (self.graph, self.each_graph) = outer;
+        self.graph = outer_graph;
+        self.each_graph = outer_each_graph;
         Ok(Block { reads_graph: false, ..block })
     }
 
@@ -254,7 +263,9 @@ impl Compiler<'_> {
                 Slot::Constant(id) => self.values(Batch::of(ids.contains(&id).into())),
             });
         }
-        let (mut facts, any, vars) = (Block::default(), self.any_triple()?, vars_of(&[graph]));
+        let any = self.any_triple()?;
+        let vars = vars_of(&[graph]);
+        let mut facts = Block::default();
         self.add(&mut facts, Action::Triple(any), vars.clone());
         let modifier = match graph {
             Slot::Var(_) => Modifier::Distinct { vars: vars.clone(), ordered: false },

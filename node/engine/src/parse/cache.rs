@@ -1,11 +1,11 @@
-//! Keeps the algebra of short texts that come again: the pieces of a query, and the queries of applications. Plans and results are not kept.
+//! Keeps the algebra of short texts that come again: plan fragments, and the queries of applications. Plans and results are not kept.
 
 use crate::{Limits, Query, QueryError, Text};
 use beam_wire::env::Env;
 use quick_cache::sync::Cache;
 use std::sync::{Arc, LazyLock};
 
-/// Each cache holds 16 MiB at most.
+/// A cache holds at most 128 texts of 2 KiB, with 128 KiB of algebra each: 16 MiB.
 const TEXT_BYTES_MAX: usize = 2048;
 const ALGEBRA_BYTES_MAX: usize = 128 << 10;
 const TEXTS_MAX: usize = 128;
@@ -13,11 +13,11 @@ const TEXTS_MAX: usize = 128;
 /// Shorter queries are mostly look-ups that differ each time.
 const QUERY_BYTES_MIN: usize = 256;
 
-/// By text and base IRI.
+/// Queries by their text and base IRI. Fragments have a cache of their own.
 type Parsed = LazyLock<Cache<(String, Option<String>), Arc<Query>>>;
 
 static QUERIES: Parsed = LazyLock::new(|| Cache::new(TEXTS_MAX));
-static PIECES: Parsed = LazyLock::new(|| Cache::new(TEXTS_MAX));
+static FRAGMENTS: Parsed = LazyLock::new(|| Cache::new(TEXTS_MAX));
 
 impl Text<'_> {
     /// As [`Text::query`], unless the same text has been parsed lately.
@@ -25,9 +25,9 @@ impl Text<'_> {
         self.cached((self.sparql.len() >= QUERY_BYTES_MIN).then_some(&QUERIES), limits, env).await
     }
 
-    /// Parses the text of a piece.
+    /// Parses the text of a plan fragment.
     pub(crate) async fn piece(self, limits: &Limits, env: &Env) -> Result<Arc<Query>, QueryError> {
-        self.cached(Some(&PIECES), limits, env).await
+        self.cached(Some(&FRAGMENTS), limits, env).await
     }
 
     async fn cached(self, cache: Option<&Parsed>, limits: &Limits, env: &Env) -> Result<Arc<Query>, QueryError> {

@@ -1,4 +1,6 @@
-//! Turns a text into what the engine runs: parses it, and [rewrites](crate::rewrite) it, within the limits of its request.
+//! Text to algebra: parses a query or an update, and [rewrites](crate::rewrite) it, within the limits of its request.
+//!
+//! [`cache`] keeps the algebra of texts that come again. [`written`] completes a text on the command line, before it is sent.
 
 mod cache;
 mod written;
@@ -14,11 +16,14 @@ use beam_sparql::algebra::{self, Operation};
 use beam_wire::env::Env;
 use beam_wire::message::scope::Dataset;
 
+/// The work of checking one byte of an IRI, in nanoseconds.
+const IRI_BYTE_STEPS: usize = 8;
+
 /// A query that can be evaluated.
 #[derive(Debug)]
 pub struct Query {
     pub(super) algebra: algebra::Query,
-    /// Of the text and the base. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
+    /// The hash of the text and the base. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
     pub(super) hash: blake3::Hash,
     pub(super) footprint: Footprint,
 }
@@ -33,9 +38,9 @@ pub struct Update {
 /// The memory of a parsed text.
 #[derive(Debug)]
 pub struct Footprint {
-    /// They count against the limit of the query that runs it.
+    /// The size of the algebra. It counts against the memory limit of each query that runs it.
     pub bytes: usize,
-    /// They count against the pool of the node meanwhile, unless they are in a cache.
+    /// The reservation of these bytes in the node's pool. An algebra in the cache has none.
     pub held: Option<Held>,
 }
 
@@ -44,14 +49,14 @@ pub struct Footprint {
 pub struct Text<'a> {
     /// A query or an update.
     pub sparql: &'a str,
-    /// For relative IRIs.
+    /// The IRI against which relative IRIs are resolved.
     pub base: Option<&'a str>,
-    /// It stands for FROM, or for USING, as in the SPARQL 1.1 Protocol (sections 2.1.4 and 2.2.3).
+    /// The graphs that replace FROM or USING, as in the SPARQL 1.1 Protocol (sections 2.1.4 and 2.2.3).
     pub dataset: Option<&'a Dataset>,
 }
 
 impl<'a> Text<'a> {
-    /// Without a base and a dataset.
+    /// A text without a base and a dataset.
     pub fn new(sparql: &'a str) -> Text<'a> {
         Text { sparql, base: None, dataset: None }
     }
@@ -110,7 +115,7 @@ impl<'a> Text<'a> {
         let Some(dataset) = self.dataset else { return Ok(None) };
         let graph = |iri: &String| {
             meter.take(size_of::<String>() + iri.len())?;
-            meter.spend(8 * iri.len())?;
+            meter.spend(IRI_BYTE_STEPS * iri.len())?;
             check_iri(iri).map_err(QueryError::Invalid)
         };
         let graphs = |iris: &[String]| iris.iter().map(graph).collect::<Result<Vec<_>, _>>();

@@ -33,7 +33,7 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, usize> {
     }
 }
 
-/// A query or an update of someone who need not declare some prefixes.
+/// A query or an update as its author wrote it, perhaps with prefixes that it does not declare.
 pub struct Written<'k> {
     text: String,
     request: Request,
@@ -41,7 +41,7 @@ pub struct Written<'k> {
     known: &'k Prefixes,
     /// The declarations that the text lacks, on one line.
     declarations: String,
-    /// Those of the text, and the known ones.
+    /// The prefixes that the text declares, and the known ones.
     prefixes: Prefixes,
 }
 

@@ -63,8 +63,9 @@ fn size(node: Child<&Pattern, &Expression, &Variable>) -> usize {
 /// What a pattern does with the variable of its graph.
 #[derive(Clone, Copy, Default)]
 struct Usage {
+    /// The pattern mentions the variable.
     is_named: bool,
-    /// In every row.
+    /// Every row of the pattern binds the variable.
     is_bound: bool,
 }
 
@@ -110,7 +111,7 @@ fn usage(pattern: &Pattern, graph: &Variable) -> Option<Usage> {
     }
 }
 
-/// What looks at the variable sees no difference only if the rows before it have bound it.
+/// FILTER, BIND and OPTIONAL notice an early binding of a variable that they read, unless the rows before them bind it anyway.
 fn looked_at(before: Usage, is_looked_at: bool) -> Option<Usage> {
     (before.is_bound || !is_looked_at).then_some(before)
 }
@@ -136,7 +137,7 @@ fn carry(node: Child<&mut Pattern, &mut Expression, &mut Variable>, graph: &Vari
         }
     };
     match node {
-        // What is inside reads another graph.
+        // A nested GRAPH reads another graph.
         Child::Pattern(Pattern::Graph(..)) | Child::Variable(_) => {}
         Child::Pattern(pattern) => {
             let is_one_group = matches!(pattern, Pattern::Group(_, keys, _) if keys.is_empty());

@@ -462,15 +462,16 @@ fn look_ups_give_the_results_of_the_oracle() {
 
 #[test]
 fn joins_in_parts_give_the_results_of_the_oracle() {
-    let mut memory = Memory::default();
-    memory.configure = Some(|options| options.join_steps_max = 2);
+    let mut memory = Memory { configure: Some(|options| options.join_steps_max = 2), ..Memory::default() };
     compare(&mut memory, 48..57, 3, |memory, [dataset, _], _| memory.replace(dataset));
 }
 
 #[test]
 fn plans_without_optimizations_give_the_results_of_the_oracle() {
-    let mut memory = Memory::default();
-    memory.configure = Some(|options| options.disabled = crate::rewrite::Optimization::ALL.into());
+    let mut memory = Memory {
+        configure: Some(|options| options.disabled = crate::rewrite::Optimization::ALL.into()),
+        ..Memory::default()
+    };
     compare(&mut memory, 57..63, 3, |memory, [dataset, _], _| memory.replace(dataset));
 }
 

@@ -18,7 +18,8 @@ pub struct Answer {
 pub async fn evaluate(query: &Query, source: &dyn Source, options: Options) -> Result<Answer, QueryError> {
     let data = Remote { source, facts_max: options.limits.facts_max, sizes: options.env.sizes().clone() };
     let bytes_max = options.limits.memory_bytes_max;
-    let (mut answer, mut bytes) = (Answer { shape: Shape::Graph, rows: Vec::new(), reads: Reads::default() }, 0);
+    let mut answer = Answer { shape: Shape::Graph, rows: Vec::new(), reads: Reads::default() };
+    let mut bytes = 0;
     let mut events = execute(query, &data, options);
     while let Some(event) = events.try_next().await? {
         match event {

@@ -15,12 +15,11 @@ const CHECKED_MAX: usize = 16 * BATCH_MAX;
 ///
 /// These look-ups are not in the read set of the update, so they cause no conflicts.
 pub async fn effect_of(changes: &Changes, source: &dyn Source) -> Result<Effect, QueryError> {
-    let (inserts, deletes) = (&changes.inserts, &changes.deletes);
-    let (inserted, deleted) = (inserts.len() as u64, deletes.len() as u64);
+    let Changes { inserts, deletes, .. } = changes;
     if inserts.len() + deletes.len() > CHECKED_MAX {
-        return Ok(Effect { inserted, deleted, exact: false });
+        return Ok(Effect { inserted: inserts.len() as u64, deleted: deletes.len() as u64, exact: false });
     }
-    let inserted = inserted - existing(inserts, source).await?;
+    let inserted = inserts.len() as u64 - existing(inserts, source).await?;
     Ok(Effect { inserted, deleted: existing(deletes, source).await?, exact: true })
 }
 

@@ -17,7 +17,7 @@ const BYTES_MAX: usize = 64 << 10;
 /// What an operation makes of each fact that matches a pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FactMap {
-    /// The facts.
+    /// The pattern of WHERE.
     pub pattern: Pattern,
     deletes: Vec<[Place; 4]>,
     inserts: Vec<[Place; 4]>,

@@ -35,7 +35,7 @@ use beam_wire::command::{FactRef, Transact};
 use beam_wire::env::Env;
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
 use beam_wire::{Term, TermId};
-use overlay::{Changes as Planned, FACT_BYTES, INDEXED_BYTES, Overlay};
+use overlay::{FACT_BYTES, INDEXED_BYTES, Overlay, Planned};
 use oxrdf::NamedNode;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -76,7 +76,7 @@ impl Large {
         let ids = transact.term_ids();
         let facts = |facts: &[FactRef]| facts.iter().map(|fact| fact.fact(&ids)).collect();
         let terms = ids.iter().copied().zip(transact.terms.iter().cloned()).collect();
-        let (deletes, inserts) = (facts(&transact.deletes), facts(&transact.inserts));
+        let [deletes, inserts] = [&transact.deletes[..], &transact.inserts].map(facts);
         Large { planned: Planned { deletes, inserts, terms, ..Planned::default() }, maps: Vec::new() }
     }
 }
@@ -123,7 +123,7 @@ struct Plan<'p> {
     limits: &'p Limits,
     env: &'p Env,
     memory: Arc<Memory>,
-    /// It has reserved the memory of `planned`.
+    /// The meter that has reserved the memory of `planned`.
     meter: Meter<'p>,
     planned: Planned,
     /// See [`Large::maps`].
@@ -214,14 +214,14 @@ impl Plan<'_> {
         values: &[Option<Term>],
         blanks: &mut Blanks<'u>,
     ) -> Result<Vec<Fact>, QueryError> {
-        let (env, planned) = (self.env, &mut self.planned);
+        let env = self.env;
         let mut facts = Vec::new();
         for Quads { graph, triples } in template {
             let graph = match graph {
                 Some(name) => {
                     let term = self.meter.transient(|meter| Row { columns, values, env, meter }.graph(name)).await?;
                     let Some(term) = term else { continue };
-                    keep(planned, &self.meter, term)?
+                    keep(&mut self.planned, &self.meter, term)?
                 }
                 None => TermId::DEFAULT_GRAPH,
             };
@@ -229,7 +229,7 @@ impl Plan<'_> {
                 let terms =
                     self.meter.transient(|meter| Row { columns, values, env, meter }.triple(triple, blanks)).await?;
                 let Some([subject, predicate, object]) = terms else { continue };
-                let mut id = |term| keep(planned, &self.meter, term);
+                let mut id = |term| keep(&mut self.planned, &self.meter, term);
                 facts.push(Fact { subject: id(subject)?, predicate: id(predicate)?, object: id(object)?, graph });
                 self.meter.take(FACT_BYTES)?;
             }

@@ -10,12 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The changes of an update so far.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Changes {
+pub struct Planned {
     /// Deleted facts.
     pub deletes: BTreeSet<Fact>,
     /// Inserted facts. No fact is in both.
     pub inserts: BTreeSet<Fact>,
-    /// The terms of both, except for those that the source has.
+    /// The terms of the deleted and the inserted facts, except for those that the source has.
     pub terms: BTreeMap<TermId, Term>,
     /// Cleared graphs. Their facts are not in `deletes`.
     pub clears: Vec<GraphPattern>,
@@ -28,11 +28,11 @@ pub struct Changes {
 pub const FACT_BYTES: usize = 3 * size_of::<Fact>() / 2;
 pub const INDEXED_BYTES: usize = 9 * size_of::<(TermId, Fact)>() / 2;
 
-/// No fact is less.
+/// The least fact, from which a range in a set of facts can start.
 const LEAST: Fact = Fact { subject: LEAST_ID, predicate: LEAST_ID, object: LEAST_ID, graph: LEAST_ID };
 const LEAST_ID: TermId = TermId([0; size_of::<TermId>()]);
 
-impl Changes {
+impl Planned {
     /// Deletes a fact.
     pub fn delete(&mut self, fact: Fact) {
         self.take_back(fact);
@@ -126,12 +126,12 @@ impl Changes {
 /// A source with changes applied.
 pub struct Overlay<'s> {
     source: &'s dyn Source,
-    changes: &'s Changes,
+    changes: &'s Planned,
 }
 
 impl<'s> Overlay<'s> {
     /// The source after these changes.
-    pub fn new(source: &'s dyn Source, changes: &'s Changes) -> Self {
+    pub fn new(source: &'s dyn Source, changes: &'s Planned) -> Self {
         Self { source, changes }
     }
 }
@@ -165,7 +165,7 @@ impl Source for Overlay<'_> {
     }
 
     fn pieces(&self) -> Option<&dyn Pieces> {
-        let Changes { deletes, inserts, clears, .. } = self.changes;
+        let Planned { deletes, inserts, clears, .. } = self.changes;
         self.source.pieces().filter(|_| deletes.is_empty() && inserts.is_empty() && clears.is_empty())
     }
 

@@ -14,7 +14,7 @@ use std::collections::HashSet;
 /// The access paths that were read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reads {
-    classes: HashSet<AccessPath>,
+    paths: HashSet<AccessPath>,
     /// Whether look-ups are recorded by their predicate only, because there were too many.
     coarse: bool,
 }
@@ -22,47 +22,47 @@ pub struct Reads {
 impl Reads {
     /// Records a pattern that was looked up.
     pub fn record(&mut self, pattern: &Pattern) {
-        self.insert(class(pattern));
-        if self.classes.len() > READS_MAX && !self.coarse {
+        self.insert(access_path(pattern));
+        if self.paths.len() > READS_MAX && !self.coarse {
             self.coarse = true;
-            for class in std::mem::take(&mut self.classes) {
-                self.insert(class);
+            for path in std::mem::take(&mut self.paths) {
+                self.insert(path);
             }
         }
-        if self.classes.len() > READS_MAX {
-            self.classes = HashSet::from([AccessPath::Everything]);
+        if self.paths.len() > READS_MAX {
+            self.paths = HashSet::from([AccessPath::Everything]);
         }
     }
 
-    fn insert(&mut self, class: AccessPath) {
-        if self.classes.contains(&AccessPath::Everything) {
+    fn insert(&mut self, path: AccessPath) {
+        if self.paths.contains(&AccessPath::Everything) {
             return;
         }
-        match class {
-            AccessPath::Everything => self.classes = HashSet::from([class]),
+        match path {
+            AccessPath::Everything => self.paths = HashSet::from([path]),
             AccessPath::SubjectPredicateObject(_, p, _)
             | AccessPath::SubjectPredicate(_, p)
             | AccessPath::PredicateObject(p, _)
-                if self.coarse || self.classes.contains(&AccessPath::Predicate(p)) =>
+                if self.coarse || self.paths.contains(&AccessPath::Predicate(p)) =>
             {
-                self.classes.insert(AccessPath::Predicate(p));
+                self.paths.insert(AccessPath::Predicate(p));
             }
-            class => {
-                self.classes.insert(class);
+            path => {
+                self.paths.insert(path);
             }
         }
     }
 
     /// The same read set with wider access paths: look-ups by their predicate only.
     pub fn coarsened(&self) -> Reads {
-        let mut wider = Reads { classes: HashSet::new(), coarse: true };
-        self.classes.iter().for_each(|class| wider.insert(*class));
+        let mut wider = Reads { paths: HashSet::new(), coarse: true };
+        self.paths.iter().for_each(|path| wider.insert(*path));
         wider
     }
 
     /// The sorted hashes of the access paths, without duplicates; at most [`READS_MAX`].
     pub fn hashes(&self) -> Vec<u64> {
-        let mut hashes: Vec<u64> = self.classes.iter().map(AccessPath::hash).collect();
+        let mut hashes: Vec<u64> = self.paths.iter().map(AccessPath::hash).collect();
         hashes.sort_unstable();
         hashes.dedup();
         hashes
@@ -70,7 +70,7 @@ impl Reads {
 }
 
 /// An access path that contains every fact that the pattern matches.
-fn class(pattern: &Pattern) -> AccessPath {
+fn access_path(pattern: &Pattern) -> AccessPath {
     match (pattern.subject, pattern.predicate, pattern.object) {
         (Some(s), Some(p), Some(o)) => AccessPath::SubjectPredicateObject(s, p, o),
         (Some(s), Some(p), None) => AccessPath::SubjectPredicate(s, p),

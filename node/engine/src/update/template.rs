@@ -17,13 +17,13 @@ const BYTE_STEPS: usize = 2;
 /// The new nodes that stand for the blank nodes of a template.
 pub type Blanks<'u> = HashMap<&'u BlankNode, Term>;
 
-/// One solution of a WHERE. Data has one without variables.
+/// One solution of a WHERE. INSERT DATA and DELETE DATA have one solution without variables.
 pub struct Row<'r> {
     pub columns: &'r HashMap<&'r Variable, usize>,
     pub values: &'r [Option<Term>],
-    /// It draws the labels of new blank nodes.
+    /// The source of the labels of new blank nodes.
     pub env: &'r Env,
-    /// Each term that is copied is reserved from it.
+    /// The meter that pays for each term that is copied.
     pub meter: &'r Meter<'r>,
 }
 
