@@ -16,7 +16,7 @@ pub type Var = usize;
 
 /// Not a term, but how often the row occurs; unbound means once. Rows have it only if their consumer asks for it.
 pub const WEIGHT: Var = 0;
-/// Not a term, but the number of the key of a piece.
+/// Not a term, but the number of the key of a fragment.
 pub const KEY: Var = 1;
 
 /// A batch of very many columns has fewer rows, so that it stays within 16 MiB.

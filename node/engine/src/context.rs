@@ -84,10 +84,10 @@ pub struct Context<'a> {
     pub default_graphs: Graphs,
     pub named_graphs: Graphs,
     /// Terms of other partitions are missing.
-    pub is_piece: bool,
+    pub is_fragment: bool,
     /// No row is returned before all are found.
     pub reads_all: bool,
-    /// The most rows that were expected or returned of a piece without keys.
+    /// The most rows that were expected or returned of a fragment without keys.
     pub expected: AtomicUsize,
     pub statistics: Statistics,
     pub reads: Option<Mutex<Reads>>,
@@ -133,7 +133,7 @@ impl<'a> Context<'a> {
             memory,
             default_graphs,
             named_graphs,
-            is_piece: false,
+            is_fragment: false,
             reads_all: false,
             expected: AtomicUsize::new(0),
             statistics: Statistics::default(),
@@ -220,7 +220,7 @@ impl<'a> Context<'a> {
     /// Whether a term is, or contains, a blank node that the query has made.
     pub fn has_new_blank(&self, id: Id) -> bool {
         let has_it = |text: &[u8]| memchr::memmem::find(text, self.blank_prefix().as_bytes()).is_some();
-        self.blanks.load(Relaxed) > 0 && self.ids.with_texts(|own| own.get(&id).is_some_and(|text| has_it(text)))
+        self.blanks.load(Relaxed) > 0 && self.ids.with_encoded(|own| own.get(&id).is_some_and(|text| has_it(text)))
     }
 }
 

@@ -248,10 +248,10 @@ impl Step {
                     // As late as possible, also after steps that only seem not to drop rows.
                     Mode::Optional => Cost { rows: found.max(1.2 * rows), work },
                     Mode::Exists(_) => Cost { rows: rows / 2.0, work },
-                    Mode::Mark(_) => Cost { rows, work },
+                    Mode::BindExists(_) => Cost { rows, work },
                 }
             }
-            Action::Filter(condition) if condition.uses.texts.is_empty() => each(SELECTIVITY / 2.0, 1.0),
+            Action::Filter(condition) if condition.uses.terms.is_empty() => each(SELECTIVITY / 2.0, 1.0),
             Action::Filter(_) => each(SELECTIVITY, EXPRESSION),
             Action::Bind(..) | Action::Unpack { .. } => each(1.0, 3.0 * EXPRESSION),
             Action::Copy { .. } => each(1.0, 0.0),
@@ -308,7 +308,7 @@ impl Join {
     pub fn choose(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> usize {
         // A filter on ids costs next to nothing.
         let is_free =
-            |step: &Step| matches!(&step.action, Action::Filter(condition) if condition.uses.texts.is_empty());
+            |step: &Step| matches!(&step.action, Action::Filter(condition) if condition.uses.terms.is_empty());
         if let Some(step) = pending.iter().find(|i| is_free(&self.steps[*i]) && self.steps[*i].is_ready(bound, pending))
         {
             return step;
@@ -379,7 +379,7 @@ impl Join {
         let mut ready: Vec<Choice> = self.ready(cx, observed, pending, bound, rows).collect();
         ready.sort_by(by_promise);
         if ready.is_empty() {
-            // Only when it is estimated without what its seed will bind.
+            // Only when it is estimated without what its bindings will bind.
             ready.extend(pending.iter().next().map(|step| (step, self.steps[step].cost(cx, bound, rows))));
         }
         ready

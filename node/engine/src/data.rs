@@ -2,9 +2,9 @@
 
 use super::Result;
 use super::ids::{Id, Ids};
-use super::texts::Texts;
+use super::terms::EncodedTerms;
 use crate::rights::only;
-use crate::source::Pieces;
+use crate::source::Fragments;
 use beam_wire::TermId;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
@@ -21,8 +21,8 @@ pub trait Data: Send + Sync {
         None
     }
 
-    /// The views that it is on, if these run pieces.
-    fn pieces(&self) -> Option<&dyn Pieces> {
+    /// The views that it is on, if these run fragments.
+    fn fragments(&self) -> Option<&dyn Fragments> {
         None
     }
 
@@ -40,7 +40,7 @@ pub trait Data: Send + Sync {
     }
 
     /// Adds the terms that it has, until `found` is full. `wanted` ascends.
-    fn texts<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut Texts) -> BoxFuture<'a, Result<()>>;
+    fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>>;
 
     /// The statistics of each pattern, or of none. The subject of a pattern is a predicate, and stands for all subjects that have it.
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>>;

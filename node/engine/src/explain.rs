@@ -5,9 +5,9 @@ use super::batch::{Rows, Var};
 use super::bits::Bits;
 use super::compile::Compiled;
 use super::context::{Context, Cx, lock};
-use super::piece::Star;
+use super::fragment::Star;
 use super::plan::{Action, Join, Mode, Modifier, Node, Slot, Step, Triple};
-use super::texts::decode;
+use super::terms::decode;
 use super::traversal::expected_steps;
 use crate::QueryError;
 use crate::meter::Meter;
@@ -44,8 +44,8 @@ pub struct Measurements {
 struct Measured {
     /// How many operators had begun before.
     began: usize,
-    /// The step in whose piece it ran.
-    piece: Option<usize>,
+    /// The step in whose fragment it ran.
+    fragment: Option<usize>,
     operator: Operator,
 }
 
@@ -78,10 +78,10 @@ impl<'a> Context<'a> {
         }))
     }
 
-    pub fn note_piece(&self, step: usize, of: usize) {
+    pub fn note_fragment(&self, step: usize, of: usize) {
         if self.options.wanted == Wanted::Analysis {
             self.measurements.update(of, |_| ());
-            self.measurements.update(step, |measured| measured.piece = Some(of));
+            self.measurements.update(step, |measured| measured.fragment = Some(of));
         }
     }
 
@@ -92,7 +92,7 @@ impl<'a> Context<'a> {
     /// Charges the calls so far to the operator that was at work, and returns that.
     fn switch_to(&self, number: usize) -> usize {
         let previous = std::mem::replace(&mut *lock(&self.measurements.current), number);
-        for traffic in self.data.pieces().map(|views| views.take_traffic()).unwrap_or_default() {
+        for traffic in self.data.fragments().map(|views| views.take_traffic()).unwrap_or_default() {
             self.measurements.update(previous, |measured| add_traffic(&mut measured.operator.traffic, traffic));
         }
         previous
@@ -112,7 +112,7 @@ impl<'a> Context<'a> {
             Slot::Var(var) => Ok(format!("?{}", name(var))),
             Slot::Constant(id) => {
                 let mut encoded =
-                    self.ids.with_texts(|texts| texts.get(&id).map(|text| text.to_vec())).unwrap_or_default();
+                    self.ids.with_encoded(|terms| terms.get(&id).map(|text| text.to_vec())).unwrap_or_default();
                 self.ids.term_id(id)?.encode_inline(&mut encoded);
                 Ok(decode(&encoded)?.to_string())
             }
@@ -205,7 +205,8 @@ impl List<'_> {
             let measured = |i: usize| self.measured.get(&join.steps[i].number);
             let (first, others) = match pending.iter().filter_map(|i| Some((measured(i)?.began, i))).min() {
                 Some((_, first)) => {
-                    let is_part = |i: &usize| measured(*i).is_some_and(|m| m.piece == Some(join.steps[first].number));
+                    let is_part =
+                        |i: &usize| measured(*i).is_some_and(|m| m.fragment == Some(join.steps[first].number));
                     (first, pending.iter().filter(is_part).collect())
                 }
                 None => {

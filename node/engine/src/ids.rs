@@ -31,7 +31,7 @@ struct Own {
     terms: Vec<TermId>,
     ids: Numbering,
     /// Encoded terms that the query has written or computed.
-    texts: HashMap<Id, Box<[u8]>>,
+    encoded: HashMap<Id, Box<[u8]>>,
     text_bytes: usize,
     held: Held,
 }
@@ -39,7 +39,7 @@ struct Own {
 impl Own {
     fn number(&mut self, terms: &[TermId]) -> Result<Vec<u32>> {
         let hash = |TermId([kind, rest @ ..]): &TermId| {
-            (self.texts.hasher().hash_one((u128::from_le_bytes(*rest), kind)) >> 32) as u32
+            (self.encoded.hasher().hash_one((u128::from_le_bytes(*rest), kind)) >> 32) as u32
         };
         let mut numbers: Vec<u32> = terms.iter().map(hash).collect();
         self.ids.insert(
@@ -52,7 +52,7 @@ impl Own {
     }
 
     fn bytes(&self) -> usize {
-        (self.terms.len() + self.texts.len()) * ENTRY_BYTES + self.text_bytes
+        (self.terms.len() + self.encoded.len()) * ENTRY_BYTES + self.text_bytes
     }
 
     fn account(&mut self) -> Result<()> {
@@ -62,8 +62,8 @@ impl Own {
 
 impl<'a> Ids<'a> {
     pub(super) fn new(dictionary: Option<&'a dyn Dictionary>, held: Held) -> Ids<'a> {
-        let (terms, ids, texts) = Default::default();
-        let own = Mutex::new(Own { terms, ids, texts, text_bytes: 0, held });
+        let (terms, ids, encoded) = Default::default();
+        let own = Mutex::new(Own { terms, ids, encoded, text_bytes: 0, held });
         Ids { dictionary, first_own: dictionary.map_or(0, Dictionary::ids), own }
     }
 
@@ -113,7 +113,7 @@ impl<'a> Ids<'a> {
         let term_id = TermId::of(&term);
         let (id, own) = (self.number([term_id])?[0], &mut *self.own());
         if !term_id.is_inline()
-            && let Entry::Vacant(entry) = own.texts.entry(id)
+            && let Entry::Vacant(entry) = own.encoded.entry(id)
         {
             own.text_bytes += entry.insert(codec::encode(&term).into()).len();
         }
@@ -130,9 +130,9 @@ impl<'a> Ids<'a> {
         }
     }
 
-    /// Reads the texts that [`Ids::add`] has kept.
-    pub(super) fn with_texts<T>(&self, read: impl FnOnce(&HashMap<Id, Box<[u8]>>) -> T) -> T {
-        read(&self.own().texts)
+    /// Reads the encoded terms that [`Ids::add`] has kept.
+    pub(super) fn with_encoded<T>(&self, read: impl FnOnce(&HashMap<Id, Box<[u8]>>) -> T) -> T {
+        read(&self.own().encoded)
     }
 
     /// The next id that will be given out.
@@ -149,8 +149,8 @@ impl<'a> Ids<'a> {
         let own = &mut *self.own();
         let terms = std::mem::take(&mut own.terms);
         own.ids = Numbering::default();
-        own.texts.retain(|id, _| *id < end);
-        own.text_bytes = own.texts.values().map(|text| text.len()).sum();
+        own.encoded.retain(|id, _| *id < end);
+        own.text_bytes = own.encoded.values().map(|text| text.len()).sum();
         own.number(&terms[..(end - self.first_own) as usize]).map(drop)
     }
 

@@ -12,8 +12,8 @@
 //! 3. **Plan to rows** ([`operators`]). The consumer pulls [batches](batch) through the plan. A batch has a column of [`ids`] for each
 //!    variable. For each batch, the join chooses its next step by [`cost`]: here the table, and then the patterns.
 //! 4. **Facts** come from [`Data`]. In a view these are its segments. In an api node it is [`Remote`], which asks the views: it looks up
-//!    keys, sends patterns with one subject as a [fragment](piece), or fetches what is near a few nodes by a [`traversal`].
-//! 5. **Rows to bytes** ([`output`]). [Terms](texts) are read as late as possible: for [expressions](expression), for sorting, and for
+//!    keys, sends patterns with one subject as a [`fragment`], or fetches what is near a few nodes by a [`traversal`].
+//! 5. **Rows to bytes** ([`output`]). [Terms](terms) are read as late as possible: for [expressions](expression), for sorting, and for
 //!    the rows that are returned. The caller gets [`Event`]s: a head, encoded rows, and a [`Summary`].
 //!
 //! An [`update`] is parsed in the same way. [`plan_update`] runs its WHERE as a query, and returns the facts that it deletes and inserts,
@@ -32,13 +32,13 @@ mod data;
 mod error;
 mod explain;
 mod expression;
+mod fragment;
 mod ids;
 mod memory;
 mod meter;
 mod operators;
 mod output;
 mod parse;
-mod piece;
 mod plan;
 mod remote;
 mod rewrite;
@@ -46,11 +46,11 @@ mod rights;
 mod source;
 mod spill;
 mod table;
+mod terms;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 #[cfg(test)]
 mod tests;
-mod texts;
 mod traversal;
 mod update;
 
@@ -58,15 +58,15 @@ pub use beam_sparql::words;
 pub use context::Options;
 pub use data::{Data, Dictionary, Facts, Graphs, Indexed, Read};
 pub use error::QueryError;
+pub use fragment::{ALL_ID_PREFIXES, execute_fragment, id_prefix};
 pub use ids::{Id, Ids};
 pub use memory::{Held, Memory, Pool};
 pub use output::{CHUNK_BYTES, Event, Summary, execute};
 pub use parse::{Query, Request, Text, Update, Written, decode};
-pub use piece::{ALL_SHARES, execute_piece, share_of};
 pub use remote::Remote;
 pub use rights::{Rights, graph_name};
-pub use source::{BATCH_MAX, FactPages, Found, Pieces, Source, Subjects};
-pub use texts::Texts;
+pub use source::{BATCH_MAX, FactPages, Found, Fragments, Source, Subjects};
+pub use terms::EncodedTerms;
 pub use traversal::{NEXT_STEP_WITHIN, TRANSITIONS_MAX, execute_traversal};
 pub use update::{Changes, FactMap, Large, Reads, effect_of, plan_update};
 

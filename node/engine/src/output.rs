@@ -6,7 +6,7 @@ use super::compile::{compile, graphs_of};
 use super::context::{Context, Cx, Options, lock};
 use super::data::Data;
 use super::explain::explain;
-use super::texts::{Slices, Texts};
+use super::terms::{EncodedTerms, Slices};
 use crate::{Query, QueryError, Reads};
 use async_fn_stream::try_fn_stream;
 use beam_wire::message::api::Shape;
@@ -43,7 +43,7 @@ pub enum Event {
 /// What a query has done.
 #[derive(Debug, Default)]
 pub struct Summary {
-    /// Facts that were read, and rows of pieces.
+    /// Facts that were read, and rows of fragments.
     pub facts: u64,
     /// Empty unless it was wanted.
     pub plan: Vec<Operator>,
@@ -74,9 +74,9 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
             }
             count += batch.len as u64;
             let mut slices = Slices::new(&batch, vars.clone());
-            while let Some((mut slice, texts)) = slices.next(cx).await? {
+            while let Some((mut slice, terms)) = slices.next(cx).await? {
                 while !slice.is_empty() {
-                    let chunk = encoder.chunk(&batch, &mut slice, &texts)?;
+                    let chunk = encoder.chunk(&batch, &mut slice, &terms)?;
                     // Few terms may fill many rows, and a reader that is always ready makes no pause.
                     cx.work(chunk.len() / CHUNK_BYTES_PER_ROW).await;
                     if let Some(shape) = head.take() {
@@ -110,7 +110,7 @@ struct Encoder<'a> {
 
 impl Encoder<'_> {
     /// Takes rows until they fill a chunk.
-    fn chunk(&mut self, batch: &Batch, rows: &mut Range<usize>, texts: &Texts) -> Result<Bytes> {
+    fn chunk(&mut self, batch: &Batch, rows: &mut Range<usize>, terms: &EncodedTerms) -> Result<Bytes> {
         /// Room for the variant and the number of rows.
         const HEADER: usize = 8;
         let (first, width, mut bytes) = (rows.start, codec::encode(&self.columns.len()), vec![0; HEADER]);
@@ -121,7 +121,7 @@ impl Encoder<'_> {
             let start = bytes.len();
             bytes.extend(width.iter().filter(|_| !self.is_graph));
             for id in self.columns.iter().map(|var| batch.cell(*var, row)) {
-                let text = texts.get(id);
+                let text = terms.get(id);
                 bytes.extend((!self.is_graph).then_some(u8::from(text.is_some())));
                 match text {
                     Some(text) if self.cx.options.repeatable && self.cx.has_new_blank(id) => {

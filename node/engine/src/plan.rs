@@ -9,7 +9,7 @@ use super::ids::Id;
 use beam_functions::Aggregate;
 use beam_wire::TermId;
 
-/// Turns rows that are given, the *seed*, into rows.
+/// Turns rows that are given, the *bindings*, into rows.
 pub enum Node {
     Join(Join),
     Modified { number: usize, input: Box<Node>, modifier: Modifier },
@@ -133,7 +133,7 @@ pub enum Mode {
     /// Keeps the rows that have a match, or those that have none.
     Exists(bool),
     /// Binds whether there is a match.
-    Mark(Var),
+    BindExists(Var),
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -178,7 +178,7 @@ pub struct Edge {
 /// Rows that are computed by themselves, and then joined.
 pub struct Subquery {
     pub node: Box<Node>,
-    /// Variables that may be in its seed, and those that must be if they are bound.
+    /// Variables that may be in its bindings, and those that must be if they are bound.
     pub pushable: Bits,
     pub forced: Bits,
     pub role: Role,

@@ -3,9 +3,9 @@
 use super::Result;
 use super::data::{Data, Facts, Read};
 use super::ids::{Id, Ids, UNBOUND};
-use super::texts::Texts;
+use super::terms::EncodedTerms;
 use crate::QueryError;
-use crate::source::{BATCH_MAX, Pieces, Source};
+use crate::source::{BATCH_MAX, Fragments, Source};
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::Pattern;
@@ -36,8 +36,8 @@ impl Remote<'_> {
 }
 
 impl Data for Remote<'_> {
-    fn pieces(&self) -> Option<&dyn Pieces> {
-        self.source.pieces()
+    fn fragments(&self) -> Option<&dyn Fragments> {
+        self.source.fragments()
     }
 
     fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
@@ -88,7 +88,7 @@ impl Data for Remote<'_> {
         }))
     }
 
-    fn texts<'a>(&'a self, mut wanted: Vec<(Id, TermId)>, found: &'a mut Texts) -> BoxFuture<'a, Result<()>> {
+    fn terms<'a>(&'a self, mut wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             self.source.cached_terms(&Vec::from_iter(wanted.iter().map(|(_, term)| *term)), &mut |i, text| {
                 if !found.is_full() {
@@ -117,7 +117,7 @@ impl Data for Remote<'_> {
 
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>> {
         Box::pin(async move {
-            match self.pieces() {
+            match self.fragments() {
                 Some(views) => Ok(views.estimates(patterns).await?),
                 None => Ok(Vec::new()),
             }

@@ -1,7 +1,7 @@
 //! Rights on graphs. They hold where facts enter an evaluation and where changes leave it, so no text can get around them.
 
 use super::error::QueryError;
-use super::source::{BATCH_MAX, Found, Pieces, Source};
+use super::source::{BATCH_MAX, Found, Fragments, Source};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::scope::{GRAPHS_MAX, GraphSet, Scope};
 use beam_wire::{CallError, Term, TermId};
@@ -122,8 +122,8 @@ impl Source for Restricted<'_> {
     }
 
     /// The engine names only readable graphs in its fragments.
-    fn pieces(&self) -> Option<&dyn Pieces> {
-        self.source.pieces()
+    fn fragments(&self) -> Option<&dyn Fragments> {
+        self.source.fragments()
     }
 }
 

@@ -33,18 +33,18 @@ pub trait Source: Send + Sync {
     /// Gives `found` the position and the encoding of each term that is at hand without a call.
     fn cached_terms(&self, _ids: &[TermId], _found: &mut dyn FnMut(usize, &[u8])) {}
 
-    /// The views behind it, if they run pieces and have exactly its facts.
-    fn pieces(&self) -> Option<&dyn Pieces> {
+    /// The views behind it, if they run fragments and have exactly its facts.
+    fn fragments(&self) -> Option<&dyn Fragments> {
         None
     }
 }
 
-/// Views that run pieces of a query, and traversals.
-pub trait Pieces: Send + Sync {
+/// Views that run fragments of a query, and traversals.
+pub trait Fragments: Send + Sync {
     /// The rows from all partitions of its subjects; none if they fill more than `chunks_max` replies. Its keys are numbered from 0.
     fn run<'a>(
         &'a self,
-        piece: &'a Piece,
+        fragment: &'a Piece,
         subjects: Subjects,
         chunks_max: usize,
     ) -> BoxFuture<'a, Result<Option<Vec<PieceRows>>, CallError>>;
@@ -62,7 +62,7 @@ pub trait Pieces: Send + Sync {
     fn take_traffic(&self) -> Vec<Traffic>;
 }
 
-/// The subjects of a piece.
+/// The subjects of a fragment.
 #[derive(Clone, Copy)]
 pub enum Subjects {
     /// Any.

@@ -8,7 +8,7 @@ use crate::Result;
 use crate::batch::Var;
 use crate::bits::Bits;
 use crate::expression::{Code, Evaluation, Expression, Uses};
-use crate::piece::filter_text;
+use crate::fragment::filter_text;
 use crate::plan::{Action, Mode};
 use crate::rewrite::Optimization;
 use beam_functions::{Cell, List, Value, Volatility};
@@ -37,7 +37,7 @@ impl Compiler<'_> {
         self.add_hints(block, condition)?;
         let mut expression = self.expression(block, condition)?;
         expression.label = self.label(condition);
-        if self.cx.data.pieces().is_some() && !expression.uses.is_local {
+        if self.cx.data.fragments().is_some() && !expression.uses.is_local {
             expression.for_views = filter_text(condition, |variable| self.scope[variable]);
         }
         self.add_expression(block, expression, Bits::default(), Action::Filter)
@@ -116,13 +116,13 @@ impl Compiler<'_> {
         }
         if let Some(("STR", [E::Variable(variable)])) = expression.as_call() {
             let var = self.used(uses, variable);
-            uses.texts.insert(var);
+            uses.terms.insert(var);
             return Ok(Code::Text(var));
         }
         Ok(match expression {
             E::Variable(variable) => {
                 let var = self.used(uses, variable);
-                uses.texts.insert(var);
+                uses.terms.insert(var);
                 Code::Variable(var)
             }
             E::Iri(_) | E::Literal(_) => {
@@ -147,7 +147,7 @@ impl Compiler<'_> {
             E::Exists(pattern) => {
                 let inner = self.exists(block, pattern)?;
                 let mark = self.fresh();
-                self.correlate(block, inner, Mode::Mark(mark))?;
+                self.correlate(block, inner, Mode::BindExists(mark))?;
                 uses.vars.insert(mark);
                 uses.varying += 1;
                 uses.is_local = true;

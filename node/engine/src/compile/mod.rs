@@ -62,7 +62,7 @@ pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
     cx.work_steps(meter.take_steps()).await;
     compiled._held = Some(meter.into_held());
     cx.batch_rows = rows_for(cx, compiled.names.len());
-    cx.reads_all = cx.is_piece || is_ordered(&compiled.root);
+    cx.reads_all = cx.is_fragment || is_ordered(&compiled.root);
     cx.statistics = Statistics::of(cx, &triples).await?;
     Ok(compiled)
 }
@@ -168,7 +168,7 @@ impl<'a> Compiler<'a> {
             match top {
                 Node::Modified { input, modifier: Modifier::Slice { .. }, .. } => top = input,
                 Node::Modified { .. } => break,
-                Node::Join(join) => break join.releases = !self.cx.is_piece,
+                Node::Join(join) => break join.releases = !self.cx.is_fragment,
             }
         }
         self.settle()?;

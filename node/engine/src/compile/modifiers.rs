@@ -81,7 +81,7 @@ impl Compiler<'_> {
                 }
             }
             // A fragment has no limit, because it also returns the rows whose terms its view lacks for sorting.
-            if this.cx.is_piece { input } else { this.modified(input, Modifier::Slice { skip, take }) }
+            if this.cx.is_fragment { input } else { this.modified(input, Modifier::Slice { skip, take }) }
         }))
     }
 

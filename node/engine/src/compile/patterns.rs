@@ -179,7 +179,7 @@ impl Compiler<'_> {
         let binds = match mode {
             Mode::Optional => inner.maybe.clone(),
             Mode::Exists(_) => Bits::default(),
-            Mode::Mark(var) => Bits::from_iter([var]),
+            Mode::BindExists(var) => Bits::from_iter([var]),
         };
         let reads = inner.mentions();
         let pattern = self.join(inner);

@@ -10,7 +10,7 @@ use super::bits::Bits;
 use super::context::Context;
 use super::ids::{Id, UNBOUND};
 use super::table::KeySet;
-use super::texts::{Slices, Texts, lexical};
+use super::terms::{EncodedTerms, Slices, lexical};
 use crate::meter::Meter;
 use beam_functions::{Call, Cell, List, Operator, Value};
 use beam_wire::TermId;
@@ -26,7 +26,7 @@ pub struct Expression {
     pub uses: Uses,
     /// For a plan that is shown; otherwise empty.
     pub label: String,
-    /// The same condition for a piece, if views can evaluate it.
+    /// The same condition for a fragment, if views can evaluate it.
     pub for_views: Option<FilterText>,
 }
 
@@ -42,7 +42,7 @@ pub struct FilterText {
 pub struct Uses {
     pub vars: Bits,
     /// The variables whose terms it reads, and those of which it reads only literals and triple terms.
-    pub texts: Bits,
+    pub terms: Bits,
     pub values: Bits,
     /// It has another result each time.
     pub volatile: bool,
@@ -87,15 +87,15 @@ pub enum Code {
 impl Code {
     /// The value of code that has no variables; none if it fails.
     pub fn constant_value(&self, on: Evaluation<'_>) -> Result<Option<Term>> {
-        let (batch, texts) = (Batch::of(1), Texts::default());
-        let (Some(cell), _) = Row::new(on, &batch, 0, &texts).value(self)? else { return Ok(None) };
+        let (batch, terms) = (Batch::of(1), EncodedTerms::default());
+        let (Some(cell), _) = Row::new(on, &batch, 0, &terms).value(self)? else { return Ok(None) };
         on.meter.take(cell.steps())?;
         Ok(Some(cell.into_term()))
     }
 }
 
 impl Expression {
-    /// The rows for which it is true. In a piece, also those whose terms are on other views.
+    /// The rows for which it is true. In a fragment, also those whose terms are on other views.
     pub async fn filter(&self, cx: &Context<'_>, batch: Batch) -> Result<Batch> {
         if let Code::Differ(vars) = self.code {
             let [a, b] = vars.map(|var| batch.column(var).into_owned());
@@ -146,16 +146,16 @@ impl Expression {
         batch: &Batch,
         mut convert: impl FnMut(Option<Cell<'_>>, bool, &Meter<'_>) -> Result<T>,
     ) -> Result<Vec<T>> {
-        let mut slices = Slices::new(batch, self.uses.texts.clone()).and_values(&self.uses.values);
+        let mut slices = Slices::new(batch, self.uses.terms.clone()).and_values(&self.uses.values);
         let mut results = Vec::with_capacity(batch.len);
         let mut meter = cx.meter("the terms that its functions compute");
-        while let Some((rows, texts)) = slices.next(cx).await? {
+        while let Some((rows, terms)) = slices.next(cx).await? {
             while results.len() < rows.end {
                 // After a move to another thread, this goes on with the row that was too long.
                 let some_rows = |meter: &Meter<'_>| {
                     while results.len() < rows.end && !meter.is_pause_due() {
                         let (cell, lacks_term) =
-                            self.evaluate(Evaluation { cx, meter }, batch, results.len(), &texts)?;
+                            self.evaluate(Evaluation { cx, meter }, batch, results.len(), &terms)?;
                         results.push(convert(cell, lacks_term, meter)?);
                         meter.set_reserved(0);
                     }
@@ -175,13 +175,13 @@ impl Expression {
         on: Evaluation<'a>,
         batch: &'a Batch,
         number: usize,
-        texts: &'a Texts,
+        terms: &'a EncodedTerms,
     ) -> Result<(Option<Cell<'a>>, bool)> {
         let Code::Kernel { call, var, is_str } = &self.code else {
-            return Row::new(on, batch, number, texts).value(&self.code);
+            return Row::new(on, batch, number, terms).value(&self.code);
         };
         let id = batch.cell(*var, number);
-        let Some(encoded) = texts.get(id) else { return Ok((None, id != UNBOUND)) };
+        let Some(encoded) = terms.get(id) else { return Ok((None, id != UNBOUND)) };
         let kernel = call.kernel().expect("it was compiled as one");
         match lexical(encoded, *is_str).map(|bytes| kernel.evaluate(bytes, on.meter)).transpose() {
             Ok(cell) => Ok((cell, false)),

@@ -7,7 +7,7 @@ use crate::batch::{Batch, Var};
 use crate::context::Cx;
 use crate::ids::{Id, UNBOUND};
 use crate::meter::Meter;
-use crate::texts::{Texts, borrow, decode, lexical};
+use crate::terms::{EncodedTerms, borrow, decode, lexical};
 use beam_functions::{Arguments, Budget, Cell, Operator, Stopped};
 use oxiri::Iri;
 use oxrdf::BlankNode;
@@ -58,14 +58,14 @@ pub struct Row<'a> {
     on: Evaluation<'a>,
     batch: &'a Batch,
     number: usize,
-    texts: &'a Texts,
+    terms: &'a EncodedTerms,
     lacks_term: std::cell::Cell<bool>,
     error: OnceCell<QueryError>,
 }
 
 impl<'a> Row<'a> {
-    pub fn new(on: Evaluation<'a>, batch: &'a Batch, number: usize, texts: &'a Texts) -> Row<'a> {
-        Row { on, batch, number, texts, lacks_term: false.into(), error: OnceCell::new() }
+    pub fn new(on: Evaluation<'a>, batch: &'a Batch, number: usize, terms: &'a EncodedTerms) -> Row<'a> {
+        Row { on, batch, number, terms, lacks_term: false.into(), error: OnceCell::new() }
     }
 
     /// The value of an expression, and whether a term was missing.
@@ -165,7 +165,7 @@ impl<'a> Row<'a> {
 
     #[inline]
     fn encoded(&self, var: Var) -> Option<&'a [u8]> {
-        let Some(encoded) = self.texts.get(self.id(var)?) else {
+        let Some(encoded) = self.terms.get(self.id(var)?) else {
             self.lacks_term.set(true);
             return None;
         };

@@ -10,7 +10,7 @@ use crate::meter::Meter;
 use crate::plan::{Aggregation, Function, Group};
 use crate::spill::Overflow;
 use crate::table::KeySet;
-use crate::texts::{Slices, borrow};
+use crate::terms::{Slices, borrow};
 use async_fn_stream::try_fn_stream;
 use beam_functions::{Accumulator, Aggregate};
 use futures::TryStreamExt;
@@ -65,8 +65,8 @@ impl Group {
         vars
     }
 
-    /// Without keys, there is one group even if there are no rows: the seed.
-    pub fn run<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>, seed: Batch) -> Rows<'a> {
+    /// Without keys, there is one group even if there are no rows: the bindings.
+    pub fn run<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>, bindings: Batch) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let mut inputs = vec![input];
             while let Some(mut input) = inputs.pop() {
@@ -93,7 +93,7 @@ impl Group {
                     held.resize(bytes)?;
                 }
                 if self.keys.is_empty() {
-                    groups = seed.clone();
+                    groups = bindings.clone();
                 }
                 for first in (0..groups.len).step_by(cx.batch_rows) {
                     let numbers = first..groups.len.min(first + cx.batch_rows);
@@ -183,10 +183,10 @@ impl<'a> State<'a> {
         let mut integers = foldhash::HashMap::default();
         let what = if let Aggregate::GroupConcat(_) = aggregate { "the texts of GROUP_CONCAT" } else { "its groups" };
         let mut meter = cx.meter(what);
-        while let Some((rows, texts)) = slices.next(cx).await? {
+        while let Some((rows, terms)) = slices.next(cx).await? {
             for row in rows {
                 let (group, weight) = (groups[row] as usize, weights[row]);
-                let (Some(encoded), Some(accumulator)) = (texts.get(value(row)), &mut self.accumulators[group]) else {
+                let (Some(encoded), Some(accumulator)) = (terms.get(value(row)), &mut self.accumulators[group]) else {
                     self.accumulators[group] = None;
                     continue;
                 };
@@ -198,7 +198,7 @@ impl<'a> State<'a> {
                 };
                 for _ in 0..times {
                     let before = accumulator.heap_bytes();
-                    meter.transient(|meter| accumulate(accumulator, texts.term(value(row))?, meter)).await?;
+                    meter.transient(|meter| accumulate(accumulator, terms.term(value(row))?, meter)).await?;
                     // What has grown stays reserved here until the caller counts it.
                     let grown = accumulator.heap_bytes().saturating_sub(before);
                     self.text_bytes += grown;

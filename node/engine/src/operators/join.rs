@@ -5,11 +5,11 @@ use crate::Result;
 use crate::batch::{Batch, Rows, Var, WEIGHT, coalesce, later};
 use crate::bits::Bits;
 use crate::context::{Cx, HeldBatch};
+use crate::fragment::Star;
 use crate::ids::UNBOUND;
-use crate::piece::Star;
 use crate::plan::{Action, Join, Slot, Step};
 use crate::table::Table;
-use crate::texts::Slices;
+use crate::terms::Slices;
 use crate::traversal;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
@@ -36,12 +36,12 @@ struct Frame<'a> {
 }
 
 impl Join {
-    pub fn run<'a>(&'a self, cx: Cx<'a>, seed: Batch, mut needed: Bits) -> Rows<'a> {
+    pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, mut needed: Bits) -> Rows<'a> {
         if self.steps.iter().any(Step::is_volatile) {
             needed = needed.without(WEIGHT);
         }
         let rows = try_fn_stream(move |out| async move {
-            let rows = seed.into_rows_of(cx.batch_rows);
+            let rows = bindings.into_rows_of(cx.batch_rows);
             let constants = cx.ids.end();
             let first = Frame {
                 rows,
@@ -110,7 +110,7 @@ impl Join {
                 star.steps
                     .without(chosen)
                     .iter()
-                    .for_each(|other| cx.note_piece(self.steps[other].number, step.number));
+                    .for_each(|other| cx.note_fragment(self.steps[other].number, step.number));
                 (star.join(cx, batch, needed), None)
             }
             None => (step.run(cx, batch, needed), Some((chosen, bound, len))),
@@ -182,10 +182,10 @@ fn pack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch>
 async fn unpack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch> {
     let (batch, mut unpacked) = (cx.filter_by_kind(batch, term, TermId::is_triple)?, Batch::default());
     let mut slices = Slices::new(&batch, Bits::from_iter([term]));
-    while let Some((rows, texts)) = slices.next(cx).await? {
+    while let Some((rows, terms)) = slices.next(cx).await? {
         let mut columns = [const { Vec::new() }; 3];
         for row in rows.clone() {
-            let Term::Triple(triple) = texts.term(batch.cell(term, row))? else {
+            let Term::Triple(triple) = terms.term(batch.cell(term, row))? else {
                 return Err(crate::QueryError::term_missing());
             };
             for (column, part) in

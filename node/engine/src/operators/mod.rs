@@ -1,18 +1,18 @@
 //! Runs a plan. Each operator is told which variables are `needed` above it, and may drop the others.
 
-mod cache;
+mod adjacency;
+mod construct;
 mod group;
-mod indexed;
+mod hash_join;
 mod join;
 mod nested;
 mod path;
 mod sort;
 mod triple;
-mod triples;
 
-pub use cache::{Caches, Key, Of};
+pub use adjacency::Indexes;
 pub use group::weights;
-pub use indexed::Indexes;
+pub use hash_join::{Caches, Key, Of};
 pub use nested::join_with;
 
 use super::batch::{Batch, Rows, WEIGHT};
@@ -23,27 +23,27 @@ use async_fn_stream::try_fn_stream;
 use futures::TryStreamExt;
 
 impl Node {
-    pub fn run<'a>(&'a self, cx: Cx<'a>, seed: Batch, needed: &Bits) -> Rows<'a> {
+    pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
         let (number, input, modifier) = match self {
-            Node::Join(join) => return join.run(cx, seed, needed.clone()),
+            Node::Join(join) => return join.run(cx, bindings, needed.clone()),
             Node::Modified { number, input, modifier } => (*number, input, modifier),
         };
         let needed = needed.without(WEIGHT);
         let rows = match modifier {
-            Modifier::Group(group) => group.run(cx, input.run(cx, seed.clone(), &group.reads()), seed),
+            Modifier::Group(group) => group.run(cx, input.run(cx, bindings.clone(), &group.reads()), bindings),
             Modifier::Distinct { vars, ordered } => {
-                group::distinct(cx, input.run(cx, seed, &vars.with(WEIGHT)), vars, *ordered)
+                group::distinct(cx, input.run(cx, bindings, &vars.with(WEIGHT)), vars, *ordered)
             }
             Modifier::Sort(sort) => {
                 let needed = &needed | &sort.keys.iter().map(|(var, _)| *var).collect();
-                sort.run(cx, input.run(cx, seed, &needed), needed)
+                sort.run(cx, input.run(cx, bindings, &needed), needed)
             }
-            Modifier::Slice { skip, take } => slice(input.run(cx, seed, &needed), *skip, *take),
+            Modifier::Slice { skip, take } => slice(input.run(cx, bindings, &needed), *skip, *take),
             Modifier::Construct { templates, triple } => {
                 let needed = templates.iter().flatten().filter_map(|slot| slot.var()).collect();
-                triples::construct(cx, input.run(cx, seed, &needed), templates, *triple)
+                construct::construct(cx, input.run(cx, bindings, &needed), templates, *triple)
             }
-            Modifier::Describe { vars, facts } => triples::describe(cx, input.run(cx, seed, vars), vars, facts),
+            Modifier::Describe { vars, facts } => construct::describe(cx, input.run(cx, bindings, vars), vars, facts),
         };
         cx.measure(number, rows)
     }

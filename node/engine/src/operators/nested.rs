@@ -1,6 +1,6 @@
 //! Steps that run a pattern of their own: OPTIONAL, EXISTS, MINUS, sub-selects, and the parts of a long join.
 
-use super::cache::{Key, Of};
+use super::hash_join::{Key, Of};
 use crate::Result;
 use crate::batch::{Batch, Rows, Var};
 use crate::bits::Bits;
@@ -57,7 +57,7 @@ pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode
         let rest = match mode {
             Mode::Optional => table.rows.filter(|row| !exists[row]),
             Mode::Exists(wanted) => table.rows.filter(|row| exists[row] == wanted),
-            Mode::Mark(var) => {
+            Mode::BindExists(var) => {
                 let ids = [cx.ids.add(Literal::from(false))?, cx.ids.add(Literal::from(true))?];
                 table.rows.with(var, exists.into_iter().map(|exists| ids[usize::from(exists)]).collect())
             }
@@ -73,8 +73,8 @@ pub fn part<'a>(cx: Cx<'a>, batch: Batch, join: &'a Join, tag: Var, needed: Bits
         let len = batch.len;
         let (own, waiting): (Vec<_>, _) = batch.columns.into_iter().partition(|(var, _)| join.mentions.contains(*var));
         let mut waiting = Batch { len, columns: waiting }.keep(&needed);
-        let seed = Batch { len, columns: own }.with(tag, (0..len as u32).collect());
-        let mut rows = join.run(cx, seed, (&needed & &join.mentions).with(tag));
+        let bindings = Batch { len, columns: own }.with(tag, (0..len as u32).collect());
+        let mut rows = join.run(cx, bindings, (&needed & &join.mentions).with(tag));
         let mut next = rows.try_next().await?;
         while let Some(batch) = next {
             next = rows.try_next().await?;

@@ -8,7 +8,7 @@ use crate::ids::UNBOUND;
 use crate::plan::Sort;
 use crate::spill::Spilled;
 use crate::table::KeySet;
-use crate::texts::{Slices, borrow};
+use crate::terms::{Slices, borrow};
 use async_fn_stream::try_fn_stream;
 use beam_functions::append_sort_key;
 use futures::TryStreamExt;
@@ -32,7 +32,7 @@ impl Sort {
         Box::pin(try_fn_stream(move |out| async move {
             let (mut rows, mut runs, mut held) = (Batch::default(), Vec::new(), cx.memory.hold("the rows to sort"));
             while let Some(mut batch) = input.try_next().await? {
-                if cx.is_piece {
+                if cx.is_fragment {
                     let known = self.has_terms(cx, &batch).await?;
                     if known.contains(&false) {
                         out.emit(batch.gather(&batch.rows_where(|row| !known[row]))).await;
@@ -71,8 +71,8 @@ impl Sort {
     /// For each row, whether this view has the terms of its keys.
     async fn has_terms(&self, cx: Cx<'_>, batch: &Batch) -> Result<Vec<bool>> {
         let (mut slices, mut known) = (Slices::new(batch, self.keys.iter().map(|(var, _)| *var).collect()), Vec::new());
-        while let Some((rows, texts)) = slices.next(cx).await? {
-            known.extend(rows.map(|row| self.keys.iter().all(|(var, _)| texts.get(batch.cell(*var, row)).is_some())));
+        while let Some((rows, terms)) = slices.next(cx).await? {
+            known.extend(rows.map(|row| self.keys.iter().all(|(var, _)| terms.get(batch.cell(*var, row)).is_some())));
         }
         Ok(known)
     }
@@ -166,15 +166,15 @@ async fn ranks(cx: Cx<'_>, rows: &Batch, var: Var, by: By) -> Result<Vec<u32>> {
     let (distinct, mut keys, mut ends) = (rows.gather(&firsts), Vec::new(), vec![0]);
     let mut slices = Slices::new(&distinct, if by == By::TermId { Bits::default() } else { vars });
     let mut held = cx.memory.hold("the terms to sort");
-    while let Some((slice, texts)) = slices.next(cx).await? {
+    while let Some((slice, terms)) = slices.next(cx).await? {
         for id in slice.map(|row| distinct.cell(var, row)) {
-            match texts.get(id).and_then(borrow) {
+            match terms.get(id).and_then(borrow) {
                 _ if id == UNBOUND => {}
                 // Their labels are given out in the order of the result.
                 _ if by == By::TermId && cx.has_new_blank(id) => keys.push(0),
                 _ if by == By::TermId => keys.extend(cx.ids.term_id(id)?.0),
                 Some(term) => append_sort_key(term, &mut keys),
-                None => append_sort_key(texts.term(id)?.as_ref(), &mut keys),
+                None => append_sort_key(terms.term(id)?.as_ref(), &mut keys),
             }
             ends.push(keys.len());
         }

@@ -1,6 +1,6 @@
 //! Joins rows with the facts of a triple pattern.
 
-use super::cache::{Key, Of};
+use super::hash_join::{Key, Of};
 use super::nested::join_with;
 use crate::Result;
 use crate::batch::{Batch, Rows, WEIGHT, coalesce, later};
@@ -8,7 +8,7 @@ use crate::bits::Bits;
 use crate::context::{Cx, lock};
 use crate::cost::key_work;
 use crate::data::{Graphs, Read};
-use crate::piece::Star;
+use crate::fragment::Star;
 use crate::plan::{Slot, Triple};
 use crate::table::{KeySet, Table};
 use async_fn_stream::try_fn_stream;
@@ -42,10 +42,10 @@ impl Triple {
             if batch.is_unit() {
                 return self.matches(cx, batch, &needed & &vars.with(WEIGHT));
             }
-            // All facts of an object are in the object space, perhaps on another view than a piece.
-            let is_elsewhere = cx.is_piece && matches!(self.slots, [Slot::Var(_), Slot::Var(_), Slot::Constant(_)]);
+            // All facts of an object are in the object space, perhaps on another view than a fragment.
+            let is_elsewhere = cx.is_fragment && matches!(self.slots, [Slot::Var(_), Slot::Var(_), Slot::Constant(_)]);
             // Without statistics, the facts may be more than a look-up returns.
-            if cx.data.dictionary().is_some() && !is_elsewhere || cx.data.pieces().is_some() {
+            if cx.data.dictionary().is_some() && !is_elsewhere || cx.data.fragments().is_some() {
                 let call = if cx.data.dictionary().is_some() { 0.0 } else { CALL_WORK };
                 // A large batch is most likely one of many from the largest scan.
                 let has_most_keys =

@@ -5,7 +5,7 @@
 //! each at work, and its test fails if one is missing there.
 //!
 //! The list does not have the choices that a join makes while it runs, from statistics and from the rows so far: the order of its steps
-//! ([`cost`](crate::cost)), which of them go to the views as a [fragment](crate::piece) or a [traversal](crate::traversal), and which
+//! ([`cost`](crate::cost)), which of them go to the views as a [fragment](crate::fragment) or a [traversal](crate::traversal), and which
 //! columns they fetch. `tests/tests/plans/` records these.
 
 mod algebra;

@@ -12,14 +12,14 @@ use beam_wire::env::Size;
 use beam_wire::message::query::{Transition, Traversal};
 use foldhash::HashMap;
 
-/// A step that is expected to read more facts is left to pieces, and so is all that follows it.
+/// A step that is expected to read more facts is left to fragments, and so is all that follows it.
 fn facts_max(cx: Cx<'_>) -> f64 {
     cx.sizes().get(Size::TraversalNodes) as f64 / 2.0
 }
 
 /// A traversal that begins with a step whose facts some rows lack; none unless it is expected to save round trips.
 pub fn plan(cx: Cx<'_>, join: &Join, chosen: usize, pending: &Bits, batch: &Batch) -> Result<Option<Traversal>> {
-    if cx.data.pieces().is_none() || cx.traversed.has_ended() {
+    if cx.data.fragments().is_none() || cx.traversed.has_ended() {
         return Ok(None);
     }
     let Some(planner) = Planner::of(cx, join, chosen, pending, &batch.vars(), batch.len as f64)? else {
@@ -64,7 +64,7 @@ impl<'a> Planner<'a> {
         // A read set needs the keys of each pattern.
         if rows > facts_max(cx) / 2.0
             || cx.reads.is_some()
-            || !cx.data.pieces().is_some_and(|views| views.can_traverse())
+            || !cx.data.fragments().is_some_and(|views| views.can_traverse())
         {
             return Ok(None);
         }

@@ -54,7 +54,7 @@ impl Traversed {
 
     /// Asks views in turn, until all lists are there or a limit is reached.
     pub async fn fetch(&self, cx: Cx<'_>, mut traversal: Traversal) -> Result<()> {
-        let views = cx.data.pieces().expect("a traversal is planned only if there are");
+        let views = cx.data.fragments().expect("a traversal is planned only if there are");
         let mut automaton = Automaton::new(&traversal, &cx.ids)?;
         loop {
             {

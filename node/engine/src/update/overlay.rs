@@ -1,6 +1,6 @@
 //! A version of the database with unwritten changes on top, as later operations of one update see it.
 
-use crate::{FactPages, Found, Pieces, QueryError, Source};
+use crate::{FactPages, Found, Fragments, QueryError, Source};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::{Term, TermId};
@@ -164,9 +164,9 @@ impl Source for Overlay<'_> {
         Some(kept.chain(stream::iter([Ok(inserted)])).boxed())
     }
 
-    fn pieces(&self) -> Option<&dyn Pieces> {
+    fn fragments(&self) -> Option<&dyn Fragments> {
         let Planned { deletes, inserts, clears, .. } = self.changes;
-        self.source.pieces().filter(|_| deletes.is_empty() && inserts.is_empty() && clears.is_empty())
+        self.source.fragments().filter(|_| deletes.is_empty() && inserts.is_empty() && clears.is_empty())
     }
 
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {

@@ -12,7 +12,7 @@ pub use term_cache::{TermCache, text_bytes};
 
 use crate::exposure::Exposure;
 use crate::{Fanout, Tally};
-use beam_engine::{FactPages, Found, Pieces, Source};
+use beam_engine::{FactPages, Found, Fragments, Source};
 use beam_remote::view::Views;
 use beam_wire::fact::Pattern;
 use beam_wire::{CallError, Fact, Point, Range, Term, TermId, Version};
@@ -68,7 +68,7 @@ impl<V: Views> Source for Lookups<'_, V> {
         self.terms.encoded(ids, found)
     }
 
-    fn pieces(&self) -> Option<&dyn Pieces> {
+    fn fragments(&self) -> Option<&dyn Fragments> {
         if self.runs_pieces { Some(self) } else { None }
     }
 

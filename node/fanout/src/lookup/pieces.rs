@@ -4,7 +4,7 @@ use super::Lookups;
 use super::traversals::{Neighbours, traverses};
 use crate::exposure::Exposure;
 use crate::{Answer, Question, ranges_of};
-use beam_engine::{BATCH_MAX, Pieces, Subjects};
+use beam_engine::{BATCH_MAX, Fragments, Subjects};
 use beam_remote::view::{Asking, Views};
 use beam_wire::fact::Pattern;
 use beam_wire::message::contain::{QueryText, ViewPieceOf};
@@ -65,7 +65,7 @@ impl<V: Views> Lookups<'_, V> {
     }
 }
 
-impl<V: Views> Pieces for Lookups<'_, V> {
+impl<V: Views> Fragments for Lookups<'_, V> {
     fn run<'a>(
         &'a self,
         piece: &'a Piece,

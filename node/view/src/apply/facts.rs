@@ -4,7 +4,7 @@ use crate::lookup::Deletion;
 use crate::storage::checksums::{ChecksumChanges, ChecksumRanges, hash_fact};
 use crate::storage::{Batch, DeletionCounter, Heat, Progress, StorageError, Store, StoredBytes, Unsettled, orders};
 use crate::verdicts::WrittenFacts;
-use beam_engine::share_of;
+use beam_engine::id_prefix;
 use beam_segments::keys::Order;
 use beam_wire::command::AccessPath;
 use beam_wire::env::Size;
@@ -173,7 +173,7 @@ impl FactWriter {
         checksums: &mut ChecksumChanges,
     ) -> Result<Changes, StorageError> {
         // Writes are large, so they are first sorted by small keys.
-        let start = |write: &Write| share_of(&order.arrange(&write.fact)[0]);
+        let start = |write: &Write| id_prefix(&order.arrange(&write.fact)[0]);
         writes.sort_by_cached_key(start);
         for writes in writes.chunk_by_mut(|a, b| start(a) == start(b)) {
             writes.sort_unstable_by(|a, b| {

@@ -4,7 +4,7 @@ use super::{Result, ViewData};
 use crate::lookup::Lookup;
 use crate::storage::Row;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Dictionary, Facts, Graphs, Id, Ids, Read, share_of};
+use beam_engine::{Dictionary, Facts, Graphs, Id, Ids, Read, id_prefix};
 use beam_segments::keys::{Key, Order};
 use beam_segments::{Block, Blocks};
 use beam_wire::env::Size;
@@ -21,18 +21,18 @@ pub fn read<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'
     Box::pin(try_fn_stream(move |out| async move {
         let mut reader = Reader::new(data, ids, &read)?;
         let (order, has_newer) = (reader.order, reader.has_newer()?);
-        let share = data.share().filter(|_| reader.is_by_subject());
+        let id_range = data.id_range().filter(|_| reader.is_by_subject());
         let mut keys: Vec<[Id; 4]> = read.keys.iter().map(|[s, p, o]| order.permute([*s, *p, *o, 0])).collect();
         keys.sort_unstable();
         let mut blocks = data.base.as_ref().map(|base| base.blocks(order, &[]));
         for key in keys {
             reader.begin(key);
-            let newer = || data.checked(data.snapshot.above_base(order, &reader.prefix()?, share.clone()));
+            let newer = || data.checked(data.snapshot.above_base(order, &reader.prefix()?, id_range.clone()));
             let mut newer = has_newer.then(newer).transpose()?.into_iter().flatten().peekable();
             let mut blocks = blocks.as_mut().map_or(Ok(None), |blocks| reader.seek(blocks))?;
             loop {
                 let block = data.checked(blocks.as_mut().map_or(Ok(None), |blocks| blocks.read()))?;
-                let block = block.filter(|block| !reader.is_past_share(block));
+                let block = block.filter(|block| !reader.is_past_id_range(block));
                 let last = block.filter(|_| newer.peek().is_some()).map(|block| block.row(block.values.len() - 1));
                 let last = last.map(|row| reader.terms(row)).transpose()?;
                 while let Some(row) =
@@ -74,7 +74,7 @@ struct Reader<'a> {
     length: usize,
     /// Which of subject, predicate, object and graph each column of a block is.
     places: [usize; 4],
-    /// Local ids: of the listed graphs, or else of the default graph; and of the subjects of the share.
+    /// Local ids: of the listed graphs, or else of the default graph; and of the subjects of the id range.
     graphs: Vec<u64>,
     subjects: std::ops::Range<u64>,
     visible: std::ops::Range<u64>,
@@ -163,12 +163,12 @@ impl<'a> Reader<'a> {
         Ok(Some(blocks))
     }
 
-    /// The rows of a key ascend by subject, so those of a share are together.
+    /// The rows of a key ascend by subject, so those of an id range are together.
     fn is_by_subject(&self) -> bool {
         self.places[self.length] == 0
     }
 
-    fn is_past_share(&self, block: &Block) -> bool {
+    fn is_past_id_range(&self, block: &Block) -> bool {
         self.is_by_subject() && block.ids[self.length][0] >= self.subjects.end
     }
 
@@ -187,7 +187,8 @@ impl<'a> Reader<'a> {
     }
 
     fn add_fact(&mut self, fact: Fact) {
-        let is_wanted = self.read.graphs.contains(&fact.graph) && self.data.share.contains(&share_of(&fact.subject));
+        let is_wanted =
+            self.read.graphs.contains(&fact.graph) && self.data.id_range.contains(&id_prefix(&fact.subject));
         if is_wanted && self.is_in_range(&fact.subject) {
             self.translated.push(fact);
         }

@@ -13,7 +13,7 @@ use crate::lookup::{At, Lookup, LookupError, Request, check_version};
 use crate::serve::service::ViewService;
 use crate::storage::{Row, Snapshot, StorageError, read_counter};
 use beam_engine::QueryError;
-use beam_engine::{ALL_SHARES, Data, Dictionary, Facts, Graphs, Id, Ids, Indexed, Read, Texts};
+use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, Facts, Graphs, Id, Ids, Indexed, Read};
 use beam_segments::Segment;
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
@@ -23,7 +23,7 @@ use futures::stream::BoxStream;
 use std::sync::Arc;
 
 /// Terms that are read together.
-const TEXTS_TOGETHER: usize = 32;
+const TERMS_TOGETHER: usize = 32;
 
 type Result<T> = std::result::Result<T, QueryError>;
 
@@ -35,8 +35,8 @@ pub struct ViewData {
     at: Version,
     /// Only subjects at these points; none if the view holds no others.
     range: Option<Range>,
-    /// Only subjects of this share.
-    share: std::ops::Range<u64>,
+    /// Only subjects of this id range.
+    id_range: std::ops::Range<u64>,
 }
 
 impl ViewData {
@@ -46,13 +46,13 @@ impl ViewData {
         let progress = snapshot.progress();
         check_version(at, progress.rules.as_ref().map(|rules| rules.epoch), progress.oldest, progress.applied)?;
         let base = snapshot.segments().last().cloned();
-        Ok(ViewData { service, snapshot, base, at, range: None, share: ALL_SHARES })
+        Ok(ViewData { service, snapshot, base, at, range: None, id_range: ALL_ID_PREFIXES })
     }
 
-    /// Only the subjects of a range and a share.
+    /// Only the subjects of a range and an id range.
     pub fn only(self, range: Range, [from, to]: [u64; 2]) -> ViewData {
         let range = Some(range).filter(|range| self.service.held.ranges(Space::Subject) != [*range]);
-        ViewData { range, share: from..to, ..self }
+        ViewData { range, id_range: from..to, ..self }
     }
 
     /// If the disk has failed, the view stops.
@@ -74,17 +74,17 @@ impl ViewData {
         first..if is_settled { Row::Live(self.at.index.next()).value() } else { first }
     }
 
-    /// The subjects of the share; none for all.
-    fn share(&self) -> Option<std::ops::Range<TermId>> {
-        let lowest = |share: u64| TermId(std::array::from_fn(|i| share.to_be_bytes().get(i).copied().unwrap_or(0)));
-        (self.share != ALL_SHARES).then(|| lowest(self.share.start)..lowest(self.share.end))
+    /// The subjects of the id range; none for all.
+    fn id_range(&self) -> Option<std::ops::Range<TermId>> {
+        let lowest = |prefix: u64| TermId(std::array::from_fn(|i| prefix.to_be_bytes().get(i).copied().unwrap_or(0)));
+        (self.id_range != ALL_ID_PREFIXES).then(|| lowest(self.id_range.start)..lowest(self.id_range.end))
     }
 
-    /// The local ids of the share; none for all.
+    /// The local ids of the id range; none for all.
     fn subjects(&self) -> Result<Option<std::ops::Range<Id>>> {
-        let (Some(base), Some(share)) = (&self.base, self.share()) else { return Ok(None) };
+        let (Some(base), Some(id_range)) = (&self.base, self.id_range()) else { return Ok(None) };
         let rank = |term| self.checked(base.search(&term)).map(|(Ok(id) | Err(id))| id);
-        Ok(Some(rank(share.start)?..rank(share.end)?))
+        Ok(Some(rank(id_range.start)?..rank(id_range.end)?))
     }
 
     /// For the facts of the version that have been deleted since; none if there can be none.
@@ -102,9 +102,9 @@ impl ViewData {
         self.checked(self.base.as_ref().map_or(Ok(None), |base| base.local_id(term)))
     }
 
-    fn read_texts(&self, wanted: Vec<(Id, TermId)>, found: &mut Texts) -> std::result::Result<(), StorageError> {
-        for wanted in wanted.chunks(TEXTS_TOGETHER) {
-            let mut in_base = [false; TEXTS_TOGETHER];
+    fn read_terms(&self, wanted: Vec<(Id, TermId)>, found: &mut EncodedTerms) -> std::result::Result<(), StorageError> {
+        for wanted in wanted.chunks(TERMS_TOGETHER) {
+            let mut in_base = [false; TERMS_TOGETHER];
             if let Some(base) = &self.base {
                 let ids: Vec<Id> = wanted.iter().map(|(id, _)| *id).take_while(|id| *id < base.ids()).collect();
                 base.terms_at(&ids, |i, text| {
@@ -163,7 +163,7 @@ impl Data for ViewData {
     fn count(&self, predicate: Option<TermId>, graphs: &Graphs) -> Result<Option<u64>> {
         let named = *graphs == Graphs::Named;
         let has_counter = named || *graphs == Graphs::Only(vec![TermId::DEFAULT_GRAPH]);
-        if !has_counter || !self.is_newest() || self.range.is_some() || self.share != ALL_SHARES {
+        if !has_counter || !self.is_newest() || self.range.is_some() || self.id_range != ALL_ID_PREFIXES {
             return Ok(None);
         }
         let count = match predicate {
@@ -176,8 +176,8 @@ impl Data for ViewData {
         self.checked(count).map(Some)
     }
 
-    fn texts<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut Texts) -> BoxFuture<'a, Result<()>> {
-        ready(self.checked(self.read_texts(wanted, found))).boxed()
+    fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>> {
+        ready(self.checked(self.read_terms(wanted, found))).boxed()
     }
 
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>> {

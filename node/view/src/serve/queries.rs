@@ -8,7 +8,7 @@ use super::service::ViewService;
 use crate::query::ViewData;
 use crate::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Event, Options, execute, execute_piece};
+use beam_engine::{Event, Options, execute, execute_fragment};
 use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Text};
 use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, query_text};
@@ -178,7 +178,7 @@ impl ViewService {
         let (service, options) = (self.clone(), self.options(limits));
         let work = Box::pin(try_fn_stream(move |out| async move {
             let data = ViewData::whole(service, at)?.only(range, piece.share);
-            let mut chunks = execute_piece(&piece, &data, options);
+            let mut chunks = execute_fragment(&piece, &data, options);
             while let Some(rows) = chunks.try_next().await? {
                 out.emit(rows).await;
             }

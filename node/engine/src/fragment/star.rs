@@ -1,7 +1,7 @@
-//! Cuts pieces out of a join, and fetches their rows.
+//! Cuts fragments out of a join, and fetches their rows.
 
-use super::ALL_SHARES;
-use super::filter::PIECE_WEIGHT_MAX;
+use super::ALL_ID_PREFIXES;
+use super::sparql::PIECE_WEIGHT_MAX;
 use crate::Result;
 use crate::batch::{Batch, Rows, Var, WEIGHT, later};
 use crate::bits::Bits;
@@ -19,7 +19,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// The rows that the first share should have, and later ones at most, in full batches.
 const FIRST_BATCHES: f64 = 1.0 / 8.0;
 const SHARE_BATCHES: f64 = 16.0;
-/// The first share of a piece that needs several full ones. To such a piece, one more round trip matters little.
+/// The first share of a fragment that needs several full ones. To such a fragment, one more round trip matters little.
 const FIRST_BATCHES_OF_MANY: f64 = FIRST_BATCHES / 8.0;
 /// The most full replies for one share.
 const CHUNKS_MAX: usize = 96;
@@ -27,7 +27,7 @@ const CHUNKS_MAX: usize = 96;
 /// A share of this width is unlikely to have two subjects.
 const ONE_SUBJECT: f64 = 1e10;
 
-/// Keys for which a look-up is faster than a piece, which must be parsed: 128, with the usual size of batches.
+/// Keys for which a look-up is faster than a fragment, which must be parsed: 128, with the usual size of batches.
 fn lookup_keys(cx: Cx<'_>) -> usize {
     cx.full_rows().div_ceil(128)
 }
@@ -46,7 +46,7 @@ pub struct Star {
     /// Its predicates are constants. Otherwise it must not run without keys: `?s ?p <o>` would read the object space.
     has_predicate: bool,
     text: String,
-    /// ORDER BY and LIMIT, if the piece is a whole join of which only the first rows are needed.
+    /// ORDER BY and LIMIT, if the fragment is a whole join of which only the first rows are needed.
     top: String,
     /// Of the filters in its text.
     weight: usize,
@@ -58,7 +58,7 @@ pub struct Star {
 }
 
 impl Star {
-    /// One pattern as a piece; none if a look-up is better.
+    /// One pattern as a fragment; none if a look-up is better.
     pub fn of(cx: Cx<'_>, triple: &Triple, keys: &Batch) -> Result<Option<Star>> {
         let is_small = match triple.slots[0].is_given(&keys.vars()) {
             true => keys.len <= lookup_keys(cx),
@@ -69,7 +69,7 @@ impl Star {
 
     fn begin(cx: Cx<'_>, triple: &Triple, bound: &Bits) -> Result<Option<Star>> {
         // An object without a predicate is found in the object space.
-        if cx.data.pieces().is_none() || triple.slots.map(|slot| slot.is_given(bound)) == [false, false, true] {
+        if cx.data.fragments().is_none() || triple.slots.map(|slot| slot.is_given(bound)) == [false, false, true] {
             return Ok(None);
         }
         let (text, fanout) = (cx.pattern_text(triple, &name)?, triple.fanout(cx, bound));
@@ -87,7 +87,7 @@ impl Star {
         Ok(Some(star).filter(|star| star.text.len() <= TEXT_BYTES_MAX))
     }
 
-    /// A step with the pending ones that can run in the same piece; none if there are none.
+    /// A step with the pending ones that can run in the same fragment; none if there are none.
     pub fn around(cx: Cx<'_>, join: &Join, first: usize, pending: &Bits, bound: &Bits) -> Result<Option<Star>> {
         // A read set needs the keys of each pattern.
         let (Action::Triple(triple), None) = (&join.steps[first].action, &cx.reads) else { return Ok(None) };
@@ -191,7 +191,7 @@ impl Star {
     /// Distinct keys, each with the values of `vars` in its matches.
     pub fn matches(self, cx: Cx<'_>, keys: Batch, vars: Bits) -> Rows<'_> {
         Box::pin(try_fn_stream(move |out| async move {
-            let views = cx.data.pieces().expect("a star is made only if there are");
+            let views = cx.data.fragments().expect("a star is made only if there are");
             let returned: Vec<Var> = (&(&vars & &self.vars) - &keys.vars()).iter().collect();
             let counted = vars.contains(WEIGHT) && !self.vars.is_subset(&vars);
             if keys.is_unit() {
@@ -200,23 +200,23 @@ impl Star {
             let together = IDS_MAX / keys.columns.len().max(1);
             for first in (0..keys.len).step_by(together) {
                 let keys = keys.slice(first..keys.len.min(first + together));
-                let (mut piece, subjects) = self.piece(cx, &keys, &returned, counted)?;
+                let (mut fragment, subjects) = self.fragment(cx, &keys, &returned, counted)?;
                 let expected = if counted && returned.is_empty() { 1.0 } else { self.fanout * keys.len as f64 };
                 let full_rows = cx.full_rows() as f64;
                 let share_rows = SHARE_BATCHES * full_rows;
                 let few = full_rows * if expected > share_rows { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
                 let mut wanted = if counted || cx.reads_all || keys.len > 1 { share_rows } else { few };
                 let (mut from, mut width) =
-                    (ALL_SHARES.start, (ALL_SHARES.end - ALL_SHARES.start) as f64 * wanted / expected);
-                while from < ALL_SHARES.end {
-                    piece.share = [from, from.saturating_add((width as u64).max(1)).min(ALL_SHARES.end)];
-                    width = (piece.share[1] - from) as f64;
+                    (ALL_ID_PREFIXES.start, (ALL_ID_PREFIXES.end - ALL_ID_PREFIXES.start) as f64 * wanted / expected);
+                while from < ALL_ID_PREFIXES.end {
+                    fragment.share = [from, from.saturating_add((width as u64).max(1)).min(ALL_ID_PREFIXES.end)];
+                    width = (fragment.share[1] - from) as f64;
                     // The rows of one subject cannot be split.
                     let (is_one, row_bytes) =
                         (width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_)), 4 + 21 * returned.len());
                     let chunks_max =
                         CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / cx.full_rows() } else { 0 });
-                    let Some(chunks) = views.run(&piece, subjects, chunks_max).await? else {
+                    let Some(chunks) = views.run(&fragment, subjects, chunks_max).await? else {
                         if is_one {
                             return Err(cx.memory.exceeded("the rows of a single subject"));
                         }
@@ -235,21 +235,21 @@ impl Star {
                         out.emit(decode(cx, chunk, &keys, &returned)?).await;
                     }
                     wanted = share_rows.min(16.0 * wanted);
-                    (from, width) = (piece.share[1], width * (wanted / rows.max(1) as f64).min(256.0));
+                    (from, width) = (fragment.share[1], width * (wanted / rows.max(1) as f64).min(256.0));
                 }
             }
             Ok(())
         }))
     }
 
-    fn piece(&self, cx: Cx<'_>, keys: &Batch, returned: &[Var], counted: bool) -> Result<(Piece, Subjects)> {
+    fn fragment(&self, cx: Cx<'_>, keys: &Batch, returned: &[Var], counted: bool) -> Result<(Piece, Subjects)> {
         let terms: Vec<_> = keys.columns.iter().map(|(_, ids)| cx.ids.term_ids(ids)).collect::<Result<_>>()?;
         let ids: Vec<_> = (0..keys.len).flat_map(|row| terms.iter().map(move |terms| terms[row].0)).collect();
-        let piece = Piece {
+        let fragment = Piece {
             sparql: format!("SELECT * {{ {} }}{}", self.text, self.top),
             default_graphs: cx.default_graphs.listed().unwrap_or_default().to_vec(),
             named_graphs: cx.named_graphs.listed().map(<[_]>::to_vec),
-            share: [ALL_SHARES.start, ALL_SHARES.end],
+            share: [ALL_ID_PREFIXES.start, ALL_ID_PREFIXES.end],
             given: keys.columns.iter().map(|(var, _)| name(*var)).collect(),
             numbers: (0..keys.len as u32).collect(),
             keys: ids.into_flattened().into(),
@@ -262,7 +262,7 @@ impl Star {
                 keys.columns.iter().position(|(own, _)| *own == var).map_or(Subjects::All, Subjects::Given)
             }
         };
-        Ok((piece, subjects))
+        Ok((fragment, subjects))
     }
 }
 

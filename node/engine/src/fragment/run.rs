@@ -1,4 +1,4 @@
-//! Runs a piece on the data of a view.
+//! Runs a fragment on the data of a view.
 
 use crate::Result;
 use crate::batch::{Batch, KEY, Rows, Var, WEIGHT, coalesce};
@@ -18,32 +18,36 @@ use futures::stream::{BoxStream, TryStreamExt};
 /// Rows are counted until there are this many batches of distinct ones. The api node adds up the counts.
 const COUNTED_BATCHES_MAX: usize = 8;
 
-/// Runs a piece. `data` has only the subjects of its share and range.
-pub fn execute_piece<'a>(piece: &'a Piece, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<PieceRows>> {
+/// Runs a fragment. `data` has only the subjects of its share and range.
+pub fn execute_fragment<'a>(
+    fragment: &'a Piece,
+    data: &'a dyn Data,
+    options: Options,
+) -> BoxStream<'a, Result<PieceRows>> {
     Box::pin(try_fn_stream(move |out| async move {
-        let named = piece.named_graphs.clone().map_or(Graphs::Named, Graphs::Only);
-        let query = Text::new(&piece.sparql).piece(&options.limits, &options.env).await?;
-        let mut cx = Context::new(data, options, [Graphs::Only(piece.default_graphs.clone()), named]);
-        cx.is_piece = true;
+        let named = fragment.named_graphs.clone().map_or(Graphs::Named, Graphs::Only);
+        let query = Text::new(&fragment.sparql).piece(&options.limits, &options.env).await?;
+        let mut cx = Context::new(data, options, [Graphs::Only(fragment.default_graphs.clone()), named]);
+        cx.is_fragment = true;
         let compiled = compile(&mut cx, &query.algebra).await?;
         let var = |name: &String| compiled.names.iter().position(|own| own == name).ok_or_else(invalid);
-        let returned: Vec<Var> = piece.returned.iter().map(var).collect::<Result<_>>()?;
-        let (mut seed, width) = (Batch::of(piece.numbers.len()), piece.given.len());
-        if piece.keys.len() != seed.len * width * size_of::<TermId>() {
+        let returned: Vec<Var> = fragment.returned.iter().map(var).collect::<Result<_>>()?;
+        let (mut bindings, width) = (Batch::of(fragment.numbers.len()), fragment.given.len());
+        if fragment.keys.len() != bindings.len * width * size_of::<TermId>() {
             return Err(invalid());
         }
-        for (i, name) in piece.given.iter().enumerate() {
-            let terms = piece.keys.as_chunks().0.iter().skip(i).step_by(width).copied().map(TermId);
-            let var = var(name).and_then(|var| if seed.get(var).is_none() { Ok(var) } else { Err(invalid()) })?;
-            seed = seed.with(var, cx.ids.number(terms)?);
+        for (i, name) in fragment.given.iter().enumerate() {
+            let terms = fragment.keys.as_chunks().0.iter().skip(i).step_by(width).copied().map(TermId);
+            let var = var(name).and_then(|var| if bindings.get(var).is_none() { Ok(var) } else { Err(invalid()) })?;
+            bindings = bindings.with(var, cx.ids.number(terms)?);
         }
         if width > 0 {
-            seed = seed.with(KEY, piece.numbers.clone());
+            bindings = bindings.with(KEY, fragment.numbers.clone());
         }
         let vars: Bits = returned.iter().copied().chain([KEY]).collect();
-        let mut rows = match piece.counted {
-            true => count(&cx, compiled.root.run(&cx, seed, &vars.with(WEIGHT)), vars),
-            false => coalesce(&cx, compiled.root.run(&cx, seed, &vars), cx.full_rows()),
+        let mut rows = match fragment.counted {
+            true => count(&cx, compiled.root.run(&cx, bindings, &vars.with(WEIGHT)), vars),
+            false => coalesce(&cx, compiled.root.run(&cx, bindings, &vars), cx.full_rows()),
         };
         while let Some(batch) = rows.try_next().await? {
             out.emit(encode(&cx, &batch, &returned)?).await;
@@ -53,7 +57,7 @@ pub fn execute_piece<'a>(piece: &'a Piece, data: &'a dyn Data, options: Options)
 }
 
 fn invalid() -> QueryError {
-    CallError::never(Code::Invalid, "the variables of a piece are not those of its patterns").into()
+    CallError::never(Code::Invalid, "the variables of a fragment are not those of its patterns").into()
 }
 
 fn count<'a>(cx: Cx<'a>, mut rows: Rows<'a>, vars: Bits) -> Rows<'a> {

@@ -1,4 +1,4 @@
-//! Writes a filter for the text of a piece.
+//! Writes a filter for the text of a fragment.
 
 use super::star::name;
 use crate::batch::Var;
@@ -8,7 +8,7 @@ use beam_sparql::algebra::Expression;
 use oxrdf::Variable;
 use oxrdf::vocab::xsd;
 
-/// The weight of one filter, and of all filters of a piece. Views of earlier releases refuse a text with more than 250 signs.
+/// The weight of one filter, and of all filters of a fragment. Views of earlier releases refuse a text with more than 250 signs.
 const WEIGHT_MAX: usize = 16;
 pub const PIECE_WEIGHT_MAX: usize = 64;
 

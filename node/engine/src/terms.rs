@@ -19,13 +19,13 @@ const BYTES_PER_ROW: usize = 128;
 
 /// Encoded terms by their ids.
 #[derive(Default)]
-pub struct Texts {
+pub struct EncodedTerms {
     bytes: Vec<u8>,
     spans: HashMap<Id, Range<u32>>,
     bytes_max: usize,
 }
 
-impl Texts {
+impl EncodedTerms {
     /// Adds an encoded term.
     pub fn add(&mut self, id: Id, term: &[u8]) {
         self.spans.insert(id, self.bytes.len() as u32..(self.bytes.len() + term.len()) as u32);
@@ -115,16 +115,16 @@ impl<'a> Slices<'a> {
         Slices { values: vars - &self.vars, ..self }
     }
 
-    pub async fn next(&mut self, cx: &Context<'_>) -> Result<Option<(Range<usize>, Texts)>> {
+    pub async fn next(&mut self, cx: &Context<'_>) -> Result<Option<(Range<usize>, EncodedTerms)>> {
         while self.next < self.batch.len {
             let rows = self.next..self.batch.len.min(self.next + self.rows.min(cx.full_rows()));
             let bytes_max =
                 if rows.len() == 1 { cx.memory.max.min(1 << 30) } else { cx.sizes().get(Size::QueryTermBytes) };
-            let texts = load(cx, self.ids(cx, rows.clone())?, bytes_max).await?;
-            cx.work(8 * rows.len() + texts.bytes.len() / BYTES_PER_ROW).await;
-            if !texts.is_full() {
+            let terms = load(cx, self.ids(cx, rows.clone())?, bytes_max).await?;
+            cx.work(8 * rows.len() + terms.bytes.len() / BYTES_PER_ROW).await;
+            if !terms.is_full() {
                 self.next = rows.end;
-                return Ok(Some((rows, texts)));
+                return Ok(Some((rows, terms)));
             }
             if rows.len() == 1 {
                 return Err(cx.memory.exceeded("the terms of one row"));
@@ -154,28 +154,29 @@ impl<'a> Slices<'a> {
     }
 }
 
-async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<Texts> {
-    let (mut texts, mut wanted) = (Texts { bytes: Vec::new(), spans: HashMap::default(), bytes_max }, Vec::new());
-    texts.spans.reserve(ids.len());
-    texts.bytes.reserve(64 * ids.len());
-    let terms = cx.ids.term_ids(&ids)?;
-    cx.ids.with_texts(|own| {
-        for (id, term) in ids.iter().copied().zip(terms) {
-            let start = texts.bytes.len() as u32;
-            if texts.is_full() {
+async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<EncodedTerms> {
+    let (mut terms, mut wanted) =
+        (EncodedTerms { bytes: Vec::new(), spans: HashMap::default(), bytes_max }, Vec::new());
+    terms.spans.reserve(ids.len());
+    terms.bytes.reserve(64 * ids.len());
+    let term_ids = cx.ids.term_ids(&ids)?;
+    cx.ids.with_encoded(|own| {
+        for (id, term) in ids.iter().copied().zip(term_ids) {
+            let start = terms.bytes.len() as u32;
+            if terms.is_full() {
                 break;
-            } else if term.is_inline() && term.encode_inline(&mut texts.bytes) {
-                texts.spans.insert(id, start..texts.bytes.len() as u32);
+            } else if term.is_inline() && term.encode_inline(&mut terms.bytes) {
+                terms.spans.insert(id, start..terms.bytes.len() as u32);
             } else if let Some(text) = own.get(&id) {
-                texts.add(id, text);
+                terms.add(id, text);
             } else {
                 wanted.push((id, term));
             }
         }
     });
-    if !wanted.is_empty() && !texts.is_full() {
-        cx.data.texts(wanted, &mut texts).await?;
+    if !wanted.is_empty() && !terms.is_full() {
+        cx.data.terms(wanted, &mut terms).await?;
     }
-    let is_missing = texts.spans.len() < ids.len() && !texts.is_full() && !cx.is_piece;
-    if is_missing { Err(QueryError::term_missing()) } else { Ok(texts) }
+    let is_missing = terms.spans.len() < ids.len() && !terms.is_full() && !cx.is_fragment;
+    if is_missing { Err(QueryError::term_missing()) } else { Ok(terms) }
 }
