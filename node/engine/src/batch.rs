@@ -30,7 +30,7 @@ pub fn rows_for(cx: Cx<'_>, columns: usize) -> usize {
     (CELLS_MAX / columns.max(1)).clamp(1, cx.full_rows())
 }
 
-/// Batches, none of them empty.
+/// A stream of batches.
 pub type Rows<'a> = BoxStream<'a, Result<Batch>>;
 
 /// Rows. A variable without a column is unbound in all of them.
@@ -51,6 +51,11 @@ impl Batch {
     pub fn of_columns(len: usize, mut columns: Vec<(Var, Vec<Id>)>) -> Batch {
         columns.sort_unstable_by_key(|(var, _)| *var);
         Batch { len, columns }
+    }
+
+    /// Whether each column has a cell for each row, and their variables ascend. All operators rely on both.
+    pub fn is_well_formed(&self) -> bool {
+        self.columns.iter().all(|(_, column)| column.len() == self.len) && self.columns.is_sorted_by(|a, b| a.0 < b.0)
     }
 
     /// Whether joining it changes nothing.
@@ -95,6 +100,7 @@ impl Batch {
 
     /// Adds the columns of as many rows, which bind other variables.
     pub fn beside(mut self, other: Batch) -> Batch {
+        assert_eq!(self.len, other.len);
         self.columns.extend(other.columns);
         self.columns.sort_by_key(|(var, _)| *var);
         self
@@ -162,6 +168,11 @@ impl Batch {
     pub fn slice(&self, rows: Range<usize>) -> Batch {
         let columns = self.columns.iter().map(|(var, column)| (*var, column[rows.clone()].to_vec()));
         Batch { len: rows.len(), columns: columns.collect() }
+    }
+
+    /// Copies of its rows, so many at a time.
+    pub fn chunks(&self, rows: usize) -> impl Iterator<Item = Batch> + Send {
+        (0..self.len).step_by(rows).map(move |start| self.slice(start..self.len.min(start + rows)))
     }
 
     pub fn append(&mut self, other: Batch) {

@@ -6,8 +6,9 @@ use super::cost::{Effort, Statistics};
 use super::data::{Data, Graphs};
 use super::explain::Measurements;
 use super::ids::{Id, Ids, UNBOUND};
+use super::kept::Kept;
 use super::memory::{Held, Memory};
-use super::operators::{Caches, Indexes};
+use super::site::Site;
 use super::traversal::Traversed;
 use crate::meter::Meter;
 use crate::{Limits, Reads};
@@ -23,6 +24,8 @@ use std::time::Duration;
 
 /// A query lets other tasks run after it has handled this many rows.
 const PAUSE_ROWS: usize = 32_768;
+/// Any call of [`Context::work`] counts as so many more rows, so that a loop over empty batches pauses, too.
+const CALL_ROWS: usize = 32;
 /// The nanoseconds that count as one row.
 const ROW_STEPS: usize = 64;
 
@@ -58,11 +61,10 @@ pub struct Options {
 impl Options {
     /// For a result in any order, without a disk.
     pub fn new(env: &Env, limits: Limits) -> Options {
-        let (env, wanted) = (env.clone(), Wanted::Result);
         Options {
-            env,
+            env: env.clone(),
             limits,
-            wanted,
+            wanted: Wanted::Result,
             version: None,
             repeatable: false,
             reads: None,
@@ -83,16 +85,12 @@ pub struct Context<'a> {
     /// The graphs that are merged into the default graph, and the named ones, as far as they may be read.
     pub default_graphs: Graphs,
     pub named_graphs: Graphs,
-    /// Terms of other partitions are missing.
-    pub is_fragment: bool,
+    pub site: Site,
     /// No row is returned before all are found.
     pub reads_all: bool,
-    /// The most rows that were expected or returned of a fragment without keys.
-    pub expected: AtomicUsize,
     pub statistics: Statistics,
     pub reads: Option<Mutex<Reads>>,
-    pub caches: Caches,
-    pub indexes: Indexes,
+    pub kept: Kept,
     pub traversed: Traversed,
     pub measurements: Measurements,
     /// Facts that were read.
@@ -121,6 +119,7 @@ impl<'a> Context<'a> {
         let memory = Memory::new(options.limits.memory_bytes_max, options.limits.pool.clone());
         Context {
             data,
+            site: Site::of(data, options.reads.is_some()),
             reads: options.reads.take().map(Mutex::new),
             now: options.env.unix_time(),
             base: None,
@@ -133,12 +132,9 @@ impl<'a> Context<'a> {
             memory,
             default_graphs,
             named_graphs,
-            is_fragment: false,
             reads_all: false,
-            expected: AtomicUsize::new(0),
             statistics: Statistics::default(),
-            caches: Caches::default(),
-            indexes: Indexes::default(),
+            kept: Kept::default(),
             measurements: Measurements::default(),
             facts: AtomicU64::new(0),
             query_hash: [0; 32],
@@ -161,7 +157,7 @@ impl<'a> Context<'a> {
 
     /// Counts work, and pauses if that is due.
     pub async fn work(&self, rows: usize) {
-        if self.worked.fetch_add(rows + 32, Relaxed) + rows >= PAUSE_ROWS {
+        if self.worked.fetch_add(rows + CALL_ROWS, Relaxed) + rows >= PAUSE_ROWS {
             self.worked.store(0, Relaxed);
             tokio::task::yield_now().await;
         }

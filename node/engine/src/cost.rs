@@ -1,11 +1,15 @@
 //! What steps are expected to return and to cost, and which one a join takes next.
 //!
-//! The unit of work is one fact that is scanned into a hash table.
+//! The unit of work is one fact that is scanned into a hash table. The weights below are rough proportions, not measurements: they
+//! only have to rank the steps, and observed rows soon replace the estimates.
 
 use super::Result;
+use super::access::TableCosts;
 use super::bits::Bits;
 use super::context::{Context, lock};
 use super::plan::{Action, Join, Mode, Modifier, Node, Path, Role, Slot, Step, Subquery, Triple};
+use super::provider::RowProvider;
+use super::site::Site;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
 use foldhash::HashMap;
@@ -16,12 +20,27 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 /// The work of looking up a key in segments, and of sending it to a view instead of receiving a fact.
 const LOCAL_KEY: f64 = 30.0;
 const REMOTE_KEY: f64 = 1.0;
+/// The work of a round trip to a view. It makes a path fetch all of a predicate rather than follow a long chain step by step.
+const REMOTE_CALL: f64 = 1000.0;
 /// The work of an expression for one row.
 const EXPRESSION: f64 = 8.0;
 /// In a transaction, a scan conflicts with every write of its predicate.
 const CONFLICT: f64 = 1e6;
-/// The share of rows that pass a filter, until that is measured.
-const SELECTIVITY: f64 = 0.3;
+/// OPTIONAL never drops a row. It is assumed to add some, so that it runs after the steps that only seem not to drop any.
+const OPTIONAL_FANOUT_MIN: f64 = 1.2;
+/// The distinct predicates among the facts of a pattern, which views do not count.
+const PREDICATES: u64 = 20;
+/// A path is assumed to reach as many nodes as this many hops would, times a factor for the shorter and longer walks.
+const PATH_HOPS: i32 = 4;
+const PATH_FACTOR: f64 = 8.0;
+/// For a connected step with fewer rows, planning ahead would take longer than any mistake.
+const FEW_ROWS: f64 = 50.0;
+/// A choice is reused for inputs whose rows have the same logarithm to this base.
+const MAGNITUDE: f64 = 8.0;
+/// Products of estimates are cut off here, so that they stay finite.
+const ROWS_MAX: f64 = 1e15;
+/// The fraction of rows that pass a filter, until that is measured.
+pub const SELECTIVITY: f64 = 0.3;
 /// For this many of the most promising steps, the `LOOKAHEAD_STEPS` that follow are planned.
 const CANDIDATES: usize = 4;
 const LOOKAHEAD_STEPS: usize = 24;
@@ -76,7 +95,7 @@ struct Counts {
 
 impl Statistics {
     pub async fn of(cx: &Context<'_>, triples: &[[Slot; 3]]) -> Result<Statistics> {
-        let term = |slot| if let Slot::Constant(id) = slot { cx.ids.term_id(id).map(Some) } else { Ok(None) };
+        let term = |slot: Slot| slot.term_id(&cx.ids);
         let mut patterns = Vec::new();
         for [s, p, o] in triples.iter().copied() {
             if patterns.len() % ESTIMATED_MAX == ESTIMATED_MAX - 1 {
@@ -116,7 +135,7 @@ impl Statistics {
     }
 
     fn new(triples: &[[Slot; 3]], estimates: &[Estimate]) -> Statistics {
-        let distinct = |estimate: &Estimate| [estimate.subjects, 20, estimate.objects].map(|n| n.max(1) as f64);
+        let distinct = |estimate: &Estimate| [estimate.subjects, PREDICATES, estimate.objects].map(|n| n.max(1) as f64);
         let mut domains: HashMap<_, f64> = HashMap::default();
         for (slots, estimate) in triples.iter().zip(estimates).filter(|(slots, _)| slots[1].var().is_none()) {
             for (slot, distinct) in slots.iter().zip(distinct(estimate)) {
@@ -153,8 +172,13 @@ fn guess(pattern: &Pattern) -> Estimate {
 }
 
 /// The work of looking up a key.
-pub fn key_work(cx: &Context<'_>) -> f64 {
-    if cx.data.dictionary().is_some() { LOCAL_KEY } else { REMOTE_KEY }
+pub fn key_work(site: Site) -> f64 {
+    if site.is_local() { LOCAL_KEY } else { REMOTE_KEY }
+}
+
+/// The work of asking for facts at all.
+pub fn call_work(site: Site) -> f64 {
+    if site.is_local() { 0.0 } else { REMOTE_CALL }
 }
 
 impl Triple {
@@ -171,7 +195,7 @@ impl Triple {
 
     fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
         let found = rows * self.fanout(cx, bound);
-        let conflicts = cx.reads.is_some() && !self.slots[0].is_given(bound) && !self.slots[2].is_given(bound);
+        let conflicts = cx.site.has_read_set() && !self.slots[0].is_given(bound) && !self.slots[2].is_given(bound);
         let read = (rows * LOCAL_KEY).min(self.facts(cx) + rows);
         Cost { rows: found, work: read + found + if conflicts { CONFLICT } else { 0.0 } }
     }
@@ -184,14 +208,15 @@ impl Path {
             triple.fanout(cx, &triple.slots[2 * usize::from(is_object)].var().into_iter().collect())
         };
         let steps = self.edges.iter().filter_map(|e| Some(fanout(e.triple.as_ref()?, e.inverse != (end == 1))));
-        1.0 + (8.0 * steps.sum::<f64>().powi(4)).min(self.facts(cx))
+        1.0 + (PATH_FACTOR * steps.sum::<f64>().powi(PATH_HOPS)).min(self.facts(cx))
     }
 
     fn facts(&self, cx: &Context<'_>) -> f64 {
         self.edges.iter().filter_map(|edge| Some(edge.triple.as_ref()?.facts(cx))).sum()
     }
 
-    fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
+    pub fn walk_cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
+        cx.effort.spend(self.edges.len());
         let [forward, backward] = [0, 1].map(|end| self.fanout(cx, end));
         let (walked, found) = match self.ends.map(|end| end.is_given(bound)) {
             [true, true] => (forward.min(backward), SELECTIVITY),
@@ -207,8 +232,18 @@ impl Path {
 }
 
 impl Subquery {
-    /// Of computing it for these rows' keys, and of computing all of it.
-    pub fn costs(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> [Cost; 2] {
+    /// Whether it must run for the keys of a batch: for its meaning, or because keys make a smaller read set.
+    pub fn needs_keys(&self, cx: &Context<'_>, bound: &Bits) -> bool {
+        bound.meets(&self.forced) || cx.site.has_read_set() && bound.meets(&self.pushable)
+    }
+
+    pub fn table_costs(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> TableCosts {
+        let [by_keys, build] = self.costs(cx, bound, rows).map(|cost| cost.work);
+        TableCosts { by_keys, build }
+    }
+
+    /// The costs of computing it for the keys of these rows, and of computing all of it.
+    fn costs(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> [Cost; 2] {
         [self.node.cost(cx, &(bound & &self.pushable), rows), self.node.cost(cx, &(bound & &self.forced), 1.0)]
     }
 }
@@ -226,11 +261,8 @@ impl Step {
                 each(1.0, LOCAL_KEY)
             }
             Action::Part { join, .. } => each(1.0, join.steps.len() as f64 * LOCAL_KEY),
-            Action::Path(path) => {
-                cx.effort.spend(path.edges.len());
-                path.cost(cx, bound, rows)
-            }
-            Action::Values(values) => each(joined(values.len as f64), 1.0 + joined(values.len as f64)),
+            Action::Path(path) => path.cost(cx, bound, rows),
+            Action::Provider(provider) => provider.cost(cx, bound, rows),
             Action::Union(branches) => branches.iter().fold(Cost::default(), |sum, branch| {
                 cx.effort.spend(1);
                 let cost = branch.cost(cx, bound, rows);
@@ -245,8 +277,7 @@ impl Step {
             Action::Correlated { pattern, mode, .. } => {
                 let Cost { rows: found, work } = pattern.cost(cx, bound, rows);
                 match mode {
-                    // As late as possible, also after steps that only seem not to drop rows.
-                    Mode::Optional => Cost { rows: found.max(1.2 * rows), work },
+                    Mode::Optional => Cost { rows: found.max(OPTIONAL_FANOUT_MIN * rows), work },
                     Mode::Exists(_) => Cost { rows: rows / 2.0, work },
                     Mode::BindExists(_) => Cost { rows, work },
                 }
@@ -314,14 +345,9 @@ impl Join {
             return step;
         }
         let ranked = self.ranked(cx, &lock(&self.choices.observed), pending, bound, rows);
-        match ranked[..] {
-            [(step, _), ..] if self.is_part => step,
-            // For a few rows, planning would take longer than any mistake.
-            [(step, cost), ..] if ranked.len() == 1 || self.steps[step].mentions.meets(bound) && cost.rows < 50.0 => {
-                step
-            }
-            _ => self.best(cx, pending, bound, rows).0,
-        }
+        let (step, cost) = ranked[0];
+        let is_small = self.steps[step].mentions.meets(bound) && cost.rows < FEW_ROWS;
+        if self.is_part || ranked.len() == 1 || is_small { step } else { self.best(cx, pending, bound, rows).0 }
     }
 
     /// Notes how many rows a step has returned.
@@ -338,8 +364,8 @@ impl Join {
     }
 
     fn best(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> Choice {
-        let rows = rows.clamp(1.0, 1e15);
-        let key = (pending.clone(), bound & &self.mentions, rows.log(8.0) as i32);
+        let rows = rows.clamp(1.0, ROWS_MAX);
+        let key = (pending.clone(), bound & &self.mentions, rows.log(MAGNITUDE) as i32);
         *lock(&self.choices.best).entry(key).or_insert_with(|| {
             let observed = lock(&self.choices.observed);
             let ranked = self.ranked(cx, &observed, pending, bound, rows);
@@ -361,16 +387,18 @@ impl Join {
         bound: &Bits,
         first: Choice,
     ) -> Option<Cost> {
-        let (mut pending, mut bound, (mut step, mut total)) = (pending.clone(), bound.clone(), first);
+        let (mut pending, mut bound) = (pending.clone(), bound.clone());
+        let (mut step, mut total) = first;
         for _ in 0..LOOKAHEAD_STEPS {
             if cx.effort.is_used_up() {
                 return None;
             }
             pending = pending.without(step);
             bound |= &self.steps[step].binds;
-            let ready = self.ready(cx, observed, &pending, &bound, total.rows.clamp(1.0, 1e15));
+            let ready = self.ready(cx, observed, &pending, &bound, total.rows.clamp(1.0, ROWS_MAX));
             let Some((next, cost)) = ready.min_by(by_promise) else { break };
-            (step, total) = (next, Cost { rows: cost.rows, work: total.work + cost.work });
+            step = next;
+            total = Cost { rows: cost.rows, work: total.work + cost.work };
         }
         Some(total)
     }
@@ -379,7 +407,7 @@ impl Join {
         let mut ready: Vec<Choice> = self.ready(cx, observed, pending, bound, rows).collect();
         ready.sort_by(by_promise);
         if ready.is_empty() {
-            // Only when it is estimated without what its bindings will bind.
+            // No step is ready if the join is estimated without its input bindings, or if nothing binds what a provider needs.
             ready.extend(pending.iter().next().map(|step| (step, self.steps[step].cost(cx, bound, rows))));
         }
         ready

@@ -48,7 +48,7 @@ pub trait Data: Send + Sync {
 
 /// Terms that are numbered from 0.
 pub trait Dictionary: Send + Sync {
-    /// How many.
+    /// The number of its terms.
     fn ids(&self) -> Id;
 
     /// The id of each term that has one.
@@ -62,7 +62,7 @@ pub trait Dictionary: Send + Sync {
 
 /// The facts of a predicate, ready to be joined.
 pub struct Indexed {
-    /// Most of them.
+    /// The lists, as of the oldest segment.
     pub adjacency: std::sync::Arc<beam_segments::Adjacency>,
     /// Keys whose lists are not up to date. Their facts must be read.
     pub changed: Vec<TermId>,
@@ -74,11 +74,11 @@ pub struct Indexed {
 pub struct Read {
     /// Whether keys have a subject, a predicate and an object.
     pub given: [bool; 3],
-    /// Distinct, at least one.
+    /// The keys: at least one, and each once.
     pub keys: Vec<[Id; 3]>,
     /// Keys have an object, and its facts are read from the object space, in whatever partition their subjects are.
     pub by_object: bool,
-    /// Where.
+    /// The graphs whose facts count.
     pub graphs: Graphs,
 }
 

@@ -1,19 +1,19 @@
 //! Measures operators, and lists a plan for people.
 
 use super::Result;
-use super::batch::{Rows, Var};
+use super::access::{Access, KeyCount, Situation, TableState, choose_access};
+use super::batch::Rows;
 use super::bits::Bits;
 use super::compile::Compiled;
 use super::context::{Context, Cx, lock};
-use super::fragment::Star;
-use super::plan::{Action, Join, Mode, Modifier, Node, Slot, Step, Triple};
-use super::terms::decode;
+use super::fragment::{Printer, Star};
+use super::plan::{Action, Join, Mode, Modifier, Node, Step};
+use super::provider::RowProvider;
 use super::traversal::expected_steps;
 use crate::QueryError;
 use crate::meter::Meter;
 use async_fn_stream::try_fn_stream;
-use beam_wire::message::query::add_traffic;
-use beam_wire::message::query::{Operator, Wanted};
+use beam_wire::message::query::{Operator, Wanted, add_traffic};
 use foldhash::HashMap;
 use futures::TryStreamExt;
 use std::sync::Mutex;
@@ -30,11 +30,11 @@ const PLAN_BYTES_MAX: usize = 16 << 20;
 
 const TRAVERSED: &str = "traversed: ";
 
-/// By the numbers of operators.
+/// What the operators of an analysed query have done, by their numbers.
 #[derive(Default)]
 pub struct Measurements {
     operators: Mutex<HashMap<usize, Measured>>,
-    /// The one that is at work.
+    /// The operator that is at work.
     current: Mutex<usize>,
     /// The steps for which a traversal was made.
     traversed: Mutex<Bits>,
@@ -46,6 +46,8 @@ struct Measured {
     began: usize,
     /// The step in whose fragment it ran.
     fragment: Option<usize>,
+    /// In the order of their first use.
+    accesses: Vec<Access>,
     operator: Operator,
 }
 
@@ -65,7 +67,8 @@ impl<'a> Context<'a> {
         self.measurements.update(number, |_| ());
         Box::pin(try_fn_stream(move |out| async move {
             loop {
-                let (began, consumer) = (self.options.env.now(), self.switch_to(number));
+                let began = self.options.env.now();
+                let consumer = self.switch_to(number);
                 let batch = rows.try_next().await?;
                 self.switch_to(consumer);
                 self.measurements.update(number, |Measured { operator, .. }| {
@@ -85,6 +88,15 @@ impl<'a> Context<'a> {
         }
     }
 
+    /// Notes how the operator that is at work reads a pattern.
+    pub fn note_access(&self, access: Access) {
+        if self.options.wanted == Wanted::Analysis {
+            self.measurements.update(*lock(&self.measurements.current), |Measured { accesses, .. }| {
+                accesses.extend((!accesses.contains(&access)).then_some(access));
+            });
+        }
+    }
+
     pub fn note_traversal(&self, steps: &Bits) {
         *lock(&self.measurements.traversed) |= steps;
     }
@@ -97,28 +109,6 @@ impl<'a> Context<'a> {
         }
         previous
     }
-
-    /// A pattern in SPARQL.
-    pub fn pattern_text(&self, triple: &Triple, name: &dyn Fn(Var) -> String) -> Result<String> {
-        let text = self.slots_text(&triple.slots, name)?;
-        match triple.graph {
-            Some(graph) => Ok(format!("GRAPH {} {{ {text} }}", self.slots_text(&[graph], name)?)),
-            None => Ok(text),
-        }
-    }
-
-    fn slots_text(&self, slots: &[Slot], name: &dyn Fn(Var) -> String) -> Result<String> {
-        let text = |slot: &Slot| match *slot {
-            Slot::Var(var) => Ok(format!("?{}", name(var))),
-            Slot::Constant(id) => {
-                let mut encoded =
-                    self.ids.with_encoded(|terms| terms.get(&id).map(|text| text.to_vec())).unwrap_or_default();
-                self.ids.term_id(id)?.encode_inline(&mut encoded);
-                Ok(decode(&encoded)?.to_string())
-            }
-        };
-        Ok(slots.iter().map(text).collect::<Result<Vec<_>>>()?.join(" "))
-    }
 }
 
 /// The steps of a join are listed in the order in which they first ran, or else in the expected one.
@@ -128,14 +118,15 @@ pub async fn explain(cx: Cx<'_>, compiled: &Compiled, rows: u64, began: Instant)
         let time = cx.options.env.now() - began;
         cx.measurements.update(RESULT, |result| (result.operator.rows, result.operator.time) = (rows, time));
     }
-    let place = if cx.data.dictionary().is_some() { "in a view" } else { "at the api node" };
+    let place = if cx.site.is_local() { "in a view" } else { "at the api node" };
     let list = |meter: &Meter<'_>| {
         let measured = lock(&cx.measurements.operators).clone();
         let traversed = lock(&cx.measurements.traversed).clone();
-        let mut list = List { cx, meter, names: &compiled.names, measured, traversed, operators: Vec::new() };
+        let printer = Printer { ids: &cx.ids, names: Some(&compiled.names) };
+        let mut list = List { cx, meter, printer, measured, traversed, is_in_fragment: false, operators: Vec::new() };
         cx.effort.renew();
         list.add(RESULT, 0, format!("result, computed {place}"), compiled.root.cost(cx, &Bits::default(), 1.0).rows)?;
-        list.node(&compiled.root, 1, &Bits::default(), 1.0)?;
+        list.node(&compiled.root, 1, &Bits::default(), 1.0, &compiled.columns.iter().copied().collect())?;
         Ok(list.operators)
     };
     cx.meter("the lines of its plan").run(list).await
@@ -144,10 +135,19 @@ pub async fn explain(cx: Cx<'_>, compiled: &Compiled, rows: u64, began: Instant)
 struct List<'a> {
     cx: Cx<'a>,
     meter: &'a Meter<'a>,
-    names: &'a [String],
+    printer: Printer<'a>,
     measured: HashMap<usize, Measured>,
     traversed: Bits,
+    /// The lines that are added will be merged into that of a star.
+    is_in_fragment: bool,
     operators: Vec<Operator>,
+}
+
+/// The next step of a join, the others of its star, and how it is read.
+struct Next {
+    first: usize,
+    others: Bits,
+    accesses: Vec<Access>,
 }
 
 impl List<'_> {
@@ -166,25 +166,17 @@ impl List<'_> {
         Ok(())
     }
 
-    fn name(&self, var: Var) -> String {
-        Some(self.names[var].clone()).filter(|name| !name.is_empty()).unwrap_or_else(|| format!("_{var}"))
-    }
-
-    fn vars(&self, vars: impl Iterator<Item = Var>) -> String {
-        vars.map(|var| format!(" ?{}", self.name(var))).collect()
-    }
-
-    fn node(&mut self, node: &Node, depth: u32, bound: &Bits, rows: f64) -> Result<()> {
+    fn node(&mut self, node: &Node, depth: u32, bound: &Bits, rows: f64, needed: &Bits) -> Result<()> {
         let (number, input, modifier) = match node {
-            Node::Join(join) => return self.join(join, depth, bound, rows),
+            Node::Join(join) => return self.join(join, depth, bound, rows, needed),
             Node::Modified { number, input, modifier } => (*number, input, modifier),
         };
         let label = match modifier {
             Modifier::Group(group) if group.keys.is_empty() => "aggregate".into(),
-            Modifier::Group(group) => format!("group by{}", self.vars(group.keys.iter())),
+            Modifier::Group(group) => format!("group by{}", self.printer.vars(group.keys.iter())),
             Modifier::Distinct { .. } => "distinct".into(),
             Modifier::Sort(sort) if sort.keys.is_empty() => "sort by term ids".into(),
-            Modifier::Sort(sort) => format!("sort by{}", self.vars(sort.keys.iter().map(|(var, _)| *var))),
+            Modifier::Sort(sort) => format!("sort by{}", self.printer.vars(sort.vars())),
             Modifier::Slice { skip: 0, take } => format!("limit {take}"),
             Modifier::Slice { skip, take: usize::MAX } => format!("offset {skip}"),
             Modifier::Slice { skip, take } => format!("offset {skip} limit {take}"),
@@ -192,57 +184,92 @@ impl List<'_> {
             Modifier::Describe { .. } => "describe".into(),
         };
         self.add(number, depth, label, node.cost(self.cx, bound, rows).rows)?;
-        self.node(input, depth + 1, bound, rows)
+        self.node(input, depth + 1, bound, rows, &modifier.needs(needed))
     }
 
-    fn join(&mut self, join: &Join, mut depth: u32, bound: &Bits, mut rows: f64) -> Result<()> {
+    fn join(&mut self, join: &Join, mut depth: u32, bound: &Bits, mut rows: f64, needed: &Bits) -> Result<()> {
         if join.steps.len() != 1 {
             self.add(join.number, depth, "join".into(), join.cost(self.cx, bound, rows).rows)?;
             depth += 1;
         }
         let (mut pending, mut bound) = (join.all(), bound.clone());
+        let needed = join.provides(needed);
         while !pending.is_empty() {
-            let measured = |i: usize| self.measured.get(&join.steps[i].number);
-            let (first, others) = match pending.iter().filter_map(|i| Some((measured(i)?.began, i))).min() {
-                Some((_, first)) => {
-                    let is_part =
-                        |i: &usize| measured(*i).is_some_and(|m| m.fragment == Some(join.steps[first].number));
-                    (first, pending.iter().filter(is_part).collect())
-                }
-                None => {
-                    let first = join.choose(self.cx, &pending, &bound, rows);
-                    if !self.traversed.contains(join.steps[first].number) {
-                        self.traversed |= &expected_steps(self.cx, join, first, &pending, &bound, rows)?;
-                    }
-                    let star = Star::around(self.cx, join, first, &pending, &bound)?;
-                    let star = star.filter(|_| !self.traversed.contains(join.steps[first].number));
-                    (first, star.map(|star| star.steps.without(first)).unwrap_or_default())
-                }
+            let next = match self.measured_next(join, &pending) {
+                Some(next) => next,
+                None => self.expected_next(join, &pending, &bound, rows, &needed)?,
             };
-            let (line, others): (_, Bits) = (self.operators.len(), others);
-            for i in std::iter::once(first).chain(others.iter()) {
-                rows = self.step(&join.steps[i], depth, &bound, rows)?;
+            let line = self.operators.len();
+            let was_in_fragment = self.is_in_fragment;
+            self.is_in_fragment |= !next.others.is_empty();
+            for i in std::iter::once(next.first).chain(next.others.iter()) {
                 pending = pending.without(i);
+                rows = self.step(&join.steps[i], depth, &bound, rows, &(&needed | &join.mentioned_by(&pending)))?;
                 bound |= &join.steps[i].binds;
             }
-            if !others.is_empty() {
+            self.is_in_fragment = was_in_fragment;
+            if !next.others.is_empty() {
                 let labels =
                     Vec::from_iter(self.operators[line..].iter().map(|part| part.label.trim_start_matches(TRAVERSED)));
                 let label = format!("in views: {}", labels.join("\n"));
                 self.operators.truncate(line);
-                self.add(join.steps[first].number, depth, label, rows)?;
+                self.add(join.steps[next.first].number, depth, label, rows)?;
+            }
+            if !next.accesses.is_empty() && !self.is_in_fragment {
+                let names = Vec::from_iter(next.accesses.into_iter().map(Access::name));
+                self.operators[line].label += &format!(" # {}", names.join(", "));
             }
         }
         Ok(())
     }
 
+    /// The pending step that has run first; none if none has run.
+    fn measured_next(&self, join: &Join, pending: &Bits) -> Option<Next> {
+        let measured = |i: usize| self.measured.get(&join.steps[i].number);
+        let (_, first) = pending.iter().filter_map(|i| Some((measured(i)?.began, i))).min()?;
+        let is_part = |i: &usize| measured(*i).is_some_and(|step| step.fragment == Some(join.steps[first].number));
+        Some(Next {
+            first,
+            others: pending.iter().filter(is_part).collect(),
+            accesses: measured(first)?.accesses.clone(),
+        })
+    }
+
+    /// The step that the join would choose, with its access if all rows came as one batch.
+    fn expected_next(&mut self, join: &Join, pending: &Bits, bound: &Bits, rows: f64, needed: &Bits) -> Result<Next> {
+        let cx = self.cx;
+        let first = join.choose(cx, pending, bound, rows);
+        let step = &join.steps[first];
+        if !self.traversed.contains(step.number) {
+            self.traversed |= &expected_steps(cx, join, first, pending, bound, rows)?;
+        }
+        let is_prefetched = self.traversed.contains(step.number);
+        let star = Star::around(cx, join, first, pending, bound)?.filter(|_| !is_prefetched);
+        let keys = rows.ceil() as usize;
+        let situation = match (&star, &step.action) {
+            (Some(star), _) => Some(star.situation(cx, bound, keys)),
+            (None, Action::Triple(triple)) => Some(Situation {
+                adjacency: triple.index_key(bound).map(|_| KeyCount { keys, refused_at: 0 }),
+                ..Situation::of(cx, triple, bound, keys, &(needed | &join.mentioned_by(&pending.without(first))))
+            }),
+            _ => None,
+        };
+        let access =
+            situation.map(|rest| choose_access(&Situation { is_prefetched, table: TableState::Spent(0.0), ..rest }));
+        let others = star.map(|star| star.steps.without(first)).unwrap_or_default();
+        Ok(Next { first, others, accesses: Vec::from_iter(access) })
+    }
+
     /// Returns the rows that are expected of it.
-    fn step(&mut self, step: &Step, depth: u32, bound: &Bits, rows: f64) -> Result<f64> {
-        let text = |slots: &[Slot]| self.cx.slots_text(slots, &|var| self.name(var));
+    fn step(&mut self, step: &Step, depth: u32, bound: &Bits, rows: f64, needed: &Bits) -> Result<f64> {
+        let printer = &self.printer;
         let label = match &step.action {
-            Action::Triple(triple) => self.cx.pattern_text(triple, &|var| self.name(var))?,
-            Action::Path(path) => format!("{} {} {}", text(&path.ends[..1])?, path.text, text(&path.ends[1..])?),
-            Action::Values(_) => format!("values{}", self.vars(step.mentions.iter())),
+            Action::Triple(triple) => printer.pattern(triple)?,
+            Action::Path(path) => path.label(printer)?,
+            Action::Provider(provider) => match provider.recheck() {
+                Some(condition) => format!("{}, rechecked by {}", provider.label(printer)?, condition.label),
+                None => provider.label(printer)?,
+            },
             Action::Union(_) => "union".into(),
             Action::Subquery(_) => "sub-select".into(),
             Action::Correlated { mode: Mode::Optional, .. } => "optional".into(),
@@ -250,26 +277,47 @@ impl List<'_> {
             Action::Correlated { .. } => "exists".into(),
             Action::Part { .. } => "part".into(),
             Action::Filter(condition) => format!("filter {}", condition.label),
-            Action::Bind(var, _) => format!("bind ?{}", self.name(*var)),
-            Action::Copy { from, to } => format!("copy ?{} to ?{}", self.name(*from), self.name(*to)),
-            Action::Unpack { term, parts } => format!("?{} is <<( {} )>>", self.name(*term), text(parts)?),
+            Action::Bind(var, _) => format!("bind {}", printer.var(*var)),
+            Action::Copy { from, to } => format!("copy {} to {}", printer.var(*from), printer.var(*to)),
+            Action::Unpack { term, parts } => format!("{} is <<( {} )>>", printer.var(*term), printer.slots(*parts)?),
         };
         let expected = step.cost(self.cx, bound, rows).rows;
         let label = if self.traversed.contains(step.number) { format!("{TRAVERSED}{label}") } else { label };
         self.add(step.number, depth, label, expected)?;
         match &step.action {
             Action::Union(branches) => {
-                branches.iter().try_for_each(|branch| self.join(branch, depth + 1, bound, rows))?
+                branches.iter().try_for_each(|branch| self.join(branch, depth + 1, bound, rows, needed))?
             }
             Action::Correlated { pattern, .. } | Action::Part { join: pattern, .. } => {
-                self.join(pattern, depth + 1, &(bound & &pattern.mentions), rows)?
+                self.join(pattern, depth + 1, &(bound & &pattern.mentions), rows, &step.mentions)?
             }
             Action::Subquery(subquery) => {
                 let pushed = bound & &subquery.pushable;
-                self.node(&subquery.node, depth + 1, &pushed, if pushed.is_empty() { 1.0 } else { rows })?;
+                let rows = if pushed.is_empty() { 1.0 } else { rows };
+                self.node(&subquery.node, depth + 1, &pushed, rows, &step.mentions)?;
             }
             _ => {}
         }
         Ok(expected.max(1.0))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::site::Site;
+    use crate::testing::{Memory, run, with_plan};
+
+    #[test]
+    fn a_plan_that_has_not_run_shows_the_expected_access() {
+        let facts = Memory::default();
+        let last_line = |query| {
+            let explain = with_plan(&facts, query, Some(Site::View), async |cx, plan| {
+                super::explain(cx, &plan, 0, cx.options.env.now()).await
+            });
+            run(explain).unwrap().into_iter().rfind(|line| line.label.contains("<x:p>")).unwrap().label
+        };
+        assert_eq!(last_line("SELECT (COUNT(*) AS ?n) { ?s <x:p> ?o }"), "?s <x:p> ?o # counter");
+        assert_eq!(last_line("SELECT (COUNT(DISTINCT ?o) AS ?n) { ?s <x:p> ?o }"), "?s <x:p> ?o # index scan");
+        assert_eq!(last_line("SELECT * { ?s a <x:c> ; <x:p> ?o }"), "?s <x:p> ?o # adjacency lists");
     }
 }

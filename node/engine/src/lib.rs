@@ -12,7 +12,8 @@
 //! 3. **Plan to rows** ([`operators`]). The consumer pulls [batches](batch) through the plan. A batch has a column of [`ids`] for each
 //!    variable. For each batch, the join chooses its next step by [`cost`]: here the table, and then the patterns.
 //! 4. **Facts** come from [`Data`]. In a view these are its segments. In an api node it is [`Remote`], which asks the views: it looks up
-//!    keys, sends patterns with one subject as a [`fragment`], or fetches what is near a few nodes by a [`traversal`].
+//!    keys, sends patterns with one subject as a [`fragment`], or fetches what is near a few nodes by a [`traversal`]. The
+//!    [`site`] says which ways exist, and [`access`] chooses one. Rows that are not facts come from a [`provider`].
 //! 5. **Rows to bytes** ([`output`]). [Terms](terms) are read as late as possible: for [expressions](expression), for sorting, and for
 //!    the rows that are returned. The caller gets [`Event`]s: a head, encoded rows, and a [`Summary`].
 //!
@@ -23,6 +24,7 @@
 //! token on; work that cannot pause is counted by a [`meter`]. The only clock is that of the `Env`. The engine opens no connections, so
 //! SERVICE and LOAD are rejected.
 
+mod access;
 mod batch;
 mod bits;
 mod compile;
@@ -34,15 +36,18 @@ mod explain;
 mod expression;
 mod fragment;
 mod ids;
+mod kept;
 mod memory;
 mod meter;
 mod operators;
 mod output;
 mod parse;
 mod plan;
+mod provider;
 mod remote;
 mod rewrite;
 mod rights;
+mod site;
 mod source;
 mod spill;
 mod table;

@@ -61,15 +61,19 @@ pub fn execute<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> Bo
         cx.memory.include(query.footprint.bytes);
         cx.query_hash = *query.hash.as_bytes();
         let compiled = compile(&mut cx, &query.algebra).await?;
-        let (cx, mut head, mut count) = (&cx, Some(compiled.shape.clone()).filter(|_| wanted == Wanted::Result), 0);
-        let (vars, is_graph) = (compiled.columns.iter().copied().collect(), compiled.shape == Shape::Graph);
+        let cx = &cx;
+        let mut head = Some(compiled.shape.clone()).filter(|_| wanted == Wanted::Result);
+        let mut count = 0;
+        let vars = compiled.columns.iter().copied().collect();
+        let is_graph = compiled.shape == Shape::Graph;
         let mut encoder = Encoder { cx, columns: &compiled.columns, is_graph, labels: HashMap::default() };
         let mut rows = compiled.root.run(cx, Batch::of(1), &vars);
         while wanted != Wanted::Plan
             && let Some(batch) = rows.try_next().await?
         {
             if let Shape::Boolean(_) = compiled.shape {
-                (head, count) = (head.map(|_| Shape::Boolean(true)), 1);
+                head = head.map(|_| Shape::Boolean(true));
+                count = 1;
                 break;
             }
             count += batch.len as u64;
@@ -113,7 +117,9 @@ impl Encoder<'_> {
     fn chunk(&mut self, batch: &Batch, rows: &mut Range<usize>, terms: &EncodedTerms) -> Result<Bytes> {
         /// Room for the variant and the number of rows.
         const HEADER: usize = 8;
-        let (first, width, mut bytes) = (rows.start, codec::encode(&self.columns.len()), vec![0; HEADER]);
+        let first = rows.start;
+        let width = codec::encode(&self.columns.len());
+        let mut bytes = vec![0; HEADER];
         bytes.reserve((64 * rows.len() * self.columns.len()).min(CHUNK_BYTES + 4096));
         while bytes.len() < CHUNK_BYTES
             && let Some(row) = rows.next()

@@ -1,15 +1,18 @@
-//! The operators of a query.
+//! The plan of a query: a tree of [`Node`]s, whose joins have no order yet.
 
-use super::batch::{Batch, Var};
+use super::Result;
+use super::batch::{Batch, Var, WEIGHT};
 use super::bits::Bits;
 use super::cost::Choices;
 use super::data::Graphs;
 use super::expression::Expression;
-use super::ids::Id;
+use super::ids::{Id, Ids};
+use super::kept::IndexKey;
+use super::provider::RowProvider;
 use beam_functions::Aggregate;
 use beam_wire::TermId;
 
-/// Turns rows that are given, the *bindings*, into rows.
+/// Turns input bindings into rows.
 pub enum Node {
     Join(Join),
     Modified { number: usize, input: Box<Node>, modifier: Modifier },
@@ -66,6 +69,8 @@ pub struct Sort {
     pub keys: Vec<(Var, bool)>,
     /// No more rows are needed.
     pub limit: usize,
+    /// Rows whose keys have a term that this node lacks are returned unsorted, and beyond the limit.
+    pub passes_unknown: bool,
 }
 
 /// Steps that may run in any order in which each is [ready](Step::is_ready).
@@ -99,7 +104,7 @@ pub struct Step {
 pub enum Action {
     Triple(Triple),
     Path(Path),
-    Values(Batch),
+    Provider(Box<dyn RowProvider>),
     Union(Vec<Join>),
     Subquery(Subquery),
     /// Runs a pattern with the bindings of each row. `tag` numbers them meanwhile.
@@ -144,7 +149,7 @@ pub enum Slot {
 
 #[derive(Clone)]
 pub struct Triple {
-    /// Its position in the statistics.
+    /// The position of its counts in the statistics.
     pub number: usize,
     pub slots: [Slot; 3],
     /// None outside of GRAPH.
@@ -178,7 +183,7 @@ pub struct Edge {
 /// Rows that are computed by themselves, and then joined.
 pub struct Subquery {
     pub node: Box<Node>,
-    /// Variables that may be in its bindings, and those that must be if they are bound.
+    /// Variables that it may get as input bindings, and those that it must get if they are bound.
     pub pushable: Bits,
     pub forced: Bits,
     pub role: Role,
@@ -194,7 +199,36 @@ pub enum Role {
     Graphs,
 }
 
+impl Modifier {
+    /// The variables that it needs of its input, if these are needed of it.
+    pub fn needs(&self, above: &Bits) -> Bits {
+        let above = above.without(WEIGHT);
+        match self {
+            Modifier::Group(group) => group.aggregates.iter().fold(group.keys.with(WEIGHT), |mut vars, aggregate| {
+                vars |= &aggregate.distinct.clone().unwrap_or_else(|| aggregate.argument.into_iter().collect());
+                vars
+            }),
+            Modifier::Distinct { vars, .. } => vars.with(WEIGHT),
+            Modifier::Sort(sort) => &above | &sort.vars().collect(),
+            Modifier::Slice { .. } => above,
+            Modifier::Construct { templates, .. } => templates.iter().flatten().filter_map(|slot| slot.var()).collect(),
+            Modifier::Describe { vars, .. } => vars.clone(),
+        }
+    }
+}
+
+impl Sort {
+    pub fn vars(&self) -> impl Iterator<Item = Var> {
+        self.keys.iter().map(|(var, _)| *var)
+    }
+}
+
 impl Slot {
+    /// The term of a constant.
+    pub fn term_id(self, ids: &Ids<'_>) -> Result<Option<TermId>> {
+        if let Slot::Constant(id) = self { ids.term_id(id).map(Some) } else { Ok(None) }
+    }
+
     pub fn var(self) -> Option<Var> {
         if let Slot::Var(var) = self { Some(var) } else { None }
     }
@@ -241,6 +275,16 @@ impl Triple {
         self.slots.iter().chain(&self.graph).filter_map(|slot| slot.var()).collect()
     }
 
+    pub fn repeats_variable(&self) -> bool {
+        self.vars().iter().count() < self.slots.iter().chain(&self.graph).filter_map(|slot| slot.var()).count()
+    }
+
+    /// The adjacency lists that could serve rows which bind these variables.
+    pub fn index_key(&self, bound: &Bits) -> Option<IndexKey> {
+        let from = [0, 2].into_iter().find(|i| self.slots[*i].var().is_some_and(|var| bound.contains(var)))?;
+        self.property().map(|_| (self.number, from))
+    }
+
     /// The variables of a pattern without constants.
     pub fn all_vars(&self) -> [Var; 3] {
         self.slots.map(|slot| slot.var().expect("it has no constants"))
@@ -268,6 +312,7 @@ impl Step {
         let has_input = match &self.action {
             Action::Copy { .. } => self.mentions.meets(bound),
             Action::Unpack { term, parts } => bound.contains(*term) || parts.iter().all(|part| part.is_given(bound)),
+            Action::Provider(provider) => self.needs.is_subset(bound) && provider.needs().is_subset(bound),
             _ => self.needs.is_subset(bound),
         };
         has_input && !self.after.meets(pending)
@@ -275,6 +320,11 @@ impl Step {
 }
 
 impl Join {
+    /// What it provides of the variables that are needed. Equal rows cannot share a weight if a step treats each differently.
+    pub fn provides(&self, needed: &Bits) -> Bits {
+        if self.steps.iter().any(Step::is_volatile) { needed.without(WEIGHT) } else { needed.clone() }
+    }
+
     pub fn all(&self) -> Bits {
         (0..self.steps.len()).collect()
     }

@@ -40,12 +40,14 @@ impl Data for Remote<'_> {
         self.source.fragments()
     }
 
+    /// A look-up that is cut off is repeated with a higher limit or fewer patterns; a single large pattern is read in pages.
     fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
         Box::pin(try_fn_stream(move |out| async move {
             let graphs = read.graphs.patterns();
             let pattern = |i: usize| read.pattern(ids, &read.keys[i / graphs.len()], graphs[i % graphs.len()]);
-            let (mut rest, mut together, mut returned) =
-                (0..read.keys.len() * graphs.len(), BATCH_MAX, HashSet::default());
+            let mut rest = 0..read.keys.len() * graphs.len();
+            let mut together = BATCH_MAX;
+            let mut returned = HashSet::default();
             let first_facts = self.sizes.get(Size::FirstFacts);
             let batch_rows = self.sizes.get(Size::BatchRows);
             let mut limit = if rest.len() == 1 { first_facts.min(self.facts_max) } else { self.facts_max };
@@ -73,7 +75,8 @@ impl Data for Remote<'_> {
                     }
                     rest.start += 1;
                 } else if limit < self.facts_max {
-                    (limit, returned) = (self.facts_max, found.facts.iter().copied().collect());
+                    limit = self.facts_max;
+                    returned = found.facts.iter().copied().collect();
                 } else if together > 1 {
                     together = together.div_ceil(8);
                     continue;

@@ -65,7 +65,7 @@ pub trait Fragments: Send + Sync {
 /// The subjects of a fragment.
 #[derive(Clone, Copy)]
 pub enum Subjects {
-    /// Any.
+    /// Any subject.
     All,
     /// A constant.
     One(TermId),

@@ -3,7 +3,7 @@
 use super::batch::{Batch, rows_for};
 use super::bits::Bits;
 use super::context::Cx;
-use super::ids::Id;
+use super::ids::{Id, UNBOUND};
 use beam_segments::numbering::Numbering;
 use beam_segments::{Lists, Ranks};
 use std::borrow::Cow;
@@ -32,7 +32,8 @@ impl KeySet {
 
     /// Returns the number of each row's key, and the rows that have added a key.
     pub fn insert(&mut self, batch: &Batch) -> (Vec<u32>, Vec<u32>) {
-        let ((mut numbers, columns), mut added) = (self.hash(batch), Vec::with_capacity(batch.len));
+        let (mut numbers, columns) = self.hash(batch);
+        let mut added = Vec::with_capacity(batch.len);
         if self.numbering.len() == 0 {
             self.numbering.reserve(batch.len);
         }
@@ -58,11 +59,11 @@ impl KeySet {
 
     /// The hashes of rows, and the columns that must be compared.
     fn hash<'a>(&self, batch: &'a Batch) -> (Vec<u32>, Columns<'a>) {
-        let (mut hashes, mut columns) =
-            (vec![0u32; batch.len], Vec::from_iter(self.vars.iter().map(|var| batch.column(var))));
+        let mut hashes = vec![0u32; batch.len];
+        let mut columns = Vec::from_iter(self.vars.iter().map(|var| batch.column(var)));
         for column in &columns {
             for (hash, id) in hashes.iter_mut().zip(column.iter()) {
-                // Each step can be undone.
+                // Each operation is a bijection, so keys with equal hashes and equal other ids have the same last id.
                 let mixed = (*hash ^ id).wrapping_mul(0x9e37_79b1);
                 *hash = (mixed ^ mixed >> 15).wrapping_mul(0x85eb_ca6b);
             }
@@ -91,7 +92,9 @@ impl Table {
     pub const ROW_BYTES: usize = 48;
 
     pub fn new(rows: Batch, on: &Bits) -> Table {
-        let (mut keys, only) = (KeySet::new(on), only_column(&rows, on));
+        debug_assert!(on.iter().all(|var| !rows.column(var).contains(&UNBOUND)), "a key is unbound");
+        let mut keys = KeySet::new(on);
+        let only = only_column(&rows, on);
         let ranks = only.and_then(|ids| Ranks::new(ids, SPAN_PER_ROW * rows.len));
         let (numbers, count) = match ranks.as_ref().zip(only) {
             Some((ranks, ids)) => (ranks.find(ids), ranks.members()),
@@ -135,7 +138,9 @@ impl Table {
         keys: &[u32],
         needed: &Bits,
     ) -> impl Iterator<Item = Batch> + Send + use<'a> {
-        let (needed, own_needed) = (needed.clone(), needed - &other.vars());
+        debug_assert_eq!(keys.len(), other.len);
+        let own_needed = needed - &other.vars();
+        let needed = needed.clone();
         let rows = rows_for(cx, self.rows.columns.len() + other.columns.len());
         let joined = move |[theirs, own]: [Vec<u32>; 2]| {
             other.gather_only(&theirs, &needed).beside(self.rows.gather_only(&own, &own_needed))

@@ -95,7 +95,7 @@ fn take_text<'a>(input: &mut &'a [u8]) -> Option<&'a [u8]> {
     input.split_off(..length)
 }
 
-/// Goes through a batch in slices whose texts fit into memory.
+/// Goes through a batch in slices whose terms fit into memory.
 pub struct Slices<'a> {
     batch: &'a Batch,
     vars: Bits,
@@ -155,8 +155,9 @@ impl<'a> Slices<'a> {
 }
 
 async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<EncodedTerms> {
-    let (mut terms, mut wanted) =
-        (EncodedTerms { bytes: Vec::new(), spans: HashMap::default(), bytes_max }, Vec::new());
+    debug_assert!(ids.is_sorted(), "views read terms in the order of their ids");
+    let mut terms = EncodedTerms { bytes_max, ..EncodedTerms::default() };
+    let mut wanted = Vec::new();
     terms.spans.reserve(ids.len());
     terms.bytes.reserve(64 * ids.len());
     let term_ids = cx.ids.term_ids(&ids)?;
@@ -177,6 +178,6 @@ async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<Encode
     if !wanted.is_empty() && !terms.is_full() {
         cx.data.terms(wanted, &mut terms).await?;
     }
-    let is_missing = terms.spans.len() < ids.len() && !terms.is_full() && !cx.is_fragment;
+    let is_missing = terms.spans.len() < ids.len() && !terms.is_full() && !cx.site.lacks_terms();
     if is_missing { Err(QueryError::term_missing()) } else { Ok(terms) }
 }

@@ -37,7 +37,7 @@ impl Compiler<'_> {
         self.add_hints(block, condition)?;
         let mut expression = self.expression(block, condition)?;
         expression.label = self.label(condition);
-        if self.cx.data.fragments().is_some() && !expression.uses.is_local {
+        if self.cx.site.sends_fragments() && !expression.uses.is_local {
             expression.for_views = filter_text(condition, |variable| self.scope[variable]);
         }
         self.add_expression(block, expression, Bits::default(), Action::Filter)

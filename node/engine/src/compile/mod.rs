@@ -20,6 +20,7 @@ use super::data::Graphs;
 use super::ids::Id;
 use super::memory::Held;
 use super::plan::{Action, Modifier, Node, Slot, Sort, Step};
+use super::site::Site;
 use crate::Rights;
 use crate::meter::Meter;
 use crate::rewrite::Optimization;
@@ -62,7 +63,7 @@ pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
     cx.work_steps(meter.take_steps()).await;
     compiled._held = Some(meter.into_held());
     cx.batch_rows = rows_for(cx, compiled.names.len());
-    cx.reads_all = cx.is_fragment || is_ordered(&compiled.root);
+    cx.reads_all = cx.site == Site::Fragment || is_ordered(&compiled.root);
     cx.statistics = Statistics::of(cx, &triples).await?;
     Ok(compiled)
 }
@@ -168,7 +169,7 @@ impl<'a> Compiler<'a> {
             match top {
                 Node::Modified { input, modifier: Modifier::Slice { .. }, .. } => top = input,
                 Node::Modified { .. } => break,
-                Node::Join(join) => break join.releases = !self.cx.is_fragment,
+                Node::Join(join) => break join.releases = self.cx.site != Site::Fragment,
             }
         }
         self.settle()?;
@@ -240,7 +241,9 @@ impl<'a> Compiler<'a> {
     /// Gives the rows an order if the result must be repeatable, and they have none.
     fn repeatable(&mut self, node: Node) -> Node {
         match self.cx.options.repeatable && !is_ordered(&node) {
-            true => self.modified(node, Modifier::Sort(Sort { keys: Vec::new(), limit: usize::MAX })),
+            true => {
+                self.modified(node, Modifier::Sort(Sort { keys: Vec::new(), limit: usize::MAX, passes_unknown: false }))
+            }
             false => node,
         }
     }

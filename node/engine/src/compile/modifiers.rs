@@ -61,7 +61,7 @@ impl Compiler<'_> {
         for key in order {
             keys.push((self.computed(&mut block, &key.expression)?, key.descends));
         }
-        let sort = Modifier::Sort(Sort { keys, limit: usize::MAX });
+        let sort = Modifier::Sort(Sort { keys, limit: usize::MAX, passes_unknown: self.cx.site.lacks_terms() });
         Ok(self.sealed(block, &pushable, |this, input| this.modified(input, sort)))
     }
 
@@ -81,7 +81,7 @@ impl Compiler<'_> {
                 }
             }
             // A fragment has no limit, because it also returns the rows whose terms its view lacks for sorting.
-            if this.cx.is_fragment { input } else { this.modified(input, Modifier::Slice { skip, take }) }
+            if this.cx.site.lacks_terms() { input } else { this.modified(input, Modifier::Slice { skip, take }) }
         }))
     }
 

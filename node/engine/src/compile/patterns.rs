@@ -9,6 +9,7 @@ use crate::bits::Bits;
 use crate::data::Graphs;
 use crate::ids::{Id, UNBOUND};
 use crate::plan::{Action, Mode, Modifier, Role, Slot, Triple};
+use crate::provider;
 use crate::rewrite::needs_each_graph;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePattern, Values};
@@ -163,7 +164,8 @@ impl Compiler<'_> {
     pub(super) fn values(&mut self, values: Batch) -> Block {
         let certain: Bits = values.columns.iter().filter(|(_, ids)| !ids.contains(&UNBOUND)).map(|c| c.0).collect();
         let maybe = values.vars();
-        let steps = vec![self.step(Action::Values(values), maybe.clone(), certain.clone())];
+        let provider = Box::new(provider::Values { rows: values, certain: certain.clone() });
+        let steps = vec![self.step(Action::Provider(provider), maybe.clone(), certain.clone())];
         Block { steps, certain, maybe, ..Block::default() }
     }
 

@@ -8,6 +8,7 @@ use crate::context::{Context, Cx, Options};
 use crate::data::{Data, Graphs};
 use crate::ids::UNBOUND;
 use crate::operators::weights;
+use crate::site::Site;
 use crate::table::KeySet;
 use crate::{QueryError, Text};
 use async_fn_stream::try_fn_stream;
@@ -18,7 +19,7 @@ use futures::stream::{BoxStream, TryStreamExt};
 /// Rows are counted until there are this many batches of distinct ones. The api node adds up the counts.
 const COUNTED_BATCHES_MAX: usize = 8;
 
-/// Runs a fragment. `data` has only the subjects of its share and range.
+/// Runs a fragment. `data` has only the subjects of its id range and partition.
 pub fn execute_fragment<'a>(
     fragment: &'a Piece,
     data: &'a dyn Data,
@@ -26,13 +27,14 @@ pub fn execute_fragment<'a>(
 ) -> BoxStream<'a, Result<PieceRows>> {
     Box::pin(try_fn_stream(move |out| async move {
         let named = fragment.named_graphs.clone().map_or(Graphs::Named, Graphs::Only);
-        let query = Text::new(&fragment.sparql).piece(&options.limits, &options.env).await?;
+        let query = Text::new(&fragment.sparql).fragment(&options.limits, &options.env).await?;
         let mut cx = Context::new(data, options, [Graphs::Only(fragment.default_graphs.clone()), named]);
-        cx.is_fragment = true;
+        cx.site = Site::Fragment;
         let compiled = compile(&mut cx, &query.algebra).await?;
         let var = |name: &String| compiled.names.iter().position(|own| own == name).ok_or_else(invalid);
         let returned: Vec<Var> = fragment.returned.iter().map(var).collect::<Result<_>>()?;
-        let (mut bindings, width) = (Batch::of(fragment.numbers.len()), fragment.given.len());
+        let mut bindings = Batch::of(fragment.numbers.len());
+        let width = fragment.given.len();
         if fragment.keys.len() != bindings.len * width * size_of::<TermId>() {
             return Err(invalid());
         }
@@ -60,6 +62,7 @@ fn invalid() -> QueryError {
     CallError::never(Code::Invalid, "the variables of a fragment are not those of its patterns").into()
 }
 
+/// Partial aggregation: returns equal rows once, with their count as the weight.
 fn count<'a>(cx: Cx<'a>, mut rows: Rows<'a>, vars: Bits) -> Rows<'a> {
     let counted_max = COUNTED_BATCHES_MAX * cx.full_rows();
     Box::pin(try_fn_stream(move |out| async move {

@@ -1,8 +1,11 @@
-//! Writes a filter for the text of a fragment.
+//! Writes parts of a plan as SPARQL. A fragment travels as text, because views of any release can read that.
 
-use super::star::name;
+use crate::Result;
 use crate::batch::Var;
 use crate::expression::FilterText;
+use crate::ids::Ids;
+use crate::plan::{Slot, Sort, Triple};
+use crate::terms::decode;
 use beam_sparql::Child;
 use beam_sparql::algebra::Expression;
 use oxrdf::Variable;
@@ -10,10 +13,112 @@ use oxrdf::vocab::xsd;
 
 /// The weight of one filter, and of all filters of a fragment. Views of earlier releases refuse a text with more than 250 signs.
 const WEIGHT_MAX: usize = 16;
-pub const PIECE_WEIGHT_MAX: usize = 64;
+const FRAGMENT_WEIGHT_MAX: usize = 64;
 
 /// The terms of one filter. A longer one stays at the api node.
 const BYTES_MAX: usize = 32 << 10;
+
+/// The patterns and conditions of a fragment, and its keys of ORDER BY. A view plans these for each request.
+pub const STEPS_MAX: usize = 16;
+/// The text of a fragment. Together with its keys, it must fit into a request of 1 MiB.
+const TEXT_BYTES_MAX: usize = 64 << 10;
+const SEPARATOR: &str = " .\n";
+
+/// Writes variables, terms and patterns.
+pub struct Printer<'a> {
+    pub ids: &'a Ids<'a>,
+    /// The names that the variables have in the query. None in a fragment, where they are [numbered](name).
+    pub names: Option<&'a [String]>,
+}
+
+impl Printer<'_> {
+    pub fn var(&self, var: Var) -> String {
+        match self.names.map(|names| names[var].as_str()) {
+            None => format!("?{}", name(var)),
+            Some("") => format!("?_{var}"),
+            Some(name) => format!("?{name}"),
+        }
+    }
+
+    /// Each variable after a space.
+    pub fn vars(&self, vars: impl Iterator<Item = Var>) -> String {
+        vars.map(|var| format!(" {}", self.var(var))).collect()
+    }
+
+    pub fn slot(&self, slot: Slot) -> Result<String> {
+        match slot {
+            Slot::Var(var) => Ok(self.var(var)),
+            Slot::Constant(id) => {
+                let mut encoded =
+                    self.ids.with_encoded(|own| own.get(&id).map(|term| term.to_vec())).unwrap_or_default();
+                self.ids.term_id(id)?.encode_inline(&mut encoded);
+                Ok(decode(&encoded)?.to_string())
+            }
+        }
+    }
+
+    pub fn slots(&self, [subject, predicate, object]: [Slot; 3]) -> Result<String> {
+        Ok(format!("{} {} {}", self.slot(subject)?, self.slot(predicate)?, self.slot(object)?))
+    }
+
+    pub fn pattern(&self, triple: &Triple) -> Result<String> {
+        let text = self.slots(triple.slots)?;
+        let Some(graph) = triple.graph else { return Ok(text) };
+        Ok(format!("GRAPH {} {{ {text} }}", self.slot(graph)?))
+    }
+}
+
+/// The name of a variable in a fragment.
+pub fn name(var: Var) -> String {
+    format!("v{var}")
+}
+
+/// The text of a fragment. It refuses what would make it too large, and the caller then keeps that step at the api node.
+#[derive(Clone, Default)]
+pub struct FragmentText {
+    lines: Vec<String>,
+    filter_weight: usize,
+    /// ORDER BY and LIMIT.
+    top: String,
+}
+
+impl FragmentText {
+    pub fn add_pattern(&mut self, ids: &Ids<'_>, triple: &Triple) -> Result<bool> {
+        Ok(self.add(Printer { ids, names: None }.pattern(triple)?))
+    }
+
+    pub fn add_exists(&mut self, ids: &Ids<'_>, triple: &Triple, exists: bool) -> Result<bool> {
+        let keyword = if exists { "EXISTS" } else { "NOT EXISTS" };
+        Ok(self.add(format!("FILTER {keyword} {{ {} }}", Printer { ids, names: None }.pattern(triple)?)))
+    }
+
+    pub fn add_filter(&mut self, filter: &FilterText) {
+        if self.filter_weight + filter.weight <= FRAGMENT_WEIGHT_MAX && self.add(filter.text.clone()) {
+            self.filter_weight += filter.weight;
+        }
+    }
+
+    fn add(&mut self, line: String) -> bool {
+        let bytes = self.lines.iter().map(|own| own.len() + SEPARATOR.len()).sum::<usize>() + line.len();
+        let fits = self.lines.len() < STEPS_MAX && bytes <= TEXT_BYTES_MAX;
+        self.lines.extend(fits.then_some(line));
+        fits
+    }
+
+    pub fn set_top(&mut self, sort: &Sort) {
+        let key =
+            |(var, descends): &(Var, bool)| format!("{}(?{}) ", if *descends { "DESC" } else { "ASC" }, name(*var));
+        self.top = format!(" ORDER BY {}LIMIT {}", sort.keys.iter().map(key).collect::<String>(), sort.limit);
+    }
+
+    pub fn is_single_pattern(&self) -> bool {
+        self.lines.len() == 1 && self.top.is_empty()
+    }
+
+    pub fn sparql(&self) -> String {
+        format!("SELECT * {{ {} }}{}", self.lines.join(SEPARATOR), self.top)
+    }
+}
 
 /// None if the filter is too large to be sent with each request.
 pub fn filter_text(condition: &Expression, var: impl Fn(&Variable) -> Var) -> Option<FilterText> {
@@ -56,5 +161,51 @@ impl Size {
                 self.add(operand);
             }
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::bits::Bits;
+    use crate::fragment::Star;
+    use crate::plan::Node;
+    use crate::site::Site;
+    use crate::testing::{Memory, parse_query, run, with_plan};
+
+    /// The fragment that begins with the first pattern of a query.
+    fn fragment(query: &str) -> String {
+        let site = Site::Api { has_fragments: true, has_read_set: false };
+        let text = run(with_plan(&Memory::default(), query, Some(site), async |cx, plan| {
+            let mut node = &plan.root;
+            loop {
+                match node {
+                    Node::Modified { input, .. } => node = input,
+                    Node::Join(join) => {
+                        return Ok(Star::around(cx, join, 0, &join.all(), &Bits::default())?.unwrap().text.sparql());
+                    }
+                }
+            }
+        }))
+        .unwrap();
+        parse_query(&text, None).unwrap();
+        text
+    }
+
+    #[test]
+    fn a_fragment_is_sparql_with_numbered_variables() {
+        assert_eq!(
+            fragment(
+                "SELECT * { ?s <x:p> 'a\\n\"'@en FILTER NOT EXISTS { ?s <x:q> <x:o> } } ORDER BY DESC(?s) LIMIT 3"
+            ),
+            "SELECT * { ?v2 <x:p> \"a\\n\\\"\"@en .\nFILTER NOT EXISTS { ?v2 <x:q> <x:o> } } ORDER BY DESC(?v2) LIMIT 3"
+        );
+        assert_eq!(
+            fragment(
+                "SELECT * { GRAPH ?g { ?s <x:p> ?a } ?s <x:q> ?b . ?b <x:r> ?c FILTER(isIRI(?b)) FILTER(isIRI(?c)) }"
+            ),
+            "SELECT * { GRAPH ?v2 { ?v3 <x:p> ?v4 } .\n?v3 <x:q> ?v5 .\nFILTER(isIRI(?v5)) }"
+        );
+        let long = format!("SELECT * {{ {} }}", (0..40).map(|i| format!("?s <x:p> ?o{i} . ")).collect::<String>());
+        assert_eq!(fragment(&long).lines().count(), super::STEPS_MAX);
     }
 }

@@ -1,13 +1,18 @@
-//! Cuts fragments out of a join, and fetches their rows.
+//! Star join, pushed down: patterns with the same subject are joined inside the views, which send only the finished rows.
+//!
+//! For `?s :name ?n ; :age ?a FILTER(?a > 60)`, each partition gets one request instead of one for each pattern. The keys of the batch go
+//! with it, as in a bind join. It is chosen at an api node outside of transactions, whenever a second step can travel with a pattern. The
+//! api node holds the batch as a hash table, and the rows of one id range. It sizes each range by the rows of the one before.
 
 use super::ALL_ID_PREFIXES;
-use super::sparql::PIECE_WEIGHT_MAX;
+use super::sparql::{FragmentText, STEPS_MAX, name};
 use crate::Result;
+use crate::access::{Access, Situation, can_begin_star, choose_access};
 use crate::batch::{Batch, Rows, Var, WEIGHT, later};
 use crate::bits::Bits;
 use crate::context::Cx;
-use crate::cost::key_work;
-use crate::operators::{Key, Of, join_with};
+use crate::kept::{HashTable, Origin, TableKey};
+use crate::operators::join_with;
 use crate::plan::{Action, Join, Mode, Slot, Step, Triple};
 use crate::source::Subjects;
 use crate::table::Table;
@@ -16,40 +21,32 @@ use beam_wire::TermId;
 use beam_wire::message::query::{Piece, PieceRows};
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The rows that the first share should have, and later ones at most, in full batches.
+/// The rows that the first id range should have, so that first rows come soon, and later ones at most. Both count full batches.
 const FIRST_BATCHES: f64 = 1.0 / 8.0;
-const SHARE_BATCHES: f64 = 16.0;
-/// The first share of a fragment that needs several full ones. To such a fragment, one more round trip matters little.
+const RANGE_BATCHES: f64 = 16.0;
+/// The first range of a fragment that needs several full ones. To such a fragment, one more round trip matters little.
 const FIRST_BATCHES_OF_MANY: f64 = FIRST_BATCHES / 8.0;
-/// The most full replies for one share.
+/// From one range to the next, the wanted rows grow by the first factor. The width grows by the second at most, because a range
+/// with few rows says little about the next. A range with too many rows is divided by the third.
+const ROWS_GROWTH: f64 = 16.0;
+const WIDTH_GROWTH_MAX: f64 = 256.0;
+const WIDTH_DIVISOR: f64 = 8.0;
+/// The most full replies for one range: six times what is wanted.
 const CHUNKS_MAX: usize = 96;
-
-/// A share of this width is unlikely to have two subjects.
+/// A range of this width is unlikely to have two subjects.
 const ONE_SUBJECT: f64 = 1e10;
-
-/// Keys for which a look-up is faster than a fragment, which must be parsed: 128, with the usual size of batches.
-fn lookup_keys(cx: Cx<'_>) -> usize {
-    cx.full_rows().div_ceil(128)
-}
-
-/// The ids of keys and the text of a request, which has 1 MiB at most, and the steps of a star.
+/// The term ids of the keys in one request. They fill about half of its 1 MiB.
 const IDS_MAX: usize = 32_768;
-const TEXT_BYTES_MAX: usize = 64 << 10;
-const STEPS_MAX: usize = 16;
+/// A further pattern is assumed to keep at least this fraction of the rows, because properties of a subject tend to come together.
+const FANOUT_MIN: f64 = 0.5;
 
 /// Patterns with the same subject.
 #[derive(Clone)]
-pub struct Star {
+pub struct Star<'a> {
     /// The steps of its join that it replaces.
     pub steps: Bits,
-    subject: Slot,
-    /// Its predicates are constants. Otherwise it must not run without keys: `?s ?p <o>` would read the object space.
-    has_predicate: bool,
-    text: String,
-    /// ORDER BY and LIMIT, if the fragment is a whole join of which only the first rows are needed.
-    top: String,
-    /// Of the filters in its text.
-    weight: usize,
+    first: &'a Triple,
+    pub(super) text: FragmentText,
     vars: Bits,
     /// The rows that are expected for a key.
     fanout: f64,
@@ -57,53 +54,33 @@ pub struct Star {
     facts: f64,
 }
 
-impl Star {
-    /// One pattern as a fragment; none if a look-up is better.
-    pub fn of(cx: Cx<'_>, triple: &Triple, keys: &Batch) -> Result<Option<Star>> {
-        let is_small = match triple.slots[0].is_given(&keys.vars()) {
-            true => keys.len <= lookup_keys(cx),
-            false => triple.slots[2].var().is_none() && triple.facts(cx) <= lookup_keys(cx) as f64,
-        };
-        if is_small { Ok(None) } else { Star::begin(cx, triple, &keys.vars()) }
-    }
-
-    fn begin(cx: Cx<'_>, triple: &Triple, bound: &Bits) -> Result<Option<Star>> {
-        // An object without a predicate is found in the object space.
-        if cx.data.fragments().is_none() || triple.slots.map(|slot| slot.is_given(bound)) == [false, false, true] {
-            return Ok(None);
-        }
-        let (text, fanout) = (cx.pattern_text(triple, &name)?, triple.fanout(cx, bound));
-        let star = Star {
-            steps: Bits::default(),
-            subject: triple.slots[0],
-            has_predicate: triple.slots[1].var().is_none(),
-            text,
-            top: String::new(),
-            weight: 0,
-            vars: triple.vars(),
-            fanout,
-            facts: triple.facts(cx),
-        };
-        Ok(Some(star).filter(|star| star.text.len() <= TEXT_BYTES_MAX))
+impl<'a> Star<'a> {
+    /// One pattern as a fragment; none if its text is too long.
+    pub fn of(cx: Cx<'_>, first: &'a Triple, bound: &Bits) -> Result<Option<Self>> {
+        let mut text = FragmentText::default();
+        let fits = text.add_pattern(&cx.ids, first)?;
+        let (fanout, facts) = (first.fanout(cx, bound), first.facts(cx));
+        Ok(fits.then(|| Star { steps: Bits::default(), first, text, vars: first.vars(), fanout, facts }))
     }
 
     /// A step with the pending ones that can run in the same fragment; none if there are none.
-    pub fn around(cx: Cx<'_>, join: &Join, first: usize, pending: &Bits, bound: &Bits) -> Result<Option<Star>> {
-        // A read set needs the keys of each pattern.
-        let (Action::Triple(triple), None) = (&join.steps[first].action, &cx.reads) else { return Ok(None) };
-        let Some(mut star) = Star::begin(cx, triple, bound)? else { return Ok(None) };
+    pub fn around(cx: Cx<'_>, join: &'a Join, first: usize, pending: &Bits, bound: &Bits) -> Result<Option<Self>> {
+        let Action::Triple(triple) = &join.steps[first].action else { return Ok(None) };
+        if !can_begin_star(cx.site, triple.slots.map(|slot| slot.is_given(bound))) {
+            return Ok(None);
+        }
+        let Some(mut star) = Star::of(cx, triple, bound)? else { return Ok(None) };
         star.steps.insert(first);
-        let alone = star.text.len();
         for i in pending.without(first).iter() {
             if star.steps.iter().count() == STEPS_MAX {
                 break;
             }
             if let Action::Triple(other) = &join.steps[i].action
                 && star.takes(other)
-                && triple.slots[1].var().is_none()
-                && star.add(&cx.pattern_text(other, &name)?)
+                && star.takes(triple)
+                && star.text.add_pattern(&cx.ids, other)?
             {
-                star.fanout *= other.fanout(cx, &(bound | &star.vars)).max(0.5);
+                star.fanout *= other.fanout(cx, &(bound | &star.vars)).max(FANOUT_MIN);
                 star.facts *= other.fanout(cx, &star.vars).max(1.0);
                 star.vars |= &other.vars();
                 star.steps.insert(i);
@@ -114,29 +91,17 @@ impl Star {
                 star.add_condition(cx, i, &join.steps[i], bound)?;
             }
         }
-        if let Some(sort) = join.top.as_ref().filter(|sort| sort.keys.len() <= STEPS_MAX)
-            && bound.is_empty()
-            && star.steps == join.all()
-        {
-            let key =
-                |(var, descends): &(Var, bool)| format!("{}(?{}) ", if *descends { "DESC" } else { "ASC" }, name(*var));
-            star.top = format!(" ORDER BY {}LIMIT {}", sort.keys.iter().map(key).collect::<String>(), sort.limit);
+        let is_whole_join = bound.is_empty() && star.steps == join.all();
+        if let Some(sort) = join.top.as_ref().filter(|sort| is_whole_join && sort.keys.len() <= STEPS_MAX) {
+            star.text.set_top(sort);
             star.fanout = star.fanout.min(FIRST_BATCHES * cx.full_rows() as f64);
         }
-        Ok(Some(star).filter(|star| star.text.len() + star.top.len() > alone))
+        Ok(Some(star).filter(|star| !star.text.is_single_pattern()))
     }
 
+    /// Whether a pattern has its subject, and a constant predicate.
     fn takes(&self, triple: &Triple) -> bool {
-        triple.slots[0] == self.subject && triple.slots[1].var().is_none()
-    }
-
-    fn add(&mut self, text: &str) -> bool {
-        let fits = self.text.lines().count() < STEPS_MAX && self.text.len() + text.len() <= TEXT_BYTES_MAX;
-        if fits {
-            self.text += " .\n";
-            self.text += text;
-        }
-        fits
+        triple.slots[0] == self.first.slots[0] && triple.slots[1].var().is_none()
     }
 
     fn add_condition(&mut self, cx: Cx<'_>, position: usize, step: &Step, bound: &Bits) -> Result<()> {
@@ -144,18 +109,12 @@ impl Star {
         match &step.action {
             // The step stays pending, for the rows whose terms the view lacks.
             Action::Filter(condition) if others.is_empty() => {
-                if let Some(filter) = &condition.for_views
-                    && self.weight + filter.weight <= PIECE_WEIGHT_MAX
-                    && self.add(&filter.text)
-                {
-                    self.weight += filter.weight;
-                }
+                condition.for_views.iter().for_each(|filter| self.text.add_filter(filter));
             }
             Action::Correlated { pattern, mode: Mode::Exists(exists), .. } if !others.meets(bound) => {
-                let keyword = if *exists { "EXISTS" } else { "NOT EXISTS" };
                 if let [Step { action: Action::Triple(triple), .. }] = &pattern.steps[..]
                     && self.takes(triple)
-                    && self.add(&format!("FILTER {keyword} {{ {} }}", cx.pattern_text(triple, &name)?))
+                    && self.text.add_exists(&cx.ids, triple, *exists)?
                 {
                     self.steps.insert(position);
                 }
@@ -165,77 +124,82 @@ impl Star {
         Ok(())
     }
 
-    pub fn join(self, cx: Cx<'_>, batch: Batch, needed: Bits) -> Rows<'_> {
+    /// Its situation for so many rows, without a table.
+    pub fn situation(&self, cx: Cx<'_>, bound: &Bits, rows: usize) -> Situation {
+        let of_first = Situation::of(cx, self.first, bound, rows, &self.vars);
+        Situation { is_star: true, facts: self.facts, has_keys: bound.meets(&self.vars), ..of_first }
+    }
+
+    pub fn join(self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
         later(async move {
-            let on = &batch.vars() & &self.vars;
-            let vars = &(&needed - &batch.vars()) | &on;
-            if batch.len > lookup_keys(cx) && !on.is_empty() && self.top.is_empty() && self.has_predicate {
-                let key = Key { of: Of::Star(self.text.clone()), on: on.clone(), vars: &vars & &self.vars };
-                // Keys without the subject go to all partitions.
-                let by_keys = batch.len as f64 * key_work(cx) * if self.subject.is_given(&on) { 1.5 } else { 4.0 };
-                let all = || self.whole(cx, &vars & &self.vars);
-                if let Some(cached) = cx.caches.get(cx, key, Some([by_keys, self.facts]), all).await? {
-                    return Ok(cached.join(cx, batch, needed));
-                }
+            let bound = batch.vars();
+            let on = &bound & &self.vars;
+            let vars = &(&needed - &bound) | &on;
+            let key = TableKey { origin: Origin::Star(self.text.sparql()), on, vars: &vars & &self.vars };
+            let situation = Situation { table: cx.kept.table_state(&key), ..self.situation(cx, &bound, batch.len) };
+            let all = || Ok(Star { fanout: self.facts, ..self.clone() }.matches(cx, Batch::of(1), key.vars.clone()));
+            if choose_access(&situation) == Access::HashTable
+                && let Some(table) = HashTable::get(cx, &key, true, all).await?
+            {
+                cx.note_access(Access::HashTable);
+                return Ok(table.join(cx, batch, needed));
             }
-            let table = Table::new(batch, &on);
-            Ok(join_with(cx, self.matches(cx, table.keys(), vars), table, needed))
+            cx.note_access(Access::Fragment);
+            let input = Table::new(batch, &key.on);
+            cx.kept.spend(key, situation.table_costs());
+            Ok(join_with(cx, self.matches(cx, input.keys(), vars), input, needed))
         })
     }
 
-    /// Its rows without any keys.
-    fn whole<'a>(&self, cx: Cx<'a>, vars: Bits) -> Rows<'a> {
-        Star { fanout: self.facts, ..self.clone() }.matches(cx, Batch::of(1), vars)
-    }
-
     /// Distinct keys, each with the values of `vars` in its matches.
-    pub fn matches(self, cx: Cx<'_>, keys: Batch, vars: Bits) -> Rows<'_> {
+    pub fn matches(self, cx: Cx<'a>, keys: Batch, vars: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
-            let views = cx.data.fragments().expect("a star is made only if there are");
+            let views = cx.data.fragments().expect("its site sends fragments");
             let returned: Vec<Var> = (&(&vars & &self.vars) - &keys.vars()).iter().collect();
             let counted = vars.contains(WEIGHT) && !self.vars.is_subset(&vars);
+            // The number of its key, and for each column a position and a term id.
+            let row_bytes = size_of::<u32>() + (size_of::<u32>() + size_of::<TermId>()) * returned.len();
+            let full_rows = cx.full_rows() as f64;
+            let rows_max = RANGE_BATCHES * full_rows;
             if keys.is_unit() {
-                cx.expected.fetch_max(self.fanout as usize, Relaxed);
+                cx.kept.note_scan(self.fanout as usize);
             }
-            let together = IDS_MAX / keys.columns.len().max(1);
-            for first in (0..keys.len).step_by(together) {
-                let keys = keys.slice(first..keys.len.min(first + together));
+            for keys in keys.chunks(IDS_MAX / keys.columns.len().max(1)) {
                 let (mut fragment, subjects) = self.fragment(cx, &keys, &returned, counted)?;
                 let expected = if counted && returned.is_empty() { 1.0 } else { self.fanout * keys.len as f64 };
-                let full_rows = cx.full_rows() as f64;
-                let share_rows = SHARE_BATCHES * full_rows;
-                let few = full_rows * if expected > share_rows { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
-                let mut wanted = if counted || cx.reads_all || keys.len > 1 { share_rows } else { few };
-                let (mut from, mut width) =
-                    (ALL_ID_PREFIXES.start, (ALL_ID_PREFIXES.end - ALL_ID_PREFIXES.start) as f64 * wanted / expected);
-                while from < ALL_ID_PREFIXES.end {
-                    fragment.share = [from, from.saturating_add((width as u64).max(1)).min(ALL_ID_PREFIXES.end)];
-                    width = (fragment.share[1] - from) as f64;
+                let few = full_rows * if expected > rows_max { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
+                let mut wanted = if counted || cx.reads_all || keys.len > 1 { rows_max } else { few };
+                let std::ops::Range { start: mut from, end } = ALL_ID_PREFIXES;
+                let mut width = (end - from) as f64 * wanted / expected;
+                while from < end {
+                    let to = from.saturating_add((width as u64).max(1)).min(end);
+                    fragment.share = [from, to];
+                    width = (to - from) as f64;
                     // The rows of one subject cannot be split.
-                    let (is_one, row_bytes) =
-                        (width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_)), 4 + 21 * returned.len());
+                    let is_one = width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_));
                     let chunks_max =
                         CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / cx.full_rows() } else { 0 });
                     let Some(chunks) = views.run(&fragment, subjects, chunks_max).await? else {
                         if is_one {
                             return Err(cx.memory.exceeded("the rows of a single subject"));
                         }
-                        width /= 8.0;
+                        width /= WIDTH_DIVISOR;
                         continue;
                     };
                     let rows: usize = chunks.iter().map(|chunk| chunk.keys.len()).sum();
-                    let mut held = cx.memory.hold("the rows of a piece");
+                    let mut held = cx.memory.hold("the rows of a fragment");
                     held.resize(rows * row_bytes)?;
                     cx.facts.fetch_add(rows as u64, Relaxed);
                     if keys.is_unit() {
-                        cx.expected.fetch_max(rows, Relaxed);
+                        cx.kept.note_scan(rows);
                     }
                     cx.ids.reserve(chunks.iter().map(|chunk| chunk.ids.len() / size_of::<TermId>()).sum());
                     for chunk in chunks {
                         out.emit(decode(cx, chunk, &keys, &returned)?).await;
                     }
-                    wanted = share_rows.min(16.0 * wanted);
-                    (from, width) = (fragment.share[1], width * (wanted / rows.max(1) as f64).min(256.0));
+                    wanted = rows_max.min(ROWS_GROWTH * wanted);
+                    width *= (wanted / rows.max(1) as f64).min(WIDTH_GROWTH_MAX);
+                    from = to;
                 }
             }
             Ok(())
@@ -246,7 +210,7 @@ impl Star {
         let terms: Vec<_> = keys.columns.iter().map(|(_, ids)| cx.ids.term_ids(ids)).collect::<Result<_>>()?;
         let ids: Vec<_> = (0..keys.len).flat_map(|row| terms.iter().map(move |terms| terms[row].0)).collect();
         let fragment = Piece {
-            sparql: format!("SELECT * {{ {} }}{}", self.text, self.top),
+            sparql: self.text.sparql(),
             default_graphs: cx.default_graphs.listed().unwrap_or_default().to_vec(),
             named_graphs: cx.named_graphs.listed().map(<[_]>::to_vec),
             share: [ALL_ID_PREFIXES.start, ALL_ID_PREFIXES.end],
@@ -256,7 +220,7 @@ impl Star {
             returned: returned.iter().copied().map(name).collect(),
             counted,
         };
-        let subjects = match self.subject {
+        let subjects = match self.first.slots[0] {
             Slot::Constant(id) => Subjects::One(cx.ids.term_id(id)?),
             Slot::Var(var) => {
                 keys.columns.iter().position(|(own, _)| *own == var).map_or(Subjects::All, Subjects::Given)
@@ -264,10 +228,6 @@ impl Star {
         };
         Ok((fragment, subjects))
     }
-}
-
-pub(super) fn name(var: Var) -> String {
-    format!("v{var}")
 }
 
 fn decode(cx: Cx<'_>, chunk: PieceRows, keys: &Batch, returned: &[Var]) -> Result<Batch> {

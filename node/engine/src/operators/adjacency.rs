@@ -1,72 +1,48 @@
-//! Joins rows with the adjacency lists that a view keeps for all queries.
+//! Index nested loop join on adjacency lists: the facts of one predicate in compressed sparse rows, as in graph databases.
+//!
+//! For `?a :knows ?b` with ?a bound, the id of ?a leads to the list of its ?b without reading a page. It is chosen in a view, for a constant
+//! predicate in one graph, once there were enough keys. The view decodes the lists from its oldest segment and caches them for all queries;
+//! they count against the memory of each query that uses them. Keys that have changed since that segment are read in another way.
 
 use crate::Result;
 use crate::batch::{Batch, KEY, Rows};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
 use crate::data::Indexed;
-use crate::memory::Held;
+use crate::kept::Index;
 use crate::plan::Triple;
 use crate::table::KeySet;
 use async_fn_stream::try_fn_stream;
 use beam_segments::numbering::ABSENT;
-use foldhash::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex};
 
-/// Fewer keys are found faster in pages than the lists are checked: 8, with the usual size of batches.
-fn keys_min(cx: Cx<'_>) -> usize {
-    cx.full_rows().div_ceil(2048)
-}
-
-/// By pattern and by the position of its key.
-#[derive(Default)]
-pub struct Indexes(Mutex<HashMap<(usize, usize), Entry>>);
-
-#[derive(Default)]
-struct Entry {
-    /// The keys so far, and when the view was last asked.
-    keys: usize,
-    asked: usize,
-    index: Option<Arc<Index>>,
-}
-
-pub struct Index {
-    facts: Indexed,
-    /// The position of the key in the pattern: 0 or 2.
-    from: usize,
-    changed: KeySet,
-    _held: Held,
-}
-
-impl Indexes {
-    pub fn clear(&self) {
-        lock(&self.0).clear();
-    }
-
-    pub fn get(&self, cx: Cx<'_>, triple: &Triple, batch: &Batch) -> Result<Option<Arc<Index>>> {
-        let from = [0, 2].into_iter().find(|i| triple.slots[*i].var().is_some_and(|var| batch.get(var).is_some()));
-        let (Some(from), Some((graph, predicate))) = (from, triple.property()) else { return Ok(None) };
-        let mut entries = lock(&self.0);
-        let entry = entries.entry((triple.number, from)).or_default();
-        entry.keys += batch.len;
-        if entry.index.is_none() && entry.keys >= keys_min(cx).max(2 * entry.asked) {
-            entry.asked = entry.keys;
-            let facts = cx.data.indexed(predicate, &graph, from == 2, entry.keys)?;
-            let bytes = |facts: &Indexed| facts.adjacency.bytes() + 64 * facts.changed.len();
-            if let Some(facts) = facts.filter(|facts| cx.memory.can_spare(bytes(facts))) {
-                let (mut changed, mut held) = (KeySet::new(&Bits::from_iter([KEY])), cx.memory.hold("its indexes"));
-                held.resize(bytes(&facts))?;
-                changed
-                    .insert(&Batch::of(facts.changed.len()).with(KEY, cx.ids.number(facts.changed.iter().copied())?));
-                entry.index = Some(Arc::new(Index { facts, from, changed, _held: held }));
-            }
-        }
-        Ok(entry.index.clone())
-    }
-}
+/// The memory of a changed key: its term id, its id, and their places in two hash tables.
+const CHANGED_KEY_BYTES: usize = 64;
 
 impl Index {
+    /// The lists of a pattern by the variable that a batch binds. None if the view refuses them, or they do not fit into memory.
+    pub fn get(cx: Cx<'_>, triple: &Triple, bound: &Bits) -> Result<Option<Arc<Index>>> {
+        let (key @ (_, from), (graph, predicate)) =
+            triple.index_key(bound).zip(triple.property()).expect("only such patterns have their keys counted");
+        let mut indexes = lock(&cx.kept.indexes);
+        let (count, index) = indexes.entry(key).or_default();
+        if index.is_none() {
+            let facts = cx.data.indexed(predicate, &graph, from == 2, count.keys)?;
+            let bytes = |facts: &Indexed| facts.adjacency.bytes() + CHANGED_KEY_BYTES * facts.changed.len();
+            let Some(facts) = facts.filter(|facts| cx.memory.can_spare(bytes(facts))) else {
+                count.refused_at = count.keys;
+                return Ok(None);
+            };
+            let mut held = cx.memory.hold("its indexes");
+            held.resize(bytes(&facts))?;
+            let mut changed = KeySet::new(&Bits::from_iter([KEY]));
+            changed.insert(&Batch::of(facts.changed.len()).with(KEY, cx.ids.number(facts.changed.iter().copied())?));
+            *index = Some(Arc::new(Index { facts, from, changed, _held: held }));
+        }
+        Ok(index.clone())
+    }
+
     /// Takes out the rows whose keys have changed since the lists were written.
     pub fn take_changed(&self, triple: &Triple, batch: &mut Batch) -> Batch {
         if self.facts.changed.is_empty() {
@@ -80,7 +56,8 @@ impl Index {
 
     pub fn join<'a>(self: Arc<Self>, cx: Cx<'a>, triple: &'a Triple, batch: Batch, needed: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
-            let (Indexed { adjacency, subjects, .. }, other) = (&self.facts, triple.slots[2 - self.from]);
+            let Indexed { adjacency, subjects, .. } = &self.facts;
+            let other = triple.slots[2 - self.from];
             let finish = |mut joined: Batch| {
                 if let Some(wanted) = subjects {
                     let subjects = triple.slots[0].column(&joined);
@@ -92,10 +69,8 @@ impl Index {
             let numbers = adjacency.keys.find(&triple.slots[self.from].column(&batch));
             let Some(var) = other.var().filter(|var| batch.get(*var).is_none()) else {
                 let wanted = other.column(&batch);
-                out.emit(finish(
-                    batch.filter(|row| adjacency.lists.get(numbers[row]).binary_search(&wanted[row]).is_ok()),
-                ))
-                .await;
+                let has_fact = |row: usize| adjacency.lists.get(numbers[row]).binary_search(&wanted[row]).is_ok();
+                out.emit(finish(batch.filter(has_fact))).await;
                 return Ok(());
             };
             for [rows, values] in adjacency.lists.expand(&numbers, cx.full_rows()) {

@@ -1,4 +1,8 @@
-//! GROUP BY and DISTINCT, by hashing.
+//! GROUP BY and DISTINCT: hybrid hash aggregation, the only algorithm for both.
+//!
+//! For `SELECT ?city (COUNT(*) AS ?n) … GROUP BY ?city`, a hash table numbers the cities, and each row adds its weight to the count with
+//! that number. It holds each distinct key, with a [`State`] for each aggregate. DISTINCT returns a row when it first sees it; groups come
+//! after the last row. When a view runs short of memory, the rows of new keys go to [files](Overflow), each of which is then a new input.
 
 use crate::Result;
 use crate::batch::{Batch, Rows, WEIGHT};
@@ -18,7 +22,7 @@ use oxrdf::vocab::xsd;
 use oxrdf::{Literal, Term, TermRef};
 use std::borrow::Cow;
 
-/// The memory of an accumulator without its texts.
+/// The memory of an accumulator without the terms that it keeps.
 const ACCUMULATOR_BYTES: usize = 192;
 /// The work of decoding a term for an accumulator, in nanoseconds.
 const ELEMENT_STEPS: usize = 100;
@@ -36,7 +40,8 @@ pub fn distinct<'a>(cx: Cx<'a>, input: Rows<'a>, vars: &'a Bits, ordered: bool) 
     Box::pin(try_fn_stream(move |out| async move {
         let mut inputs = vec![input];
         while let Some(mut input) = inputs.pop() {
-            let (mut seen, mut overflow) = (KeySet::new(vars), Overflow::default());
+            let mut seen = KeySet::new(vars);
+            let mut overflow = Overflow::default();
             let mut held = cx.memory.hold("its distinct rows");
             while let Some(mut batch) = input.try_next().await? {
                 cx.work(batch.len).await;
@@ -56,24 +61,17 @@ pub fn distinct<'a>(cx: Cx<'a>, input: Rows<'a>, vars: &'a Bits, ordered: bool) 
 }
 
 impl Group {
-    /// The variables that it needs.
-    pub fn reads(&self) -> Bits {
-        let mut vars = self.keys.with(WEIGHT);
-        for aggregate in &self.aggregates {
-            vars |= &aggregate.distinct.clone().unwrap_or_else(|| aggregate.argument.into_iter().collect());
-        }
-        vars
-    }
-
-    /// Without keys, there is one group even if there are no rows: the bindings.
+    /// Without keys, there is one group even if there are no rows: the input bindings.
     pub fn run<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>, bindings: Batch) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let mut inputs = vec![input];
             while let Some(mut input) = inputs.pop() {
-                let (mut keys, mut groups, mut overflow) =
-                    (KeySet::new(&self.keys), Batch::default(), Overflow::default());
+                let mut keys = KeySet::new(&self.keys);
+                let mut groups = Batch::default();
+                let mut overflow = Overflow::default();
                 let mut states: Vec<State<'_>> = self.aggregates.iter().map(|a| State::new(a, &self.keys)).collect();
-                let (mut held, mut bytes) = (cx.memory.hold("its groups"), 0);
+                let mut held = cx.memory.hold("its groups");
+                let mut bytes = 0;
                 while let Some(batch) = input.try_next().await? {
                     cx.work(batch.len).await;
                     let batch = overflow.divert(cx, batch, &keys, &self.keys, bytes)?;
@@ -158,6 +156,7 @@ impl<'a> State<'a> {
     }
 
     async fn add(&mut self, cx: Cx<'_>, batch: &Batch, groups: &[u32]) -> Result<()> {
+        debug_assert_eq!(groups.len(), batch.len);
         let argument: Bits = self.aggregation.argument.into_iter().collect();
         let (batch, groups): (Cow<'_, Batch>, Cow<'_, [u32]>) = match &mut self.seen {
             Some(seen) => {
@@ -166,7 +165,8 @@ impl<'a> State<'a> {
             }
             None => (Cow::Borrowed(batch), groups.into()),
         };
-        let (weights, values) = (batch.weights(), self.aggregation.argument.map(|var| batch.column(var)));
+        let weights = batch.weights();
+        let values = self.aggregation.argument.map(|var| batch.column(var));
         let value = |row: usize| values.as_ref().map_or(0, |values| values[row]);
         let Function::Other(aggregate) = &self.aggregation.function else {
             let counts = matches!(self.aggregation.function, Function::Count);

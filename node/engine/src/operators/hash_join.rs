@@ -1,88 +1,56 @@
-//! Hash joins: all rows of a pattern, kept for the batches that follow.
+//! Hash join. All rows of a pattern, a star or a sub-select are read once into a table, which each later batch probes.
 //!
-//! How many batches will follow is not known. So keys are looked up until that has cost as much as the table would, which is at most
-//! twice the cost of the better way.
+//! In `?s :city ?c . ?c :label ?l` with a million people in a hundred cities, the hundred labels are read once, and not for each batch.
+//! It is chosen when reading by keys has [cost as much](TableState::pays) as the table would. The table stays in memory until the query
+//! ends. It never spills: if it grows beyond what the query can spare, it is dropped, and keys are read instead.
 
 use crate::Result;
+use crate::access::TableState;
 use crate::batch::{Batch, Rows};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
 use crate::ids::Id;
-use crate::memory::Held;
+use crate::kept::{HashTable, TableKey};
 use crate::table::Table;
 use async_fn_stream::try_fn_stream;
-use foldhash::HashMap;
 use futures::TryStreamExt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-/// The tables of a query.
-#[derive(Default)]
-pub struct Caches(Mutex<HashMap<Key, Entry>>);
-
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Key {
-    pub of: Of,
-    /// The variables that are joined, and all that the table has.
-    pub on: Bits,
-    pub vars: Bits,
-}
-
-#[derive(Clone, PartialEq, Eq, Hash)]
-pub enum Of {
-    Triple(usize),
-    Subquery(usize),
-    /// By its text.
-    Star(String),
-}
-
-enum Entry {
-    Spent(f64),
-    TooLarge,
-    Built(Arc<Cached>),
-}
-
-/// A table for each set of the joined variables that some rows bind.
-pub struct Cached {
-    tables: Vec<Table>,
-    _held: Held,
-}
-
-/// The work of looking up one batch, and of building the table. None if there is no other way than the table.
-pub type Costs = Option<[f64; 2]>;
-
-impl Caches {
-    pub fn clear(&self) {
-        lock(&self.0).clear();
-    }
-
-    /// The table, if it is there or is now worth building from `rows`.
+impl HashTable {
+    /// The table with a key. If there is none yet, it is built from `rows`. None if it `is_optional` and too large.
     pub async fn get<'a>(
-        &self,
         cx: Cx<'a>,
-        key: Key,
-        costs: Costs,
-        rows: impl FnOnce() -> Rows<'a>,
-    ) -> Result<Option<Arc<Cached>>> {
-        match (lock(&self.0).entry(key.clone()).or_insert(Entry::Spent(0.0)), costs) {
-            (Entry::Built(cached), _) => return Ok(Some(cached.clone())),
-            (Entry::TooLarge, _) => return Ok(None),
-            (Entry::Spent(spent), Some([batch, table])) if *spent + batch < table => {
-                *spent += batch;
-                return Ok(None);
-            }
-            (Entry::Spent(_), _) => {}
+        key: &TableKey,
+        is_optional: bool,
+        rows: impl FnOnce() -> Result<Rows<'a>>,
+    ) -> Result<Option<Arc<HashTable>>> {
+        if let Some((_, Some(table))) = lock(&cx.kept.tables).get(key) {
+            return Ok(Some(table.clone()));
         }
-        let built = build(cx, &key, rows(), costs.is_some()).await?.map(Arc::new);
-        lock(&self.0).insert(key, built.clone().map_or(Entry::TooLarge, Entry::Built));
+        let rows = rows()?;
+        let built = build(cx, key, rows, is_optional).await?.map(Arc::new);
+        let state = if built.is_some() { TableState::Built } else { TableState::Unavailable };
+        lock(&cx.kept.tables).insert(key.clone(), (state, built.clone()));
         Ok(built)
     }
+
+    pub fn join<'a>(self: Arc<Self>, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            for table in &self.tables {
+                for joined in table.join(cx, &batch, &needed) {
+                    out.emit(joined).await;
+                }
+            }
+            Ok(())
+        }))
+    }
 }
 
-async fn build(cx: Cx<'_>, key: &Key, mut rows: Rows<'_>, is_optional: bool) -> Result<Option<Cached>> {
-    let (mut all, mut held) = (Batch::default(), cx.memory.hold("the rows of a sub-select"));
-    let bytes = |batch: &Batch| batch.bytes() + batch.len * Table::ROW_BYTES;
+async fn build(cx: Cx<'_>, key: &TableKey, mut rows: Rows<'_>, is_optional: bool) -> Result<Option<HashTable>> {
+    let mut all = Batch::default();
+    let mut held = cx.memory.hold("the rows of a sub-select");
     while let Some(batch) = rows.try_next().await? {
-        if is_optional && !cx.memory.can_spare(bytes(&batch)) {
+        if is_optional && !cx.memory.can_spare(batch.bytes() + batch.len * Table::ROW_BYTES) {
             return Ok(None);
         }
         let batch = batch.keep(&key.vars);
@@ -95,18 +63,5 @@ async fn build(cx: Cx<'_>, key: &Key, mut rows: Rows<'_>, is_optional: bool) -> 
         let on = &key.on & &part.vars();
         Table::new(part, &on)
     };
-    Ok(Some(Cached { tables: all.split(&key.on).into_iter().map(table).collect(), _held: held }))
-}
-
-impl Cached {
-    pub fn join<'a>(self: Arc<Self>, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
-        Box::pin(try_fn_stream(move |out| async move {
-            for table in &self.tables {
-                for joined in table.join(cx, &batch, &needed) {
-                    out.emit(joined).await;
-                }
-            }
-            Ok(())
-        }))
-    }
+    Ok(Some(HashTable { tables: all.split(&key.on).into_iter().map(table).collect(), _held: held }))
 }

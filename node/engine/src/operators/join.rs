@@ -1,8 +1,13 @@
-//! Takes each batch through the steps of a join, depth first, so that it holds a few batches for each step.
+//! A pipelined join of any number of steps, which routes each batch by itself, as an eddy does (Avnur and Hellerstein, SIGMOD 2000).
+//!
+//! Every group of patterns is one such join. For a batch, it [chooses](Join::choose) one of the pending steps and runs it. Each batch that
+//! the step returns goes on with the remaining steps before the next is pulled. In `?s :job :pilot . ?s :name ?n . ?s :age ?a`, a batch
+//! of pilots gets its names, then its ages, and is returned before more pilots are read. A later batch may take another order, when the
+//! first ones have shown how many rows each step returns. The join holds a stack with one frame, and so a few batches, for each step.
 
-use super::nested::{correlate, join_with, part};
+use super::nested::{correlate, part};
 use crate::Result;
-use crate::batch::{Batch, Rows, Var, WEIGHT, coalesce, later};
+use crate::batch::{Batch, Rows, Var, coalesce, later};
 use crate::bits::Bits;
 use crate::context::{Cx, HeldBatch};
 use crate::fragment::Star;
@@ -10,7 +15,7 @@ use crate::ids::UNBOUND;
 use crate::plan::{Action, Join, Slot, Step};
 use crate::table::Table;
 use crate::terms::Slices;
-use crate::traversal;
+use crate::{provider, traversal};
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -18,6 +23,8 @@ use oxrdf::Term;
 
 /// A row of very many columns counts as one more row of work for so many bytes.
 const WIDE_ROW_BYTES: usize = 256;
+/// Ids are released when they take this fraction of the query's memory. That also drops its hash tables, so it should be rare.
+const RELEASE_FRACTION: usize = 4;
 
 /// A step at work on one batch.
 struct Frame<'a> {
@@ -26,8 +33,8 @@ struct Frame<'a> {
     parts: Vec<Batch>,
     /// The steps that follow.
     pending: Bits,
-    /// The step, and the variables and rows of its input.
-    input: Option<(usize, Bits, usize)>,
+    /// None if its rows say nothing about a single step.
+    input: Option<Input>,
     returned: usize,
     /// It holds no ids between its batches.
     is_scan: bool,
@@ -35,11 +42,16 @@ struct Frame<'a> {
     _held: Option<HeldBatch<'a>>,
 }
 
+/// What a step was given.
+struct Input {
+    step: usize,
+    bound: Bits,
+    rows: usize,
+}
+
 impl Join {
-    pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, mut needed: Bits) -> Rows<'a> {
-        if self.steps.iter().any(Step::is_volatile) {
-            needed = needed.without(WEIGHT);
-        }
+    pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
+        let needed = self.provides(needed);
         let rows = try_fn_stream(move |out| async move {
             let rows = bindings.into_rows_of(cx.batch_rows);
             let constants = cx.ids.end();
@@ -59,20 +71,21 @@ impl Join {
                     stack.push(next);
                     continue;
                 }
-                if self.releases && depth == 2 && frame.is_scan && cx.ids.bytes() > cx.memory.max / 4 {
-                    cx.caches.clear();
-                    cx.indexes.clear();
+                // Between two batches of the first step, only the constants are in use. So a scan of any length can forget all other ids.
+                let is_between_scans = depth == 2 && frame.is_scan;
+                if self.releases && is_between_scans && cx.ids.bytes() > cx.memory.max / RELEASE_FRACTION {
+                    cx.kept.clear();
                     cx.traversed.clear()?;
                     cx.ids.release(constants)?;
                 }
                 let Some(batch) = frame.rows.try_next().await? else {
-                    frame
-                        .input
-                        .iter()
-                        .for_each(|(step, bound, rows)| self.observe(*step, bound, *rows, frame.returned));
+                    if let Some(input) = &frame.input {
+                        self.observe(input.step, &input.bound, input.rows, frame.returned);
+                    }
                     stack.pop();
                     continue;
                 };
+                debug_assert!(batch.is_well_formed());
                 frame.returned += batch.len;
                 cx.work(batch.len + batch.columns.len() + batch.bytes() / WIDE_ROW_BYTES).await;
                 match frame.pending.is_empty() {
@@ -90,34 +103,42 @@ impl Join {
     /// Begins the next step for a batch.
     async fn advance<'a>(&'a self, cx: Cx<'a>, batch: Batch, pending: &Bits, needed: &Bits) -> Result<Frame<'a>> {
         let batch = batch.keep(&(needed | &self.mentioned_by(pending)));
-        let (bound, len) = (batch.vars(), batch.len);
+        let bound = batch.vars();
+        let len = batch.len;
         let held = cx.hold_batch(&batch)?;
         let chosen = self.choose(cx, pending, &bound, len as f64);
+        assert!(pending.contains(chosen), "step {chosen} has run already");
         cx.work(cx.effort.renew()).await;
         let step = &self.steps[chosen];
-        let is_covered = || matches!(&step.action, Action::Triple(triple) if cx.traversed.covers(triple, &batch));
-        let mut is_traversed = is_covered();
-        if !is_traversed && let Some(traversal) = traversal::plan(cx, self, chosen, pending, &batch)? {
-            Box::pin(cx.traversed.fetch(cx, traversal)).await?;
-            is_traversed = is_covered();
-        }
-        let star = if is_traversed { None } else { Star::around(cx, self, chosen, pending, &bound)? };
+        let is_prefetched = self.prefetch(cx, chosen, pending, &batch).await?;
+        let star = if is_prefetched { None } else { Star::around(cx, self, chosen, pending, &bound)? };
         let pending = star.as_ref().map_or_else(|| pending.without(chosen), |star| pending - &star.steps);
         let needed = needed | &self.mentioned_by(&pending);
-        let is_scan = !is_traversed && matches!(&step.action, Action::Triple(triple) if !triple.is_merged());
+        let is_scan = !is_prefetched && matches!(&step.action, Action::Triple(triple) if !triple.is_merged());
         let (rows, input) = match star {
             Some(star) => {
-                star.steps
-                    .without(chosen)
-                    .iter()
-                    .for_each(|other| cx.note_fragment(self.steps[other].number, step.number));
+                for other in star.steps.without(chosen).iter() {
+                    cx.note_fragment(self.steps[other].number, step.number);
+                }
                 (star.join(cx, batch, needed), None)
             }
-            None => (step.run(cx, batch, needed), Some((chosen, bound, len))),
+            None => (step.run(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
         };
-        let rows =
-            cx.measure(step.number, narrowed(cx, coalesce(cx, rows, if cx.reads_all { usize::MAX } else { len })));
+        let first_rows = if cx.reads_all { usize::MAX } else { len };
+        let rows = cx.measure(step.number, narrowed(cx, coalesce(cx, rows, first_rows)));
         Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_scan, _held: Some(held) })
+    }
+
+    /// Fetches a traversal from a step on, if one is planned. Returns whether the step is a pattern whose facts are all here then.
+    async fn prefetch(&self, cx: Cx<'_>, chosen: usize, pending: &Bits, batch: &Batch) -> Result<bool> {
+        let is_covered =
+            || matches!(&self.steps[chosen].action, Action::Triple(triple) if cx.traversed.covers(triple, batch));
+        if is_covered() {
+            return Ok(true);
+        }
+        let Some(traversal) = traversal::plan(cx, self, chosen, pending, batch)? else { return Ok(false) };
+        Box::pin(cx.traversed.fetch(cx, traversal)).await?;
+        Ok(is_covered())
     }
 }
 
@@ -134,17 +155,10 @@ impl Step {
         let on = &batch.vars() & &self.mentions;
         match &self.action {
             Action::Triple(triple) => triple.join(cx, batch, needed),
-            Action::Path(path) => {
-                let table = Table::new(batch, &on);
-                join_with(cx, path.pairs(cx, table.keys()), table, needed)
-            }
-            Action::Values(values) => {
-                let starts = (0..values.len).step_by(cx.batch_rows);
-                let rows = starts.map(move |start| Ok(values.slice(start..values.len.min(start + cx.batch_rows))));
-                join_with(cx, stream::iter(rows).boxed(), Table::new(batch, &on), needed)
-            }
+            Action::Path(path) => provider::join(cx, path, batch, &on, needed),
+            Action::Provider(rows) => provider::join(cx, &**rows, batch, &on, needed),
             Action::Union(branches) => {
-                let run = move |i: usize| branches[i].run(cx, batch.clone(), needed.clone());
+                let run = move |i: usize| branches[i].run(cx, batch.clone(), &needed);
                 stream::iter(0..branches.len()).flat_map(run).boxed()
             }
             Action::Subquery(subquery) => later(subquery.join(cx, self, batch, needed)),
@@ -171,6 +185,7 @@ impl Step {
     }
 }
 
+/// Binds a triple term from its parts.
 fn pack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch> {
     let [s, p, o] = parts.map(|part| part.column(&batch));
     let id =
@@ -179,8 +194,10 @@ fn pack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch>
     Ok(batch.bind(term, cx.ids.number(terms)?))
 }
 
+/// Binds the parts of a triple term.
 async fn unpack(cx: Cx<'_>, batch: Batch, term: Var, parts: &[Slot; 3]) -> Result<Batch> {
-    let (batch, mut unpacked) = (cx.filter_by_kind(batch, term, TermId::is_triple)?, Batch::default());
+    let batch = cx.filter_by_kind(batch, term, TermId::is_triple)?;
+    let mut unpacked = Batch::default();
     let mut slices = Slices::new(&batch, Bits::from_iter([term]));
     while let Some((rows, terms)) = slices.next(cx).await? {
         let mut columns = [const { Vec::new() }; 3];

@@ -1,11 +1,16 @@
-//! Steps that run a pattern of their own: OPTIONAL, EXISTS, MINUS, sub-selects, and the parts of a long join.
+//! Steps that run a pattern of their own: left outer join (OPTIONAL), semi, anti and mark join (EXISTS, NOT EXISTS, MINUS), sub-selects.
+//!
+//! The inner pattern runs once for each batch, with the distinct keys of the batch as its input bindings. For `?s :age ?a OPTIONAL
+//! { ?s :mail ?m }`, each distinct ?s gets a number, and each match carries it back; the rows whose number never came back follow at the end.
+//! The step holds the batch as a hash table, and a flag for each key. A sub-select runs for the keys too, or once for a
+//! [hash join](super::hash_join), whichever is cheaper.
 
-use super::hash_join::{Key, Of};
 use crate::Result;
 use crate::batch::{Batch, Rows, Var};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::ids::UNBOUND;
+use crate::kept::{HashTable, Origin, TableKey};
 use crate::plan::{Join, Mode, Role, Step, Subquery};
 use crate::table::{KeySet, Table};
 use async_fn_stream::try_fn_stream;
@@ -35,10 +40,12 @@ pub fn join_with<'a>(cx: Cx<'a>, mut rows: Rows<'a>, table: Table, needed: Bits)
 /// Runs a pattern once for all keys of a table.
 pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode: Mode, needed: Bits) -> Rows<'a> {
     Box::pin(try_fn_stream(move |out| async move {
-        let (keys, is_optional) = (table.keys(), matches!(mode, Mode::Optional));
-        let (mut matched, mut missing) = (vec![false; keys.len], keys.len);
+        let is_optional = matches!(mode, Mode::Optional);
+        let keys = table.keys();
+        let mut matched = vec![false; keys.len];
+        let mut missing = keys.len;
         let added = if is_optional { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
-        let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), added.with(tag));
+        let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), &added.with(tag));
         while (is_optional || missing > 0)
             && let Some(batch) = rows.try_next().await?
         {
@@ -74,7 +81,7 @@ pub fn part<'a>(cx: Cx<'a>, batch: Batch, join: &'a Join, tag: Var, needed: Bits
         let (own, waiting): (Vec<_>, _) = batch.columns.into_iter().partition(|(var, _)| join.mentions.contains(*var));
         let mut waiting = Batch { len, columns: waiting }.keep(&needed);
         let bindings = Batch { len, columns: own }.with(tag, (0..len as u32).collect());
-        let mut rows = join.run(cx, bindings, (&needed & &join.mentions).with(tag));
+        let mut rows = join.run(cx, bindings, &(&needed & &join.mentions).with(tag));
         let mut next = rows.try_next().await?;
         while let Some(batch) = next {
             next = rows.try_next().await?;
@@ -98,16 +105,18 @@ impl Subquery {
         if matches!(self.role, Role::Graphs) && !on.is_empty() {
             return Ok(batch.into_rows(cx));
         }
-        // In a transaction, keys make a smaller read set.
-        let by_keys = on.meets(&self.forced) || cx.reads.is_some() && !pushed.is_empty();
-        if !by_keys && !batch.is_unit() {
+        if !self.needs_keys(cx, &on) && !batch.is_unit() {
             cx.work(cx.effort.renew()).await;
-            let costs =
-                (!self.pushable.is_empty()).then(|| self.costs(cx, &on, batch.len as f64).map(|cost| cost.work));
-            let key = Key { of: Of::Subquery(step.number), on: on.clone(), vars: vars.clone() };
-            if let Some(cached) = cx.caches.get(cx, key, costs, || self.run(cx, Batch::of(1), &on, &vars)).await? {
-                return Ok(cached.join(cx, batch, needed));
+            // Without variables to push there is no other way than the table.
+            let costs = (!self.pushable.is_empty()).then(|| self.table_costs(cx, &on, batch.len as f64));
+            let key = TableKey { origin: Origin::Subquery(step.number), on: on.clone(), vars: vars.clone() };
+            let all = || Ok(self.run(cx, Batch::of(1), &on, &vars));
+            if costs.is_none_or(|costs| cx.kept.table_state(&key).pays(costs))
+                && let Some(table) = HashTable::get(cx, &key, costs.is_some(), all).await?
+            {
+                return Ok(table.join(cx, batch, needed));
             }
+            cx.kept.spend(key, costs);
         }
         let rows = self.run(cx, KeySet::new(&pushed).unseen(&batch), &on, &vars);
         Ok(join_with(cx, rows, Table::new(batch, &on), needed))

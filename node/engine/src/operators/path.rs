@@ -1,22 +1,40 @@
-//! Follows property paths breadth first, from many nodes at once, and from the cheaper end.
+//! Property paths: a breadth-first search over the product of the graph and the path's automaton, from many origins at once.
+//!
+//! For `?x :boss+ :ann`, the search starts at :ann, the cheaper end. Each level is one join of the frontier with `?a :boss ?b`, and drops the
+//! nodes that the same origin has reached in the same state before. It is chosen for `*`, `+` and `?`. It holds the visited pairs
+//! of origin and node for the origins that it walks together, and the origins that it has seen.
 
 use crate::Result;
 use crate::batch::{Batch, Rows, Var};
 use crate::bits::Bits;
 use crate::context::Cx;
+use crate::cost::Cost;
+use crate::fragment::Printer;
 use crate::memory::Held;
 use crate::plan::{Edge, Path, Slot, Triple};
-use crate::table::KeySet;
+use crate::provider::RowProvider;
+use crate::table::{KeySet, Table};
 use async_fn_stream::try_fn_stream;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
 
 /// Walks are made together as long as they find about this many pairs, all of which are remembered.
 const PAIRS: usize = 50_000;
+/// The walks that are made together at first, when their size is not known, and the most by which that is multiplied each time.
+const WALKS_GROWTH: usize = 16;
 
-impl Path {
-    /// The connected pairs, each once: at least those that agree with the keys.
-    pub fn pairs<'a>(&'a self, cx: Cx<'a>, keys: Batch) -> Rows<'a> {
+impl RowProvider for Path {
+    fn cost(&self, cx: Cx<'_>, bound: &Bits, rows: f64) -> Cost {
+        self.walk_cost(cx, bound, rows)
+    }
+
+    fn label(&self, printer: &Printer<'_>) -> Result<String> {
+        Ok(format!("{} {} {}", printer.slot(self.ends[0])?, self.text, printer.slot(self.ends[1])?))
+    }
+
+    /// The connected pairs, each once.
+    fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a> {
+        let keys = input.keys();
         Box::pin(try_fn_stream(move |out| async move {
             let given = self.ends.map(|end| end.is_given(&keys.vars()));
             let walks = |end: usize| KeySet::new(&self.ends[end].var().into_iter().collect()).unseen(&keys).len as f64;
@@ -24,16 +42,19 @@ impl Path {
             let from = usize::from(given[1] && (!given[0] || work(1) < work(0)));
             // A constant is connected with itself in any case, the value of a variable only if the graph has it.
             let is_checked = self.may_be_empty && given[from] && self.ends.iter().all(|end| end.var().is_some());
-            let (mut seen, mut held) =
-                (KeySet::new(&self.carried()), cx.memory.hold("the nodes at which a path begins"));
-            let (mut candidates, mut together) = (self.origins(cx, keys, given[from].then_some(from)), 16);
+            let mut seen = KeySet::new(&self.carried());
+            let mut held = cx.memory.hold("the nodes at which a path begins");
+            let mut candidates = self.origins(cx, keys, given[from].then_some(from));
+            let mut together = WALKS_GROWTH;
             while let Some(candidates) = candidates.try_next().await? {
                 let origins = seen.unseen(&candidates);
                 held.resize(seen.bytes())?;
                 let mut next = 0;
                 while next < origins.len {
                     let some = origins.slice(next..origins.len.min(next + together));
-                    let (walks, mut found) = (some.len, 1);
+                    next += some.len;
+                    let walks = some.len;
+                    let mut found = 1;
                     let mut pairs =
                         if is_checked { self.walk_from_nodes(cx, some, from) } else { self.walk(cx, some, from) };
                     while let Some(batch) = pairs.try_next().await? {
@@ -45,14 +66,16 @@ impl Path {
                             out.emit(bound).await;
                         }
                     }
-                    (next, together) = (next + walks, (walks * PAIRS / found).clamp(1, 16 * together).min(PAIRS));
+                    together = (walks * PAIRS / found).clamp(1, WALKS_GROWTH * together).min(PAIRS);
                 }
             }
             Ok(())
         }))
     }
+}
 
-    /// What stays the same along a walk.
+impl Path {
+    /// The variables that stay the same along a walk.
     fn carried(&self) -> Bits {
         self.any.graph.and_then(Slot::var).into_iter().chain([self.origin]).collect()
     }
@@ -102,7 +125,8 @@ impl Path {
     /// path leads elsewhere is one, so only the others are looked up.
     fn walk_from_nodes<'a>(&'a self, cx: Cx<'a>, origins: Batch, from: usize) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
-            let (mut nodes, mut pairs) = (KeySet::new(&self.carried()), self.walk(cx, origins.clone(), from));
+            let mut nodes = KeySet::new(&self.carried());
+            let mut pairs = self.walk(cx, origins.clone(), from);
             let with_themselves = |nodes: Batch| {
                 let same = nodes.column(self.origin).into_owned();
                 nodes.keep(&self.carried()).with(self.node, same)
@@ -130,7 +154,8 @@ impl Path {
             let edges = &edges[..];
             let mut walk =
                 Walk { path: self, from, edges, visited: BTreeMap::new(), frontiers: BTreeMap::new(), bytes: 0 };
-            let (nodes, mut held) = (origins.column(self.origin).into_owned(), cx.memory.hold("the nodes of a path"));
+            let mut held = cx.memory.hold("the nodes of a path");
+            let nodes = origins.column(self.origin).into_owned();
             walk.arrive(cx, &mut held, from, &origins.with(self.node, nodes)).await?;
             while !walk.frontiers.is_empty() {
                 for (state, frontier) in std::mem::take(&mut walk.frontiers) {
@@ -156,7 +181,9 @@ impl Path {
     /// The nodes that an edge leads to; none unless it follows a fact.
     fn follow<'a>(&'a self, cx: Cx<'a>, edge: &'a Edge, from: usize, at: &Batch) -> Option<Rows<'a>> {
         let triple = edge.triple.as_ref()?;
-        let ([here, there], [_, predicate, _]) = (self.sides(edge.inverse != (from == 1)), self.any.all_vars());
+        debug_assert!(edge.except.is_sorted());
+        let [here, there] = self.sides(edge.inverse != (from == 1));
+        let [_, predicate, _] = self.any.all_vars();
         let facts = triple.join(cx, renamed(at.clone(), self.node, here), self.carried().with(there).with(predicate));
         Some(Box::pin(facts.map_ok(move |batch| {
             let predicates = batch.column(predicate).into_owned();
@@ -171,9 +198,9 @@ struct Walk<'a> {
     from: usize,
     /// In the order of the states that they leave.
     edges: &'a [&'a Edge],
-    /// Of `visited`.
+    /// The memory of `visited`.
     bytes: usize,
-    /// By state.
+    /// For each state, the pairs that have reached it, and those that have not left it yet.
     visited: BTreeMap<usize, KeySet>,
     frontiers: BTreeMap<usize, Batch>,
 }

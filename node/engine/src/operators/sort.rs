@@ -1,4 +1,8 @@
-//! ORDER BY. The terms of a key are read only for the rows that the keys before it leave tied, and that are within the limit.
+//! ORDER BY: an external merge sort, which is a top-k sort below a LIMIT.
+//!
+//! Rows are sorted key by key. For `ORDER BY ?age ?name LIMIT 3`, the distinct ages are read and ranked; names are read only for the rows
+//! that are tied on their age and within the limit. It holds the ids of all rows, but with a limit it drops the surplus whenever that has
+//! grown large. When a view runs short of memory, it writes sorted runs to [files](crate::spill), and merges them.
 
 use crate::Result;
 use crate::batch::{Batch, KEY, Rows, Var};
@@ -14,7 +18,7 @@ use beam_functions::append_sort_key;
 use futures::TryStreamExt;
 use std::ops::Range;
 
-/// What sorting takes for each row, beside its columns and the texts of its keys.
+/// What sorting takes for each row, beside its columns and the terms of its keys.
 const ROW_BYTES: usize = 64;
 /// The batches in which a sorted run is written. Merging holds one or two of each run.
 const RUN_BATCHES: usize = 1024;
@@ -23,16 +27,18 @@ const RUN_BATCHES: usize = 1024;
 enum By {
     Ascending,
     Descending,
-    /// An order that is the same on all nodes, and needs no texts.
+    /// An order that is the same on all nodes, and needs no terms.
     TermId,
 }
 
 impl Sort {
     pub fn run<'a>(&'a self, cx: Cx<'a>, mut input: Rows<'a>, vars: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
-            let (mut rows, mut runs, mut held) = (Batch::default(), Vec::new(), cx.memory.hold("the rows to sort"));
+            let mut rows = Batch::default();
+            let mut runs = Vec::new();
+            let mut held = cx.memory.hold("the rows to sort");
             while let Some(mut batch) = input.try_next().await? {
-                if cx.is_fragment {
+                if self.passes_unknown {
                     let known = self.has_terms(cx, &batch).await?;
                     if known.contains(&false) {
                         out.emit(batch.gather(&batch.rows_where(|row| !known[row]))).await;
@@ -70,19 +76,18 @@ impl Sort {
 
     /// For each row, whether this view has the terms of its keys.
     async fn has_terms(&self, cx: Cx<'_>, batch: &Batch) -> Result<Vec<bool>> {
-        let (mut slices, mut known) = (Slices::new(batch, self.keys.iter().map(|(var, _)| *var).collect()), Vec::new());
+        let mut slices = Slices::new(batch, self.vars().collect());
+        let mut known = Vec::new();
         while let Some((rows, terms)) = slices.next(cx).await? {
-            known.extend(rows.map(|row| self.keys.iter().all(|(var, _)| terms.get(batch.cell(*var, row)).is_some())));
+            known.extend(rows.map(|row| self.vars().all(|var| terms.get(batch.cell(var, row)).is_some())));
         }
         Ok(known)
     }
 
     async fn spill<'a>(&self, cx: Cx<'_>, rows: Batch) -> Result<Rows<'a>> {
-        let (sorted, mut file) = (self.sorted(cx, &rows, self.limit).await?, Spilled::create(cx)?);
-        let size = (sorted.len / RUN_BATCHES).max(4);
-        for first in (0..sorted.len).step_by(size) {
-            file.write(cx, &sorted.slice(first..sorted.len.min(first + size)))?;
-        }
+        let sorted = self.sorted(cx, &rows, self.limit).await?;
+        let mut file = Spilled::create(cx)?;
+        sorted.chunks((sorted.len / RUN_BATCHES).max(4)).try_for_each(|batch| file.write(cx, &batch))?;
         Ok(file.read())
     }
 
@@ -90,12 +95,14 @@ impl Sort {
     fn merge<'a>(&'a self, cx: Cx<'a>, mut runs: Vec<Rows<'a>>) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             // For each run: its rows among the heads, and the size of its batches, which is 0 after its end.
-            let (mut heads, mut counts) = (Batch::default(), vec![(0, 1); runs.len()]);
+            let mut counts = vec![(0, 1); runs.len()];
+            let mut heads = Batch::default();
             loop {
                 for (number, (run, (left, size))) in (0..).zip(runs.iter_mut().zip(&mut counts)) {
                     if *left < *size {
                         let batch = run.try_next().await?.unwrap_or_default();
-                        (*left, *size) = (*left + batch.len, batch.len);
+                        *left += batch.len;
+                        *size = batch.len;
                         heads.append(batch.with(KEY, vec![number; *size]));
                     }
                 }
@@ -121,7 +128,8 @@ impl Sort {
         if cx.options.repeatable {
             keys.extend(rows.vars().without(KEY).iter().map(|var| (var, By::TermId)));
         }
-        let (mut order, mut ties): (Vec<u32>, _) = ((0..rows.len as u32).collect(), Vec::from_iter(Some(0..rows.len)));
+        let mut order: Vec<u32> = (0..rows.len as u32).collect();
+        let mut ties = Vec::from_iter(Some(0..rows.len));
         for (var, by) in keys {
             ties.retain(|tie| tie.len() > 1 && tie.start < limit);
             if ties.is_empty() {
@@ -139,7 +147,11 @@ impl Sort {
 
 /// Sorts each tie by the ranks of its rows. Rows beyond the limit may be lost. Returns the ties that are left.
 fn refine(order: &mut [u32], ties: Vec<Range<usize>>, ranks: &[u32], limit: usize) -> Vec<Range<usize>> {
-    let (mut ranks, mut ranked, mut left) = (ranks.iter(), Vec::new(), Vec::new());
+    debug_assert_eq!(ranks.len(), ties.iter().map(Range::len).sum::<usize>());
+    let mut ranks = ranks.iter();
+    // The rank in the high half of a number and the row in the low half, so that plain numbers are sorted.
+    let mut ranked = Vec::new();
+    let mut left = Vec::new();
     for tie in ties {
         ranked.clear();
         ranked.extend(
@@ -163,14 +175,15 @@ fn refine(order: &mut [u32], ties: Vec<Range<usize>>, ranks: &[u32], limit: usiz
 async fn ranks(cx: Cx<'_>, rows: &Batch, var: Var, by: By) -> Result<Vec<u32>> {
     let vars = Bits::from_iter([var]);
     let (numbers, firsts) = KeySet::new(&vars).insert(rows);
-    let (distinct, mut keys, mut ends) = (rows.gather(&firsts), Vec::new(), vec![0]);
+    let distinct = rows.gather(&firsts);
+    let (mut keys, mut ends) = (Vec::new(), vec![0]);
     let mut slices = Slices::new(&distinct, if by == By::TermId { Bits::default() } else { vars });
     let mut held = cx.memory.hold("the terms to sort");
     while let Some((slice, terms)) = slices.next(cx).await? {
         for id in slice.map(|row| distinct.cell(var, row)) {
             match terms.get(id).and_then(borrow) {
                 _ if id == UNBOUND => {}
-                // Their labels are given out in the order of the result.
+                // The labels of new blank nodes are given out in the order of the result.
                 _ if by == By::TermId && cx.has_new_blank(id) => keys.push(0),
                 _ if by == By::TermId => keys.extend(cx.ids.term_id(id)?.0),
                 Some(term) => append_sort_key(term, &mut keys),

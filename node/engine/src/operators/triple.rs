@@ -1,79 +1,132 @@
-//! Joins rows with the facts of a triple pattern.
+//! Joins a batch with a triple pattern, by the access that [`choose_access`] names.
+//!
+//! Without prefetched lists, adjacency lists or a table, this is a bind join, the batched form of an index nested loop join. For
+//! `?s :name ?name` and rows that bind ?s, the distinct values of ?s are read together, and each fact probes a hash table of the batch. It
+//! holds that table. If FROM merges several graphs, it also holds the triples that it has returned, to return each once.
 
-use super::hash_join::{Key, Of};
 use super::nested::join_with;
 use crate::Result;
+use crate::access::{Access, Situation, TableState, choose_access};
 use crate::batch::{Batch, Rows, WEIGHT, coalesce, later};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
-use crate::cost::key_work;
 use crate::data::{Graphs, Read};
 use crate::fragment::Star;
+use crate::kept::{HashTable, Index, Origin, TableKey};
 use crate::plan::{Slot, Triple};
 use crate::table::{KeySet, Table};
 use async_fn_stream::try_fn_stream;
 use futures::{StreamExt, TryStreamExt};
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The work of a round trip to a view. It makes a path fetch all of a predicate rather than follow a long chain step by step.
-const CALL_WORK: f64 = 1000.0;
-/// Bound graphs are read one by one, up to this many.
+/// Bound graphs are read one by one, up to this many. Each multiplies the patterns of a look-up.
 const GRAPHS_MAX: usize = 8;
+/// An item of [`Data::facts`](crate::Data::facts) may be empty after much reading, so it counts as at least so many facts.
+const ITEM_FACTS_MIN: usize = 256;
 
 impl Triple {
-    pub fn join<'a>(&'a self, cx: Cx<'a>, mut batch: Batch, needed: Bits) -> Rows<'a> {
-        if let Some(joined) = cx.traversed.join(self, &batch) {
-            return joined.keep(&needed).into_rows(cx);
-        }
+    pub fn join<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
+        self.join_by_choice(cx, batch, needed, true)
+    }
+
+    fn join_by_choice<'a>(&'a self, cx: Cx<'a>, mut batch: Batch, needed: Bits, may_use_lists: bool) -> Rows<'a> {
         later(async move {
-            let Some(index) = cx.indexes.get(cx, self, &batch)? else { return Ok(self.join_read(cx, batch, needed)) };
-            let changed = index.take_changed(self, &mut batch);
-            let joined = coalesce(cx, index.join(cx, self, batch, needed.clone()), 1);
-            Ok(if changed.len == 0 { joined } else { joined.chain(self.join_read(cx, changed, needed)).boxed() })
+            self.record(cx, &batch)?;
+            let bound = batch.vars();
+            let on = &bound & &self.vars();
+            let vars = &(&needed & &self.vars()) | &on;
+            let key = TableKey { origin: Origin::Triple(self.number), on, vars };
+            let index_key = self.index_key(&bound).filter(|_| may_use_lists);
+            let mut prefetched = cx.traversed.join(self, &batch);
+            let mut situation = Situation {
+                is_prefetched: prefetched.is_some(),
+                adjacency: index_key.map(|key| cx.kept.count_keys(key, batch.len)),
+                table: cx.kept.table_state(&key),
+                ..Situation::of(cx, self, &bound, batch.len, &needed)
+            };
+            let (access, rows) = loop {
+                match choose_access(&situation) {
+                    access @ Access::Prefetched => {
+                        break (access, prefetched.take().expect("they are prefetched").keep(&needed).into_rows(cx));
+                    }
+                    access @ Access::Adjacency => {
+                        let Some(index) = Index::get(cx, self, &bound)? else {
+                            situation.adjacency = None;
+                            continue;
+                        };
+                        let changed = index.take_changed(self, &mut batch);
+                        let mut rows = coalesce(cx, index.join(cx, self, batch, needed.clone()), 1);
+                        if changed.len > 0 {
+                            rows = rows.chain(self.join_by_choice(cx, changed, needed, false)).boxed();
+                        }
+                        break (access, rows);
+                    }
+                    access @ Access::HashTable => {
+                        let all = || Ok(self.matches(cx, Batch::of(1), key.vars.clone())?.1);
+                        match HashTable::get(cx, &key, true, all).await? {
+                            Some(table) => break (access, table.join(cx, batch, needed)),
+                            None => situation.table = TableState::Unavailable,
+                        }
+                    }
+                    _ if batch.is_unit() => break self.matches(cx, batch, &needed & &key.vars.with(WEIGHT))?,
+                    Access::Fragment | Access::Counter | Access::IndexScan => {
+                        let input = Table::new(batch, &key.on);
+                        let (access, matches) = self.matches(cx, input.keys(), key.vars.clone())?;
+                        cx.kept.spend(key, situation.table_costs());
+                        break (access, join_with(cx, matches, input, needed));
+                    }
+                }
+            };
+            cx.note_access(access);
+            Ok(rows)
         })
     }
 
-    /// By reading the facts of the keys, or all facts once.
-    fn join_read<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
-        later(async move {
-            let on = &batch.vars() & &self.vars();
-            let vars = &(&needed & &self.vars()) | &on;
-            self.record(cx, &batch)?;
-            if batch.is_unit() {
-                return self.matches(cx, batch, &needed & &vars.with(WEIGHT));
-            }
-            // All facts of an object are in the object space, perhaps on another view than a fragment.
-            let is_elsewhere = cx.is_fragment && matches!(self.slots, [Slot::Var(_), Slot::Var(_), Slot::Constant(_)]);
-            // Without statistics, the facts may be more than a look-up returns.
-            if cx.data.dictionary().is_some() && !is_elsewhere || cx.data.fragments().is_some() {
-                let call = if cx.data.dictionary().is_some() { 0.0 } else { CALL_WORK };
-                // A large batch is most likely one of many from the largest scan.
-                let has_most_keys =
-                    batch.len >= cx.full_rows() / 4 && 2.0 * cx.expected.load(Relaxed) as f64 >= self.facts(cx);
-                let by_keys = call
-                    + if on.is_empty() || has_most_keys {
-                        call + self.facts(cx)
-                    } else {
-                        batch.len as f64 * key_work(cx)
-                    };
-                let key = Key { of: Of::Triple(self.number), on: on.clone(), vars: vars.clone() };
-                let all = || {
-                    let vars = vars.clone();
-                    later(async move { self.matches(cx, Batch::of(1), vars) })
-                };
-                if let Some(cached) = cx.caches.get(cx, key, Some([by_keys, 2.0 * call + self.facts(cx)]), all).await? {
-                    return Ok(cached.join(cx, batch, needed));
+    /// The values of `vars` in the facts of distinct keys, and how these are read. Only now is the number of the keys known.
+    fn matches<'a>(&'a self, cx: Cx<'a>, keys: Batch, vars: Bits) -> Result<(Access, Rows<'a>)> {
+        let bound = keys.vars();
+        let access = choose_access(&Situation::of(cx, self, &bound, keys.len, &vars));
+        if access == Access::Fragment
+            && let Some(star) = Star::of(cx, self, &bound)?
+        {
+            return Ok((access, star.matches(cx, keys, vars)));
+        }
+        if access == Access::Counter
+            && let Some(count) = cx.data.count(self.slots[1].term_id(&cx.ids)?, &self.graphs)?
+        {
+            return Ok((access, super::weights(Batch::of(1), &[count]).into_rows(cx)));
+        }
+        Ok((Access::IndexScan, self.scan(cx, self.read(cx, &keys)?, vars)))
+    }
+
+    fn scan<'a>(&'a self, cx: Cx<'a>, read: Read, vars: Bits) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let mut seen = self.is_merged().then(|| (KeySet::new(&self.vars()), cx.memory.hold("the merged graphs")));
+            let mut facts = cx.data.facts(&cx.ids, read);
+            while let Some(columns) = facts.try_next().await? {
+                let rows = columns[0].len();
+                assert!(columns.iter().all(|column| column.len() == rows), "the columns of facts differ in length");
+                cx.facts.fetch_add(rows as u64, Relaxed);
+                cx.work(rows.max(ITEM_FACTS_MIN) / 2).await;
+                let slots = self.slots.into_iter().chain(self.graph).zip(columns);
+                let mut batch = Slot::bind_all(Batch::of(rows), slots.filter(|(slot, _)| slot.var().is_some()));
+                if let Some((seen, held)) = &mut seen {
+                    batch = seen.unseen(&batch);
+                    held.resize(seen.bytes())?;
+                }
+                if batch.len > 0 {
+                    out.emit(batch.keep(&vars)).await;
                 }
             }
-            let table = Table::new(batch, &on);
-            Ok(join_with(cx, self.matches(cx, table.keys(), vars)?, table, needed))
-        })
+            Ok(())
+        }))
     }
 
     /// Adds the keys to the read set, however their facts are fetched.
     fn record(&self, cx: Cx<'_>, batch: &Batch) -> Result<()> {
         let Some(reads) = &cx.reads else { return Ok(()) };
-        let (read, mut reads) = (self.read(cx, batch)?, lock(reads));
+        let read = self.read(cx, batch)?;
+        let mut reads = lock(reads);
         // Only a pattern without terms is recorded by its graph.
         let graphs = if read.given.contains(&true) { 1 } else { usize::MAX };
         for graph in read.graphs.patterns().into_iter().take(graphs) {
@@ -85,7 +138,7 @@ impl Triple {
     }
 
     fn read(&self, cx: Cx<'_>, batch: &Batch) -> Result<Read> {
-        let (bound, [s, p, o]) = (batch.vars(), self.slots.map(|slot| slot.column(batch)));
+        let [s, p, o] = self.slots.map(|slot| slot.column(batch));
         let mut keys: Vec<_> = (0..batch.len).map(|row| [s[row], p[row], o[row]]).collect();
         keys.sort_unstable();
         keys.dedup();
@@ -100,45 +153,6 @@ impl Triple {
             }
             _ => self.graphs.clone(),
         };
-        Ok(Read { given: self.slots.map(|slot| slot.is_given(&bound)), keys, by_object: false, graphs })
-    }
-
-    /// The values of `vars` in the facts of distinct keys.
-    fn matches<'a>(&'a self, cx: Cx<'a>, keys: Batch, vars: Bits) -> Result<Rows<'a>> {
-        if let Some(star) = Star::of(cx, self, &keys)? {
-            return Ok(star.matches(cx, keys, vars));
-        }
-        let read = self.read(cx, &keys)?;
-        if let Some(count) = self.count(cx, &read, &vars)? {
-            return Ok(super::weights(Batch::of(1), &[count]).into_rows(cx));
-        }
-        Ok(Box::pin(try_fn_stream(move |out| async move {
-            let mut seen = self.is_merged().then(|| (KeySet::new(&self.vars()), cx.memory.hold("the merged graphs")));
-            let mut facts = cx.data.facts(&cx.ids, read);
-            while let Some(columns) = facts.try_next().await? {
-                let rows = columns[0].len();
-                cx.facts.fetch_add(rows as u64, Relaxed);
-                cx.work(rows.max(256) / 2).await;
-                let slots = self.slots.into_iter().chain(self.graph).zip(columns);
-                let mut batch = Slot::bind_all(Batch::of(rows), slots.filter(|(slot, _)| slot.var().is_some()));
-                if let Some((seen, held)) = &mut seen {
-                    batch = seen.unseen(&batch);
-                    held.resize(seen.bytes())?;
-                }
-                if batch.len > 0 {
-                    out.emit(batch.keep(&vars)).await;
-                }
-            }
-            Ok(())
-        })))
-    }
-
-    /// The number of facts, if no more is needed and a counter has it.
-    fn count(&self, cx: Cx<'_>, read: &Read, vars: &Bits) -> Result<Option<u64>> {
-        let slots = self.slots.iter().chain(&self.graph).filter(|slot| slot.var().is_some()).count();
-        if !vars.iter().eq([WEIGHT]) || read.given[0] || read.given[2] || self.vars().iter().count() < slots {
-            return Ok(None);
-        }
-        cx.data.count(read.given[1].then(|| cx.ids.term_id(read.keys[0][1])).transpose()?, &read.graphs)
+        Ok(Read { given: self.slots.map(|slot| slot.is_given(&batch.vars())), keys, by_object: false, graphs })
     }
 }

@@ -26,7 +26,7 @@ impl Text<'_> {
     }
 
     /// Parses the text of a plan fragment.
-    pub(crate) async fn piece(self, limits: &Limits, env: &Env) -> Result<Arc<Query>, QueryError> {
+    pub(crate) async fn fragment(self, limits: &Limits, env: &Env) -> Result<Arc<Query>, QueryError> {
         self.cached(Some(&FRAGMENTS), limits, env).await
     }
 

@@ -148,6 +148,25 @@ pub fn answer_within(query: &Query, source: &dyn Source, limits: Limits) -> Resu
     run(evaluate(query, source, Options { reads: Some(Reads::default()), ..Options::new(&env(), limits) }))
 }
 
+/// Compiles a query as for EXPLAIN ANALYZE, perhaps as if for another site, and hands its plan to a test.
+#[cfg(test)]
+pub(crate) async fn with_plan<T>(
+    source: &Memory,
+    query: &str,
+    site: Option<crate::site::Site>,
+    test: impl AsyncFnOnce(crate::context::Cx<'_>, crate::compile::Compiled) -> crate::Result<T>,
+) -> crate::Result<T> {
+    let query = parse_query(query, None)?;
+    let data = crate::Remote { source, facts_max: usize::MAX, sizes: Sizes::tiny() };
+    let options =
+        Options { wanted: beam_wire::message::query::Wanted::Analysis, ..Options::new(&env(), Limits::default()) };
+    let graphs = crate::compile::graphs_of(&query.algebra, &options.limits.rights);
+    let mut cx = crate::context::Context::new(&data, options, graphs);
+    cx.site = site.unwrap_or(cx.site);
+    let plan = crate::compile::compile(&mut cx, &query.algebra).await?;
+    test(&cx, plan).await
+}
+
 pub fn rows(answer: &Answer) -> Vec<Vec<Option<oxrdf::Term>>> {
     convert(&answer.rows)
 }

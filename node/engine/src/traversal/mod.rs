@@ -21,5 +21,5 @@ use std::time::Duration;
 /// How long a node polls for the next step of a traversal: a round trip in a rack, and what a view does meanwhile.
 pub const NEXT_STEP_WITHIN: Duration = Duration::from_micros(300);
 
-/// The size of an automaton.
+/// The most transitions of an automaton. Views refuse a larger one.
 pub const TRANSITIONS_MAX: usize = 64;

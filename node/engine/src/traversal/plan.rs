@@ -19,7 +19,7 @@ fn facts_max(cx: Cx<'_>) -> f64 {
 
 /// A traversal that begins with a step whose facts some rows lack; none unless it is expected to save round trips.
 pub fn plan(cx: Cx<'_>, join: &Join, chosen: usize, pending: &Bits, batch: &Batch) -> Result<Option<Traversal>> {
-    if cx.data.fragments().is_none() || cx.traversed.has_ended() {
+    if !cx.site.combines_patterns() || cx.traversed.has_ended() {
         return Ok(None);
     }
     let Some(planner) = Planner::of(cx, join, chosen, pending, &batch.vars(), batch.len as f64)? else {
@@ -61,11 +61,9 @@ type Start = (usize, f64);
 
 impl<'a> Planner<'a> {
     fn of(cx: Cx<'a>, join: &Join, chosen: usize, pending: &Bits, bound: &Bits, rows: f64) -> Result<Option<Self>> {
-        // A read set needs the keys of each pattern.
-        if rows > facts_max(cx) / 2.0
-            || cx.reads.is_some()
-            || !cx.data.fragments().is_some_and(|views| views.can_traverse())
-        {
+        let can_traverse =
+            || cx.site.combines_patterns() && cx.data.fragments().is_some_and(|views| views.can_traverse());
+        if rows > facts_max(cx) / 2.0 || !can_traverse() {
             return Ok(None);
         }
         let first = &join.steps[chosen];
@@ -76,8 +74,8 @@ impl<'a> Planner<'a> {
         };
         let Some((graph, _)) = property else { return Ok(None) };
         let mut reached = bound & &join.mentioned_by(pending);
-        let (rows, (steps, transitions, constants)) =
-            (reached.iter().map(|var| (var as u32, rows)).collect(), Default::default());
+        let rows = reached.iter().map(|var| (var as u32, rows)).collect();
+        let (steps, transitions, constants) = Default::default();
         let mut planner = Planner { cx, graph, steps, transitions, constants, rows, states: u32::MAX };
         let Some(start) = planner.start(&first.action, &reached, true) else { return Ok(None) };
         planner.add(first, start, &mut reached, true)?;

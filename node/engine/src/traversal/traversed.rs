@@ -22,7 +22,7 @@ const ROUNDS_MAX: usize = 32;
 /// The memory that must be free for another round trip.
 const ROUND_BYTES: usize = 1 << 20;
 
-/// The rows of one join with the lists.
+/// A join with the lists makes a single batch, so it may have only so many rows for each node that a traversal may begin at.
 const ROWS_PER_NODE: usize = 64;
 
 pub struct Traversed(Mutex<State>);
@@ -48,13 +48,14 @@ impl Traversed {
     /// Forgets all ids.
     pub fn clear(&self) -> Result<()> {
         let state = &mut *lock(&self.0);
-        (state.by_graph, state.has_ended) = (BTreeMap::new(), true);
+        state.by_graph.clear();
+        state.has_ended = true;
         state.held.resize(0)
     }
 
     /// Asks views in turn, until all lists are there or a limit is reached.
     pub async fn fetch(&self, cx: Cx<'_>, mut traversal: Traversal) -> Result<()> {
-        let views = cx.data.fragments().expect("a traversal is planned only if there are");
+        let views = cx.data.fragments().expect("a traversal is planned only where views run fragments");
         let mut automaton = Automaton::new(&traversal, &cx.ids)?;
         loop {
             {

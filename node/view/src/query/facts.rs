@@ -132,7 +132,8 @@ impl<'a> Reader<'a> {
     }
 
     fn begin(&mut self, key: [Id; 4]) {
-        (self.key, self.rows) = (key, self.rows + KEY_ROWS);
+        self.key = key;
+        self.rows += KEY_ROWS;
     }
 
     fn prefix(&self) -> Result<Key> {
@@ -227,16 +228,13 @@ impl<'a> Reader<'a> {
             return Ok(());
         }
         if is_plain {
-            let rows: Vec<usize> = (0..subjects.len())
-                .filter(|i| {
-                    subjects[*i].wrapping_sub(self.subjects.start)
-                        < self.subjects.end.saturating_sub(self.subjects.start)
-                })
-                .collect();
-            self.places
-                .iter()
-                .zip(&block.ids)
-                .for_each(|(place, ids)| self.columns[*place].extend(rows.iter().map(|i| ids[*i] as Id)));
+            // One comparison instead of two: a subject below the start wraps around.
+            let width = self.subjects.end.saturating_sub(self.subjects.start);
+            let is_in_id_range = |i: &usize| subjects[*i].wrapping_sub(self.subjects.start) < width;
+            let rows: Vec<usize> = (0..subjects.len()).filter(is_in_id_range).collect();
+            for (place, ids) in self.places.iter().zip(&block.ids) {
+                self.columns[*place].extend(rows.iter().map(|i| ids[*i] as Id));
+            }
             return Ok(());
         }
         for (i, subject) in subjects.iter().enumerate() {

@@ -1,0 +1,270 @@
+//! Access path selection: how a triple pattern is read for one batch of rows.
+//!
+//! The operator describes its [`Situation`], [`choose_access`] decides without I/O, and the operator acts. If an access then fails to
+//! deliver (the view has no adjacency lists, a table does not fit), the operator strikes it from the situation and asks again.
+
+use crate::batch::WEIGHT;
+use crate::bits::Bits;
+use crate::context::Cx;
+use crate::cost::{call_work, key_work};
+use crate::plan::{Slot, Triple};
+use crate::site::Site;
+
+/// Fewer keys are found in pages before adjacency lists are checked for changes. 8 keys, with the usual size of batches.
+const ADJACENCY_KEYS_PER_BATCH: usize = 2048;
+/// A view must parse and plan a fragment, so few keys or facts are looked up instead. 128, with the usual size of batches.
+const LOOKUP_KEYS_PER_BATCH: usize = 128;
+/// The work of a key of a star, in keys of a single pattern. A key without the subject goes to all partitions.
+const STAR_KEY_WITH_SUBJECT: f64 = 1.5;
+const STAR_KEY_WITHOUT_SUBJECT: f64 = 4.0;
+
+/// A way to read a pattern. They are listed in the order of preference.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// From the lists that a [traversal](crate::traversal) has fetched.
+    Prefetched,
+    /// From the lists of one predicate that a view keeps for all queries.
+    Adjacency,
+    /// From a table of all its matches, which the query builds once.
+    HashTable,
+    /// By a [fragment](crate::fragment) that runs in the views.
+    Fragment,
+    /// Not at all: a view knows the number of its facts.
+    Counter,
+    /// From a sorted index: one range for each key, or a single range without keys.
+    IndexScan,
+}
+
+impl Access {
+    /// What EXPLAIN prints.
+    pub fn name(self) -> &'static str {
+        match self {
+            Access::Prefetched => "prefetched",
+            Access::Adjacency => "adjacency lists",
+            Access::HashTable => "hash table",
+            Access::Fragment => "fragment",
+            Access::Counter => "counter",
+            Access::IndexScan => "index scan",
+        }
+    }
+}
+
+/// The first access that is possible and pays. Traversals and stars span several steps, so the join has planned them before.
+pub fn choose_access(situation: &Situation) -> Access {
+    let Situation { site, slots: [subject, _, object], .. } = *situation;
+    let is_whole_predicate = subject == Given::Free && object == Given::Free;
+    let can_be_fragment = site.sends_fragments() && !is_by_object_only(situation.slots.map(|slot| slot != Given::Free));
+    if situation.is_prefetched {
+        Access::Prefetched
+    } else if site.is_local() && situation.has_keys_for_adjacency() {
+        Access::Adjacency
+    } else if situation.table_costs().is_some_and(|costs| situation.table.pays(costs)) {
+        Access::HashTable
+    } else if situation.is_star || can_be_fragment && !situation.is_small() {
+        Access::Fragment
+    } else if site.is_local() && situation.is_only_counted && is_whole_predicate {
+        Access::Counter
+    } else {
+        Access::IndexScan
+    }
+}
+
+/// Whether a join should try to add steps to a pattern whose subject, predicate and object are given or not.
+pub fn can_begin_star(site: Site, given: [bool; 3]) -> bool {
+    site.combines_patterns() && !is_by_object_only(given)
+}
+
+/// Fragments read the subject space, where facts cannot be found by their object alone.
+fn is_by_object_only(given: [bool; 3]) -> bool {
+    given == [false, false, true]
+}
+
+/// All that the choice depends on.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Situation {
+    pub site: Site,
+    /// The rows of a full batch.
+    pub batch_rows: usize,
+    /// The subject, predicate and object of the pattern, or of the first pattern of a star.
+    pub slots: [Given; 3],
+    /// Further steps of the join travel with the pattern.
+    pub is_star: bool,
+    /// The facts that it is expected to have without keys.
+    pub facts: f64,
+    /// The rows of the batch. For the choice between a fragment and an index scan, its distinct keys.
+    pub rows: usize,
+    /// The batch binds one of its variables.
+    pub has_keys: bool,
+    /// The batch is the single empty row with which a query begins, so no other batch follows.
+    pub is_start: bool,
+    /// Only the number of its facts is needed.
+    pub is_only_counted: bool,
+    /// A traversal has fetched the facts of all rows.
+    pub is_prefetched: bool,
+    /// None if there can be no adjacency lists for it.
+    pub adjacency: Option<KeyCount>,
+    pub table: TableState,
+    /// The rows of the query's largest fragment without keys.
+    pub largest_scan: f64,
+}
+
+/// What is known of a position of a pattern.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Given {
+    Constant,
+    Bound,
+    #[default]
+    Free,
+}
+
+/// The keys that a pattern has had in all batches, including this one, and how many it had when the view last refused its lists.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct KeyCount {
+    pub keys: usize,
+    pub refused_at: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub enum TableState {
+    /// It does not fit into memory, or the caller cannot use one.
+    #[default]
+    Unavailable,
+    /// Earlier batches have spent this work on reading by keys.
+    Spent(f64),
+    Built,
+}
+
+/// The work of reading one batch by its keys, and of building a table.
+#[derive(Clone, Copy)]
+pub struct TableCosts {
+    pub by_keys: f64,
+    pub build: f64,
+}
+
+impl TableState {
+    /// The ski rental rule. How many batches will follow is not known, so keys are read until that has cost as much as the table
+    /// would. That costs at most twice as much as the better way.
+    pub fn pays(self, costs: TableCosts) -> bool {
+        match self {
+            TableState::Unavailable => false,
+            TableState::Spent(spent) => spent + costs.by_keys >= costs.build,
+            TableState::Built => true,
+        }
+    }
+}
+
+impl Situation {
+    /// The situation of a single pattern, without prefetched facts, adjacency lists or a table.
+    pub fn of(cx: Cx<'_>, triple: &Triple, bound: &Bits, rows: usize, needed: &Bits) -> Situation {
+        let given = |slot| match slot {
+            Slot::Constant(_) => Given::Constant,
+            Slot::Var(var) if bound.contains(var) => Given::Bound,
+            Slot::Var(_) => Given::Free,
+        };
+        let vars = triple.vars();
+        let is_start = rows == 1 && bound.is_empty();
+        Situation {
+            site: cx.site,
+            batch_rows: cx.full_rows(),
+            slots: triple.slots.map(given),
+            facts: triple.facts(cx),
+            rows,
+            has_keys: bound.meets(&vars),
+            is_start,
+            is_only_counted: is_start && needed.contains(WEIGHT) && !needed.meets(&vars) && !triple.repeats_variable(),
+            largest_scan: cx.kept.largest_scan() as f64,
+            ..Situation::default()
+        }
+    }
+
+    /// After a refusal, the view is asked again when the keys have doubled.
+    fn has_keys_for_adjacency(&self) -> bool {
+        let keys_min = self.batch_rows.div_ceil(ADJACENCY_KEYS_PER_BATCH);
+        self.adjacency.is_some_and(|count| count.keys >= keys_min.max(2 * count.refused_at))
+    }
+
+    /// None if a table is out of the question.
+    pub fn table_costs(&self) -> Option<TableCosts> {
+        let [subject, predicate, object] = self.slots;
+        let key_costs = self.rows as f64 * key_work(self.site);
+        if self.is_star {
+            // Without keys, `?s ?p <o>` would read the object space, which is partitioned differently.
+            let is_possible = self.has_keys && self.rows > self.lookup_keys() && predicate == Given::Constant;
+            let factor = if subject == Given::Free { STAR_KEY_WITHOUT_SUBJECT } else { STAR_KEY_WITH_SUBJECT };
+            return is_possible.then_some(TableCosts { by_keys: key_costs * factor, build: self.facts });
+        }
+        let can_read_all = match self.site {
+            Site::View => true,
+            // All facts of `?s ?p <o>` are in the object space, perhaps on another view.
+            Site::Fragment => subject == Given::Constant || predicate == Given::Constant || object != Given::Constant,
+            // Without statistics, the facts may be more than a look-up returns.
+            Site::Api { has_fragments, .. } => has_fragments,
+        };
+        let call = call_work(self.site);
+        let build = 2.0 * call + self.facts;
+        // A large batch is most likely one of many from the largest scan.
+        let expects_most_keys = self.rows >= self.batch_rows / 4 && 2.0 * self.largest_scan >= self.facts;
+        let by_keys = if !self.has_keys || expects_most_keys { build } else { call + key_costs };
+        (can_read_all && !self.is_start).then_some(TableCosts { by_keys, build })
+    }
+
+    fn is_small(&self) -> bool {
+        match self.slots {
+            [Given::Free, _, object] => object == Given::Constant && self.facts <= self.lookup_keys() as f64,
+            _ => self.rows <= self.lookup_keys(),
+        }
+    }
+
+    fn lookup_keys(&self) -> usize {
+        self.batch_rows.div_ceil(LOOKUP_KEYS_PER_BATCH)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Access::*;
+    use super::Given::*;
+    use super::TableState::*;
+    use super::*;
+
+    #[test]
+    fn each_situation_has_its_access() {
+        // `?s :p ?o` with 100,000 facts: at the start of a query, and for 200 values of ?s.
+        let start = Situation { batch_rows: 16_384, slots: [Free, Constant, Free], facts: 1e5, ..Situation::default() };
+        let view = Situation { slots: [Bound, Constant, Free], rows: 200, has_keys: true, table: Spent(0.0), ..start };
+        let start = Situation { rows: 1, is_start: true, table: Spent(0.0), ..start };
+        let api = Situation { site: Site::Api { has_fragments: true, has_read_set: false }, ..view };
+        let old_views = Site::Api { has_fragments: false, has_read_set: false };
+        let keys = |keys, refused_at| Some(KeyCount { keys, refused_at });
+        let cases = [
+            (start, IndexScan),
+            (Situation { is_only_counted: true, ..start }, Counter),
+            (Situation { is_only_counted: true, slots: [Free, Constant, Constant], ..start }, IndexScan),
+            (Situation { is_only_counted: true, site: api.site, ..start }, Fragment),
+            (Situation { adjacency: keys(7, 0), ..view }, IndexScan),
+            (Situation { adjacency: keys(8, 0), table: Built, ..view }, Adjacency),
+            (Situation { adjacency: keys(399, 200), ..view }, IndexScan),
+            (Situation { adjacency: keys(400, 200), ..view }, Adjacency),
+            // 200 keys cost as much as 6,000 facts in a view.
+            (Situation { table: Spent(93_999.0), ..view }, IndexScan),
+            (Situation { table: Spent(94_000.0), ..view }, HashTable),
+            (Situation { has_keys: false, ..view }, HashTable),
+            (Situation { has_keys: false, table: Unavailable, ..view }, IndexScan),
+            (Situation { site: Site::Fragment, slots: [Bound, Free, Constant], table: Built, ..view }, IndexScan),
+            (Situation { adjacency: keys(200, 0), ..api }, Fragment),
+            (Situation { rows: 128, ..api }, IndexScan),
+            (Situation { slots: [Free, Free, Bound], ..api }, IndexScan),
+            (Situation { slots: [Free, Constant, Constant], facts: 128.0, is_start: true, ..api }, IndexScan),
+            (Situation { is_prefetched: true, table: Built, ..api }, Prefetched),
+            (Situation { rows: 4096, largest_scan: 49_999.0, ..api }, Fragment),
+            (Situation { rows: 4096, largest_scan: 50_000.0, ..api }, HashTable),
+            (Situation { site: old_views, rows: 1_000_000, ..api }, IndexScan),
+            (Situation { is_star: true, rows: 128, table: Built, ..api }, Fragment),
+            (Situation { is_star: true, facts: 800.0, ..api }, Fragment),
+            (Situation { is_star: true, facts: 800.0, slots: [Free, Constant, Bound], ..api }, HashTable),
+        ];
+        for (situation, access) in cases {
+            assert_eq!(choose_access(&situation), access, "{situation:?}");
+        }
+    }
+}

@@ -1,0 +1,92 @@
+//! What the joins of a query keep from one batch to the next: hash tables, adjacency lists, and the counts that decide about both.
+
+use crate::access::{KeyCount, TableCosts, TableState};
+use crate::bits::Bits;
+use crate::context::lock;
+use crate::data::Indexed;
+use crate::memory::Held;
+use crate::table::{KeySet, Table};
+use foldhash::HashMap;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+
+/// For each key, what the choice of an access must know, and the structure once it is built.
+type Entries<Key, State, Built> = Mutex<HashMap<Key, (State, Option<Arc<Built>>)>>;
+
+#[derive(Default)]
+pub struct Kept {
+    pub tables: Entries<TableKey, TableState, HashTable>,
+    pub indexes: Entries<IndexKey, KeyCount, Index>,
+    largest_scan: AtomicUsize,
+}
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub struct TableKey {
+    pub origin: Origin,
+    /// The variables that are joined, and all that the table has.
+    pub on: Bits,
+    pub vars: Bits,
+}
+
+/// What a table has the rows of: a pattern or a step with this number, or a star with this text.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub enum Origin {
+    Triple(usize),
+    Subquery(usize),
+    Star(String),
+}
+
+/// One table for each set of the joined variables that some rows bind.
+pub struct HashTable {
+    pub tables: Vec<Table>,
+    pub _held: Held,
+}
+
+/// The number of a pattern, and the position of its key: 0 for the subject, 2 for the object.
+pub type IndexKey = (usize, usize);
+
+/// The adjacency lists of a pattern.
+pub struct Index {
+    pub facts: Indexed,
+    /// The position of the key.
+    pub from: usize,
+    /// The keys whose lists are out of date.
+    pub changed: KeySet,
+    pub _held: Held,
+}
+
+impl Kept {
+    /// Drops all that holds ids.
+    pub fn clear(&self) {
+        lock(&self.tables).clear();
+        lock(&self.indexes).clear();
+    }
+
+    pub fn table_state(&self, key: &TableKey) -> TableState {
+        lock(&self.tables).get(key).map_or(TableState::Spent(0.0), |(state, _)| *state)
+    }
+
+    /// Notes that a batch is read by its keys, although a table would be possible.
+    pub fn spend(&self, key: TableKey, costs: Option<TableCosts>) {
+        if let (Some(costs), TableState::Spent(spent)) = (costs, self.table_state(&key)) {
+            lock(&self.tables).insert(key, (TableState::Spent(spent + costs.by_keys), None));
+        }
+    }
+
+    /// Adds the keys of a batch to those that a pattern has had.
+    pub fn count_keys(&self, key: IndexKey, keys: usize) -> KeyCount {
+        let mut indexes = lock(&self.indexes);
+        let (count, _) = indexes.entry(key).or_default();
+        count.keys += keys;
+        *count
+    }
+
+    /// The most rows that were expected or returned of a fragment without keys.
+    pub fn largest_scan(&self) -> usize {
+        self.largest_scan.load(Relaxed)
+    }
+
+    pub fn note_scan(&self, rows: usize) {
+        self.largest_scan.fetch_max(rows, Relaxed);
+    }
+}

@@ -1,0 +1,139 @@
+//! The door for new sources of rows, such as a text index or SERVICE. VALUES and property paths come through it.
+//!
+//! A provider is joined by a bind join: it gets the keys of a batch, and its rows probe a hash table of that batch, which is all that the
+//! join holds in memory. The join orders it among the other steps by [`RowProvider::needs`] and [`RowProvider::cost`].
+
+use crate::batch::{Batch, Rows, later};
+use crate::bits::Bits;
+use crate::context::Cx;
+use crate::cost::{Cost, SELECTIVITY};
+use crate::expression::Expression;
+use crate::fragment::Printer;
+use crate::operators::join_with;
+use crate::table::Table;
+use crate::{QueryError, Result};
+use futures::stream::{self, StreamExt, TryStreamExt};
+
+/// Rows that are not simply the facts of a triple pattern.
+pub trait RowProvider: Send + Sync {
+    /// The variables that must be bound before it runs.
+    fn needs(&self) -> Bits {
+        Bits::default()
+    }
+
+    /// The expected result of joining it with so many rows that bind these variables. Planning calls this often, so it does no I/O.
+    fn cost(&self, cx: Cx<'_>, bound: &Bits, rows: f64) -> Cost;
+
+    /// Its line in EXPLAIN.
+    fn label(&self, printer: &Printer<'_>) -> Result<String>;
+
+    /// At least its rows that agree with one of the [keys](Table::keys) of the input, including their columns of the key.
+    fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a>;
+
+    /// None if its rows are exact. Otherwise they are candidates, and only those count that pass this condition on its own variables.
+    fn recheck(&self) -> Option<&Expression> {
+        None
+    }
+}
+
+/// Joins a batch with a provider, on the variables that both have.
+pub fn join<'a>(cx: Cx<'a>, provider: &'a dyn RowProvider, batch: Batch, on: &Bits, needed: Bits) -> Rows<'a> {
+    if !provider.needs().is_subset(on) {
+        return later(async { Err(QueryError::Invalid("a pattern needs a variable that no other one binds".into())) });
+    }
+    let input = Table::new(batch, on);
+    let mut rows = provider.rows(cx, &input);
+    if let Some(condition) = provider.recheck() {
+        rows = rows.and_then(move |candidates| condition.filter(cx, candidates)).boxed();
+    }
+    join_with(cx, rows, input, needed)
+}
+
+/// Inline data: VALUES, and the constants that a filter allows.
+pub struct Values {
+    pub rows: Batch,
+    /// The variables that are nowhere UNDEF.
+    pub certain: Bits,
+}
+
+impl RowProvider for Values {
+    fn cost(&self, _: Cx<'_>, bound: &Bits, rows: f64) -> Cost {
+        let size = self.rows.len as f64;
+        let fanout = if self.certain.meets(bound) { size.min(SELECTIVITY) } else { size };
+        Cost { rows: rows * fanout, work: rows * (1.0 + fanout) }
+    }
+
+    fn label(&self, printer: &Printer<'_>) -> Result<String> {
+        Ok(format!("values{}", printer.vars(self.rows.vars().iter())))
+    }
+
+    fn rows<'a>(&'a self, cx: Cx<'a>, _: &Table) -> Rows<'a> {
+        stream::iter(self.rows.chunks(cx.batch_rows).map(Ok)).boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::batch::Var;
+    use crate::explain::explain;
+    use crate::plan::{Action, Node};
+    use crate::testing::{Memory, run, with_plan};
+    use oxrdf::{Literal, NamedNode, Quad};
+
+    /// Gives each key the ranks 1, 2 and 3 as candidates. It claims to be cheap, so it runs as early as it can.
+    struct Ranks {
+        needs: Bits,
+        rank: Var,
+        condition: Expression,
+    }
+
+    impl RowProvider for Ranks {
+        fn needs(&self) -> Bits {
+            self.needs.clone()
+        }
+
+        fn cost(&self, _: Cx<'_>, _: &Bits, rows: f64) -> Cost {
+            Cost { rows: rows / 2.0, work: rows }
+        }
+
+        fn label(&self, _: &Printer<'_>) -> Result<String> {
+            Ok("ranks".into())
+        }
+
+        fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a> {
+            let keys = input.keys();
+            let ranked = move |rank| Ok(keys.clone().with(self.rank, vec![cx.ids.add(Literal::from(rank))?; keys.len]));
+            stream::iter(1..=3i64).map(ranked).boxed()
+        }
+
+        fn recheck(&self) -> Option<&Expression> {
+            Some(&self.condition)
+        }
+    }
+
+    /// Joins `?s <x:p> ?o`, which has two facts, with ranks above 1. Returns the number of rows, and the first step of the plan.
+    fn ranked(needs: &[&str]) -> Result<(usize, String)> {
+        let iri = NamedNode::new_unchecked;
+        let facts =
+            Memory::new(["x:a", "x:b"].map(|s| Quad::new(iri(s), iri("x:p"), iri(s), oxrdf::GraphName::DefaultGraph)));
+        let query = "SELECT * { VALUES (?s ?rank ?unbound) { (UNDEF 0 UNDEF) } ?s <x:p> ?o FILTER(?rank > 1) }";
+        run(with_plan(&facts, query, None, async |cx, mut plan| {
+            let var = |name: &str| plan.names.iter().position(|own| own == name).unwrap();
+            let (needs, rank) = (needs.iter().map(|name| var(name)).collect(), var("rank"));
+            let Node::Join(join) = &mut plan.root else { panic!("the query has no modifier") };
+            let Action::Filter(condition) = join.steps.pop().unwrap().action else { panic!("the filter is last") };
+            join.steps[0].action = Action::Provider(Box::new(Ranks { needs, rank, condition }));
+            let batches: Vec<Batch> = plan.root.run(cx, Batch::of(1), &Bits::default()).try_collect().await?;
+            let lines = explain(cx, &plan, 0, cx.options.env.now()).await?;
+            Ok((batches.iter().map(|batch| batch.len).sum(), lines[2].label.clone()))
+        }))
+    }
+
+    #[test]
+    fn a_join_orders_a_provider_by_its_answers_and_rechecks_its_candidates() {
+        assert_eq!(ranked(&[]), Ok((4, format!("ranks, rechecked by (?rank > {})", Literal::from(1)))));
+        assert_eq!(ranked(&["s"]), Ok((4, "?s <x:p> ?o # index scan".into())));
+        assert!(matches!(ranked(&["unbound"]), Err(QueryError::Invalid(_))));
+    }
+}
