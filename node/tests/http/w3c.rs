@@ -1,11 +1,12 @@
 //! The W3C's tests of the SPARQL Protocol, the Graph Store Protocol and service descriptions. `BEAM_W3C` names their folder.
 
-use crate::cluster::{Expect, Home, Reply, Server, skip, source};
+use crate::cluster::{Expect, Home, Reply, Server};
+use beam_engine::testing::w3c::suite;
 use oxrdf::dataset::CanonicalizationAlgorithm;
 use oxrdf::{Graph, Term, Triple};
 use oxrdfio::{RdfFormat, RdfParser};
 use sparesults::{QueryResultsFormat, QueryResultsParser, SliceQueryResultsParserOutput as Results};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 const BASE: &str = "http://w3c.test/";
 
@@ -112,10 +113,7 @@ impl Manifest {
 
 #[test]
 fn the_protocol_and_graph_store_suites_pass() {
-    let root = std::env::var_os("BEAM_W3C").map_or(source("../shared/w3c"), PathBuf::from).join("sparql11");
-    if !root.exists() {
-        return skip("the W3C's protocol tests", "set BEAM_W3C to the folder with sparql11/");
-    }
+    let Some(root) = suite("w3c", "sparql11") else { return };
     let home = Home::small();
     let (beam, mut passed) = (home.dev(), 0);
     for file in [

@@ -1,7 +1,7 @@
 //! The W3C's tests of SPARQL 1.0, 1.1 and 1.2: syntax, query evaluation, update evaluation and result formats.
 //!
-//! The suites aren't part of the repository. `BEAM_W3C` names their folder, beside which `w3c-more` may have further ones. If they are
-//! missing, the test prints that and is skipped; with `CI=true` it fails.
+//! The suites aren't part of the repository. `BEAM_W3C` names their folder, beside which `w3c-more` has further ones. A suite that is
+//! missing is skipped with a message; with `CI=true` the test fails.
 
 use crate::QueryError;
 use crate::testing::{Database, parse_query, parse_update};
@@ -12,7 +12,12 @@ use oxrdf::{BlankNode, Dataset, Graph, GraphName, NamedNode, NamedOrBlankNode, Q
 use oxrdfio::{RdfFormat, RdfParser};
 use sparesults::{QueryResultsFormat, QueryResultsParser, SliceQueryResultsParserOutput};
 use std::collections::BTreeMap;
+use std::io::Write;
 use std::path::{Path, PathBuf};
+
+/// The folders of the suites.
+const SUITES: [(&str, &str); 4] =
+    [("w3c", "sparql11"), ("w3c-more", "sparql10"), ("w3c-more", "sparql11"), ("w3c-more", "sparql12")];
 
 /// Groups of features that Beam does not have.
 const OTHER_GROUPS: [&str; 2] = ["entailment", "service"];
@@ -327,18 +332,24 @@ fn w3c_suites_pass_by_look_ups() {
     run_suites(&mut super::Memory::default());
 }
 
+/// A folder of suites, such as `w3c/sparql11`. If it is missing, says so even when the output of tests is captured, or panics with
+/// `CI=true`.
+pub fn suite(collection: &str, version: &str) -> Option<PathBuf> {
+    let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/w3c");
+    let w3c = std::env::var_os("BEAM_W3C").map_or_else(beside, PathBuf::from);
+    let folder = if collection == "w3c" { w3c } else { w3c.with_file_name(collection) }.join(version);
+    if folder.is_dir() {
+        return Some(folder);
+    }
+    let missing = format!("there is no W3C suite at {}: set BEAM_W3C", folder.display());
+    assert!(std::env::var("CI").as_deref() != Ok("true"), "{missing}");
+    writeln!(std::io::stderr(), "SKIPPED {missing}").unwrap();
+    None
+}
+
 /// Panics unless the database passes all tests.
 pub fn run_suites(database: &mut dyn Database) {
-    let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/w3c");
-    let root = std::env::var_os("BEAM_W3C").map_or_else(beside, PathBuf::from);
-    let roots = [root.clone(), root.with_file_name("w3c-more")];
-    let suites = roots.iter().flat_map(|root| ["sparql10", "sparql11", "sparql12"].map(|suite| root.join(suite)));
-    let suites: Vec<PathBuf> = suites.filter(|suite| suite.is_dir()).collect();
-    if suites.is_empty() {
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "there are no W3C suites at {}", root.display());
-        eprintln!("skipped: there are no W3C suites at {}", root.display());
-        return;
-    }
+    let suites: Vec<PathBuf> = SUITES.iter().filter_map(|(collection, version)| suite(collection, version)).collect();
     let mut counts: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
     let (mut failures, mut others) = (vec![], 0);
     let mut folders: Vec<PathBuf> =
