@@ -6,7 +6,9 @@
 
 use crate::etcd::{Connection, Etcd};
 use crate::figures::Figures;
-use crate::processes::{Processes, body};
+use crate::logs::{self, body, three_logs};
+use crate::operator::Operator;
+use crate::usage::now;
 use anyhow::{Result, ensure};
 use beam_wire::env::Env;
 use futures::StreamExt;
@@ -78,10 +80,10 @@ struct Measured {
 
 impl Cell {
     async fn ours(&self) -> Result<Measured> {
-        let processes = Processes::start().await?;
+        let processes = logs::start(three_logs()).await?;
         let env = processes.env.clone();
         let body = body(&env, self.size);
-        let log = processes.log(0)?;
+        let log = Operator::of(&processes).log(0)?;
         let appenders: Vec<_> = (0..self.streams()).map(|_| log.appender()).collect();
         let append = |stream: usize| {
             let (appender, body, env) = (appenders[stream].clone(), body.clone(), env.clone());
@@ -189,11 +191,6 @@ async fn keep_sending<F: Future<Output = Result<()>>>(
 /// Microseconds, up to a minute.
 fn histogram() -> Histogram<u64> {
     Histogram::new_with_bounds(1, 60_000_000, 3).expect("valid bounds")
-}
-
-#[allow(clippy::disallowed_methods, reason = "a benchmark measures real time")]
-fn now() -> std::time::Instant {
-    std::time::Instant::now()
 }
 
 impl Cell {

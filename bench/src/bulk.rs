@@ -5,6 +5,7 @@
 use crate::cluster::{Cluster, Measured, PATIENCE, send_at_rate};
 use crate::facts::terms;
 use crate::figures::Figures;
+use crate::usage::peak_mib;
 use anyhow::{Result, ensure};
 use beam_client::{Client, ClientError, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Term, batches};
 use beam_wire::Name;
@@ -47,7 +48,7 @@ const UPDATES: [(&str, &str, &str); 5] = [
 pub fn run(args: Args) -> Result<Figures> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
-        let mut cluster = Cluster::prepare(&[(API, "")], false).await?;
+        let mut cluster = Cluster::prepare(&[(API, Default::default())], false).await?;
         cluster.start().await?;
         let (api, view) = (Name::new(API)?, Name::new(VIEW)?);
         let client = cluster.client().await?;
@@ -57,6 +58,7 @@ pub fn run(args: Args) -> Result<Figures> {
 
         let mut figures = Figures::new("bulk");
         let idle = cluster.query_at_rate(&api, args.rate, IDLE).await?;
+        let peak_of = |node| peak_mib(cluster.processes.process(node)?);
         let mut nothing = None;
         for (name, update, graph) in UPDATES {
             let (began, over) = (cluster.env.now(), Cell::new(false));
@@ -83,8 +85,8 @@ pub fn run(args: Args) -> Result<Figures> {
                 let floor = Some(("idle", idle.percentile(percent)));
                 figures.add_to_row(name, column, queries.percentile(percent), "ms", floor);
             }
-            figures.add_to_row(name, "peak memory of a view", cluster.processes.peak_mib(&view)?, "MiB", None);
-            figures.add_to_row(name, "peak memory of the api node", cluster.processes.peak_mib(&api)?, "MiB", None);
+            figures.add_to_row(name, "peak memory of a view", peak_of(&view)?, "MiB", None);
+            figures.add_to_row(name, "peak memory of the api node", peak_of(&api)?, "MiB", None);
             let expected = if name.starts_with("copy") { args.facts } else { 0 };
             let found = count(&client, graph).await?;
             ensure!(found >= expected && (expected > 0 || found == 0), "after {name:?} there are {found} facts");

@@ -2,12 +2,14 @@
 //! and the link is emulated, with a queue that drops packets when it is full.
 
 use crate::figures::Figures;
-use crate::processes::{self, fill};
+use crate::logs::{fill, three_logs};
+use crate::operator::Operator;
 use anyhow::{Context, Result};
 use beam_node::local::Local;
-use beam_node::local::wan::{Lab, Wan};
-use beam_wire::LogIndex;
-use std::net::SocketAddr;
+use beam_node::local::wan::Wan;
+use beam_testbed::{eventually, name};
+use beam_wire::env::wan::{EmulatedWan, Link};
+use beam_wire::{LogIndex, Name};
 use std::time::Duration;
 
 #[derive(clap::Args)]
@@ -37,34 +39,33 @@ async fn measure(args: Args) -> Result<Figures> {
     let home = tempfile::tempdir()?;
     // The third datacenter is far from the other two, which are near each other.
     let round_trip = args.round_trip_ms;
-    let links = ["a", "b"]
-        .map(|near| format!("[[link]]\nbetween = [\"{near}\", \"c\"]\nround_trip_ms = {round_trip}\n"))
-        .concat();
-    let topology = processes::topology(&links)?;
-    let wan = Wan::new(Lab::Topology, &topology).with_mbit(args.mbit);
-    let [first, .., away] = &topology.datacenters.clone()[..] else { unreachable!("there are three") };
-    let mut cluster = Local::start(topology, home.path(), SocketAddr::from(([127, 0, 0, 1], 0)), wan).await?;
-    let env = cluster.env(first).child("bench");
-    let log = processes::log(&env, &cluster.certs(), cluster.topology(), first)?;
-    let leader = processes::wait_for_first_leader(&env, &log, cluster.topology()).await?;
-    cluster.lose_datacenter(away).await;
+    let topology = three_logs().link("a", "c", round_trip).link("b", "c", round_trip).build_on_loopback()?;
+    let one_way = Duration::from_millis(round_trip) / 2;
+    let far = Link { one_way, bytes_per_second: Some(f64::from(args.mbit) * 125_000.0), ..Link::default() };
+    let linked = topology.clone();
+    let emulated = EmulatedWan::start(move |from: &Name, to: &Name| linked.link(from, to).map(|_| far))?;
+    let wan = Wan::with_sockets(move |datacenter, _| emulated.sockets(datacenter.clone()));
+    let mut cluster = Local::start(topology.clone(), home.path(), topology.dns.servers[0], wan).await?;
+    let env = cluster.env(&name("a")).child("bench");
+    let operator = Operator { env: env.clone(), certs: cluster.certs(), topology };
+    let log = operator.log(0)?;
+    let leader = operator.wait_for_first_leader().await?;
+    let behind = name("log-c");
+    cluster.kill(std::slice::from_ref(&behind)).await;
     let last = fill(&env, &log, args.mib << 20, args.size).await?;
-    cluster.return_datacenter(away).await?;
+    cluster.start_missing().await?;
 
     let began = env.now();
-    let behind = cluster.topology().nodes_in(away).next().context("the datacenter has a node")?.name.clone();
     let mut stretches = Vec::new();
-    loop {
-        anyhow::ensure!(env.now() < began + PATIENCE, "{behind} does not catch up");
-        env.sleep(Duration::from_millis(20)).await;
+    let matched = async || {
         let info = log.info(&leader, env.now() + Duration::from_secs(5)).await?;
         let member = info.members.iter().find(|m| m.node == behind).context("it is a member")?;
         let matched = member.matched.unwrap_or(LogIndex(0));
         stretches.push((env.now() - began, matched));
-        if matched >= last {
-            break;
-        }
-    }
+        Ok(matched)
+    };
+    let caught_up = eventually(format!("{behind} has {last}")).within(PATIENCE).every_ms(20);
+    caught_up.sees(matched, |matched| *matched >= last).await?;
     let took = (env.now() - began).as_secs_f64();
     // When the first entries had arrived.
     let from =

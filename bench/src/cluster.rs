@@ -1,20 +1,22 @@
 //! A local cluster with one process per node: three log nodes, and in the first datacenter two partitions with two replicas each, and api
 //! nodes.
 
-use crate::processes::{Processes, peers, topology_text};
-use anyhow::{Context, Result, ensure};
-use beam_certs::Credentials;
-use beam_client::{Client, ClientOptions};
-use beam_node::local::ports::free_addresses;
+use crate::cores::Cores;
+use crate::logs::three_logs;
+use crate::operator::{self, Operator, peers};
+use anyhow::{Context, Result};
+use beam_client::Client;
+use beam_node::local::ports::free_address;
+use beam_testbed::{Processes, TopologyBuilder, eventually, name};
 use beam_wire::env::Env;
 use beam_wire::message::api::{ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, QueryReply};
 use beam_wire::message::view::ViewState;
 use beam_wire::quic::{CallOptions, Lane, Peers, Target};
+use beam_wire::topology::{Query, Topology};
 use beam_wire::{CallError, Code, Name, Position, Role};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use hdrhistogram::Histogram;
-use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -27,8 +29,8 @@ const HEALTHY_WITHIN: Duration = Duration::from_secs(90);
 /// Timeout of one query.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The views of the cluster: two of each partition.
-pub const VIEWS: [(&str, &str); 4] = [("view-1a", "1/2"), ("view-1b", "1/2"), ("view-2a", "2/2"), ("view-2b", "2/2")];
+/// The views of the cluster, with their partitions: two of each.
+pub const VIEWS: [(&str, u32); 4] = [("view-1a", 1), ("view-1b", 1), ("view-2a", 2), ("view-2b", 2)];
 
 /// The cluster.
 pub struct Cluster {
@@ -36,8 +38,11 @@ pub struct Cluster {
     pub env: Env,
     /// The nodes.
     pub processes: Processes,
+    /// The cores of the nodes, if limited.
+    pub cores: Option<Cores>,
     peers: Peers,
-    apis: Vec<(Name, String)>,
+    /// Each api node has a topology with its own settings.
+    apis: Vec<(Name, Topology)>,
 }
 
 /// The results of many queries.
@@ -61,39 +66,31 @@ pub struct Measured {
 
 impl Cluster {
     /// Creates topology, certificates and DNS without starting nodes. With `fronts`, DNS has another address for each view, where a proxy must
-    /// listen. `apis` are the names of api nodes, with additional lines for the topology of each.
-    pub async fn prepare(apis: &[(&str, &str)], fronts: bool) -> Result<Cluster> {
-        let addresses = free_addresses(2 * VIEWS.len() + apis.len())?;
-        let (views, api_addresses) = addresses.split_at(2 * VIEWS.len());
-        let node = |name: &str, role: &str, address: SocketAddr| {
-            format!("[[node]]\nname = \"{name}\"\ndatacenter = \"a\"\nroles = [\"{role}\"]\naddress = \"{address}\"\n")
-        };
-        let mut more = String::new();
-        for ((name, partition), addresses) in VIEWS.iter().zip(views.chunks(2)) {
-            more += &node(name, "view", addresses[0]);
-            if fronts {
-                more += &format!("bind = \"{}\"\n", addresses[1]);
-            }
-            more += &format!("partition = \"{partition}\"\n");
+    /// listen. `apis` are the names of api nodes, with the settings of each.
+    pub async fn prepare(apis: &[(&str, Query)], fronts: bool) -> Result<Cluster> {
+        let mut builder = three_logs();
+        for (view, partition) in VIEWS {
+            builder = builder.node(view, "a", &[Role::View]).partition(partition, 2);
         }
-        for ((name, _), address) in apis.iter().zip(api_addresses) {
-            more += &node(name, "api", *address);
+        let add_api = |builder: TopologyBuilder, (api, _): &(&str, Query)| builder.node(api, "a", &[Role::Api]);
+        let mut topology = apis.iter().fold(builder, add_api).build_on_loopback()?;
+        for view in topology.nodes.iter_mut().filter(|node| fronts && node.has_role(Role::View)) {
+            view.bind = Some(free_address()?);
         }
-        let processes = Processes::prepare(&topology_text(&more)?).await?;
+        let apis = apis.iter().map(|(api, query)| (name(api), Topology { query: query.clone(), ..topology.clone() }));
+        let apis = apis.collect();
+        let processes = Processes::prepare(std::env::current_exe()?, topology).await?;
         let env = processes.env.clone();
-        let peers = peers(&env, &processes.certs())?;
-        let apis = apis.iter().map(|(name, more)| Ok((Name::new(*name)?, (*more).to_owned())));
-        Ok(Cluster { env, peers, apis: apis.collect::<Result<_>>()?, processes })
+        let peers = peers(&env, &processes.home.certs())?;
+        Ok(Cluster { env, processes, cores: None, peers, apis })
     }
 
     /// Starts all nodes, waits until they serve, and writes the facts.
     pub async fn start(&mut self) -> Result<()> {
-        for role in [Role::Log, Role::View] {
-            let names: Vec<Name> = self.processes.topology.nodes_with(role).map(|n| n.name.clone()).collect();
-            names.iter().try_for_each(|name| self.processes.run(name))?;
+        for node in self.processes.topology.nodes.clone() {
+            self.run(&node.name)?;
         }
-        self.start_apis()?;
-        self.processes.wait_for_leader().await?;
+        Operator::of(&self.processes).wait_for_first_leader().await.with_context(|| self.processes.describe())?;
         self.wait_until_healthy().await?;
         let client = self.client().await?;
         for first in (0..SUBJECTS).step_by(SUBJECTS_AT_ONCE) {
@@ -108,21 +105,25 @@ impl Cluster {
     pub async fn restart_apis(&mut self) -> Result<()> {
         for (name, _) in self.apis.clone() {
             self.processes.kill(&name)?;
+            self.run(&name)?;
         }
-        self.start_apis()?;
         self.wait_until_healthy().await
     }
 
-    fn start_apis(&mut self) -> Result<()> {
-        self.apis.iter().try_for_each(|(name, more)| self.processes.run_as(name, more))
+    fn run(&mut self, node: &Name) -> Result<()> {
+        let mut run = || match self.apis.iter().find(|(api, _)| api == node) {
+            Some((_, topology)) => self.processes.run_with(node, topology),
+            None => self.processes.run(node),
+        };
+        match &self.cores {
+            Some(cores) => cores.start_node(run)?,
+            None => run(),
+        }
     }
 
     /// An SDK client.
     pub async fn client(&self) -> Result<Client> {
-        let tls = Credentials::load(&self.processes.certs(), "admin")?.tls(&self.env)?;
-        let topology = &self.processes.topology;
-        let options = ClientOptions::new(&topology.zone, vec![topology.datacenters[0].clone()], tls);
-        Ok(Client::connect(self.env.clone(), options.timeout(HEALTHY_WITHIN)).await?)
+        operator::client(&self.processes, HEALTHY_WITHIN).await
     }
 
     /// Waits until every api node reports all views as serving, current and not ejected.
@@ -132,16 +133,9 @@ impl Cluster {
 
     /// As [`Cluster::wait_until_healthy`], after writes that take longer to apply.
     pub async fn wait_until_applied(&self, within: Duration) -> Result<()> {
-        let deadline = self.env.now() + within;
         for (name, _) in &self.apis {
-            loop {
-                let whole = self.is_healthy(name).await;
-                if matches!(whole, Ok(true)) {
-                    break;
-                }
-                ensure!(self.env.now() < deadline, "{name} does not report a healthy cluster: {whole:?}");
-                self.env.sleep(Duration::from_millis(20)).await;
-            }
+            let healthy = eventually(format!("{name} reports a healthy cluster")).within(within).every_ms(20);
+            healthy.sees(async || Ok(self.is_healthy(name).await), |seen| matches!(seen, Ok(true))).await??;
         }
         Ok(())
     }

@@ -1,20 +1,18 @@
 //! A local etcd cluster of three processes, for comparison with the log. The client uses gRPC over HTTP/2 on many connections.
 
 use anyhow::{Context, Result, bail, ensure};
-use beam_node::local::ports::free_addresses;
+use beam_node::local::ports::free_address;
+use beam_testbed::{Process, eventually};
 use beam_wire::env::{Env, Task};
 use bytes::{BufMut, Bytes, BytesMut};
 use h2::client::SendRequest;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// Limit for the first election.
-const LED_WITHIN: Duration = Duration::from_secs(60);
 /// Flow-control window of streams and connections: much larger than any answer.
 const WINDOW: u32 = 1 << 20;
 
@@ -24,7 +22,7 @@ pub const MEMBERS: usize = 3;
 /// Three members on loopback, fsync on.
 pub struct Etcd {
     env: Env,
-    members: Vec<Child>,
+    _members: Vec<Process>,
     /// Where each member serves clients.
     pub clients: Vec<SocketAddr>,
     _home: TempDir,
@@ -33,45 +31,41 @@ pub struct Etcd {
 impl Etcd {
     /// Starts three members with default settings, except for a larger storage quota.
     pub async fn start(env: &Env, binary: &Path) -> Result<Etcd> {
-        let peers = free_addresses(MEMBERS)?;
+        let peers = member_addresses()?;
         Etcd::start_behind(env, binary, &peers, &peers).await
     }
 
     /// As [`Etcd::start`]. Members listen for each other at `peers`, and connect to each other at `relays`.
     pub async fn start_behind(env: &Env, binary: &Path, peers: &[SocketAddr], relays: &[SocketAddr]) -> Result<Etcd> {
         let home = tempfile::tempdir()?;
-        let clients = free_addresses(MEMBERS)?;
+        let clients = member_addresses()?;
         let cluster: Vec<String> = relays.iter().enumerate().map(|(i, at)| format!("m{i}=http://{at}")).collect();
         let mut members = Vec::new();
         for i in 0..MEMBERS {
             let [client, peer, relay] = [clients[i], peers[i], relays[i]].map(|at| format!("http://{at}"));
-            let member = Command::new(binary)
+            let mut command = Command::new(binary);
+            command
                 .args(["--name", &format!("m{i}"), "--log-level", "error", "--quota-backend-bytes", "8589934592"])
                 .args(["--data-dir".into(), home.path().join(format!("m{i}"))])
                 .args(["--listen-client-urls", &client, "--advertise-client-urls", &client])
                 .args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &relay])
-                .args(["--initial-cluster", &cluster.join(",")])
-                .stdout(Stdio::null())
-                .stderr(std::fs::File::create(home.path().join(format!("m{i}.stderr")))?)
-                .spawn()
-                .with_context(|| format!("cannot start {}", binary.display()))?;
-            members.push(member);
+                .args(["--initial-cluster", &cluster.join(",")]);
+            members.push(Process::spawn(&mut command)?);
         }
-        Ok(Etcd { env: env.clone(), members, clients, _home: home })
+        Ok(Etcd { env: env.clone(), _members: members, clients, _home: home })
     }
 
     /// The address of the leader.
     pub async fn leader(&self) -> Result<SocketAddr> {
-        let deadline = self.env.now() + LED_WITHIN;
-        loop {
+        let leader = async || {
             for client in &self.clients {
                 if metrics(*client).await.is_ok_and(|text| text.contains("etcd_server_is_leader 1")) {
-                    return Ok(*client);
+                    return Ok(Some(*client));
                 }
             }
-            ensure!(self.env.now() < deadline, "etcd has no leader");
-            self.env.sleep(Duration::from_millis(200)).await;
-        }
+            Ok(None)
+        };
+        eventually("etcd has a leader").sees(leader, Option::is_some).await?.context("it was seen")
     }
 
     /// Makes a member the leader.
@@ -93,14 +87,9 @@ impl Etcd {
     }
 }
 
-impl Drop for Etcd {
-    fn drop(&mut self) {
-        for member in &mut self.members {
-            if let Err(e) = member.kill().and_then(|()| member.wait()) {
-                eprintln!("a member of etcd may still run: {e}");
-            }
-        }
-    }
+/// A free address for each member.
+pub fn member_addresses() -> std::io::Result<Vec<SocketAddr>> {
+    (0..MEMBERS).map(|_| free_address()).collect()
 }
 
 async fn metrics(at: SocketAddr) -> Result<String> {

@@ -10,8 +10,10 @@ use crate::cluster::{Cluster, Measured, VIEWS};
 use crate::figures::Figures;
 use anyhow::{Context, Result, ensure};
 use beam_wire::Name;
+use beam_wire::topology::Query;
 use proxy::{Fault, Proxy};
 use relay::Relay;
+use rustix::process::Signal;
 use std::time::Duration;
 
 #[derive(clap::Args)]
@@ -122,7 +124,8 @@ impl Cost {
 
 impl Bench {
     async fn start(args: Args) -> Result<Bench> {
-        let mut cluster = Cluster::prepare(&[(HEDGED, ""), (PLAIN, "[query]\nhedge = false\n")], true).await?;
+        let plain = Query { hedge: Some(false), ..Query::default() };
+        let mut cluster = Cluster::prepare(&[(HEDGED, Query::default()), (PLAIN, plain)], true).await?;
         let mut proxies = Vec::new();
         for (name, _) in VIEWS {
             let node = cluster.processes.topology.node(&Name::new(name)?).context("a view")?;
@@ -137,7 +140,7 @@ impl Bench {
             let (env, processes) = (&self.cluster.env, &self.cluster.processes);
             for ((name, _), proxy) in VIEWS.iter().zip(&self.proxies) {
                 let node = processes.topology.node(&Name::new(*name)?).context("a view")?;
-                let relay = Relay::start(env, &processes.certs(), &node.name, node.bind()).await?;
+                let relay = Relay::start(env, &processes.home.certs(), &node.name, node.bind()).await?;
                 proxy.redirect(relay.address());
                 self.relays.push(relay);
             }
@@ -164,7 +167,7 @@ impl Bench {
 
     fn inject(&self, case: Case) -> Result<()> {
         match case {
-            Case::Paused => self.cluster.processes.pause(&Name::new(FAULTY)?, true)?,
+            Case::Paused => self.cluster.processes.process(&Name::new(FAULTY)?)?.signal(Signal::STOP)?,
             Case::Slow => self.proxies[0].set(Fault { delay: Duration::from_millis(100), ..Fault::default() }),
             Case::Lossy => self.proxies[0].set(Fault { loss: 0.05, ..Fault::default() }),
             Case::Late => self.relays[0].set_late(0.01),
@@ -174,7 +177,7 @@ impl Bench {
 
     fn recover(&self, case: Case) -> Result<()> {
         match case {
-            Case::Paused => self.cluster.processes.pause(&Name::new(FAULTY)?, false)?,
+            Case::Paused => self.cluster.processes.process(&Name::new(FAULTY)?)?.signal(Signal::CONT)?,
             Case::Slow | Case::Lossy => self.proxies[0].set(Fault::default()),
             Case::Late => self.relays[0].set_late(0.0),
         }

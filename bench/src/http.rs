@@ -6,6 +6,7 @@
 use crate::dataset::Dataset;
 use crate::figures::Figures;
 use crate::loaded::Beam;
+use crate::logs::three_logs;
 use crate::peers::Peer;
 use crate::turns::{RATE_TURN, Series, in_turns};
 use crate::way::{Way, lookups};
@@ -45,7 +46,7 @@ pub fn run(args: Args) -> Result<Figures> {
         args.oxigraph.as_deref().map(|binary| Peer::oxigraph(binary, &Dataset::write(&args.file, 1)?)).transpose()?;
     // One thread, as each client of a server would have.
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
-        let beam = Beam::start(&args.file, 1, String::new()).await?;
+        let beam = Beam::start(&args.file, 1, three_logs()).await?;
         let gateway = beam.start_gateway()?;
         let mut ways = vec![Way::Http(gateway.address, "/sparql?at=recent"), Way::Sdk(beam.client.clone())];
         ways.extend(oxigraph.iter().map(Peer::way));

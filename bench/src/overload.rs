@@ -12,6 +12,7 @@ use crate::cores::{self, Cores};
 use crate::figures::Figures;
 use anyhow::{Context, Result};
 use beam_wire::Name;
+use beam_wire::topology::Query;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use std::time::Duration;
@@ -57,9 +58,9 @@ pub fn run(args: Args) -> Result<Figures> {
     // Its threads inherit the CPU affinity of this one.
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
-        let more = args.waiting.map_or(String::new(), |waiting| format!("[query]\nwaiting = {waiting}\n"));
-        let mut cluster = Cluster::prepare(&[(API, &more)], false).await?;
-        cluster.processes.cores = cores;
+        let settings = Query { waiting: args.waiting, ..Query::default() };
+        let mut cluster = Cluster::prepare(&[(API, settings)], false).await?;
+        cluster.cores = cores;
         cluster.start().await?;
         let (api, turn) = (&Name::new(API)?, Duration::from_secs_f64(args.seconds) / args.rounds);
         let mut closed: Vec<Option<Measured>> = args.callers.iter().map(|_| None).collect();

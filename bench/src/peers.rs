@@ -3,12 +3,12 @@
 use crate::dataset::Dataset;
 use crate::usage::{allocated_bytes, now};
 use crate::way::Way;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use beam_node::local::ports::free_address;
+use beam_testbed::Process;
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
 use tempfile::TempDir;
 
 /// The programs to compare with.
@@ -76,7 +76,7 @@ impl Peer {
         );
         std::fs::write(home.path().join("virtuoso.ini"), settings)?;
         let mut command = Command::new(binary);
-        command.current_dir(home.path()).args(["+foreground", "+configfile", "virtuoso.ini"]).stderr(Stdio::null());
+        command.current_dir(home.path()).args(["+foreground", "+configfile", "virtuoso.ini"]);
         let mut server = Server::start_at(&mut command, sql)?;
         server.address = http;
         // `dba` is the account and the password of a new database.
@@ -120,7 +120,7 @@ fn run(command: &mut Command) -> Result<String> {
 /// A process that listens. It is killed when this is dropped.
 pub struct Server {
     pub address: SocketAddr,
-    process: Child,
+    _process: Process,
 }
 
 impl Server {
@@ -131,22 +131,8 @@ impl Server {
     }
 
     fn start_at(command: &mut Command, address: SocketAddr) -> Result<Server> {
-        let mut server =
-            Server { address, process: command.spawn().with_context(|| format!("cannot start {command:?}"))? };
-        while TcpStream::connect(address).is_err() {
-            if let Some(status) = server.process.try_wait()? {
-                bail!("{command:?} has ended: {status}");
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        Ok(server)
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        if let Err(error) = self.process.kill().and_then(|()| self.process.wait()) {
-            eprintln!("the server at {} may still run: {error}", self.address);
-        }
+        let mut process = Process::spawn(command)?;
+        process.wait_until("a server listens", |_| TcpStream::connect(address).is_ok())?;
+        Ok(Server { address, _process: process })
     }
 }

@@ -2,9 +2,11 @@
 //! sequentially, and one raw QUIC stream over loopback.
 
 use crate::figures::Figures;
-use crate::processes::{Processes, fill};
+use crate::logs::{self, fill, three_logs};
+use crate::operator::Operator;
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
+use beam_testbed::{Processes, eventually, name};
 use beam_wire::LogIndex;
 use beam_wire::message::log::Entry;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
@@ -34,30 +36,25 @@ pub fn run(args: Args) -> Result<Figures> {
 }
 
 async fn measure(args: &Args, size: usize, figures: &mut Figures) -> Result<()> {
-    let mut processes = Processes::start().await?;
+    let mut processes = logs::start(three_logs()).await?;
+    let operator = Operator::of(&processes);
     let env = processes.env.clone();
     let bytes = args.mib << 20;
-    let last = fill(&env, &processes.log(0)?, bytes, size).await?;
-    let (node, datacenter) = (processes.names()[1].clone(), 1);
+    let last = fill(&env, &operator.log(0)?, bytes, size).await?;
+    let (node, datacenter) = (name("log-b"), 1);
     for cold in [false, true] {
         processes.kill(&node)?;
-        let files = files(&processes.log_directory(&node))?;
+        let files = files(&processes.home.data_of(node.as_str()).join("log"))?;
         if cold {
             drop_from_cache(&files)?;
         }
         processes.run(&node)?;
-        let log = processes.log(datacenter)?;
-        let ready = env.now() + Duration::from_secs(60);
-        // Until it has caught up, and the connection is established.
-        while log
-            .info(&node, env.now() + Duration::from_secs(1))
-            .await
-            .is_ok_and(|i| i.committed >= Some(last))
-            .eq(&false)
-        {
-            anyhow::ensure!(env.now() < ready, "{node} does not become ready");
-            env.sleep(Duration::from_millis(50)).await;
-        }
+        let log = operator.log(datacenter)?;
+        // This also establishes the connection.
+        let committed =
+            async || Ok(log.info(&node, env.now() + Duration::from_secs(1)).await.map(|info| info.committed));
+        let caught_up = eventually(format!("{node} has {last}")).every_ms(50);
+        caught_up.sees(committed, |seen| seen.as_ref().is_ok_and(|committed| *committed >= Some(last))).await??;
         let began = env.now();
         let mut reader = log.read(None, LogIndex(0), true);
         let mut read = 0;
@@ -130,8 +127,7 @@ fn read_through(files: &[PathBuf]) -> Result<u64> {
 /// Throughput of one stream in MB/s.
 pub async fn raw_quic(processes: &Processes, bytes: u64) -> Result<f64> {
     let env = &processes.env;
-    let node = &processes.names()[0];
-    let tls = Credentials::load(&processes.certs(), node.as_str())?.tls(env)?;
+    let tls = Credentials::load(&processes.home.certs(), "log-a")?.tls(env)?;
     let server = tls.server.as_ref().context("a node's certificate serves")?;
     let mut server = quinn::ServerConfig::with_crypto(Arc::new(QuicServerConfig::try_from((**server).clone())?));
     let mut transport = quinn::TransportConfig::default();

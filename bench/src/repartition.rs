@@ -7,12 +7,13 @@
 use crate::cluster::{Cluster, Measured, PATIENCE, send_at_rate};
 use crate::facts::{PER_SUBJECT, query_by_text, terms};
 use crate::figures::Figures;
+use crate::operator::Operator;
 use anyhow::{Context, Result, bail, ensure};
 use beam_client::{Client, ClientError, LOADS_IN_FLIGHT, Position, Term, batches};
 use beam_control::repartition::{Layout, Nodes, Progress, plan};
 use beam_control::verify::verify;
 use beam_view::ViewOptions;
-use beam_wire::Name;
+use beam_wire::{Name, Role};
 use futures::future::{try_join_all, try_join3};
 use futures::stream;
 use std::cell::Cell;
@@ -50,7 +51,7 @@ pub fn run(args: Args) -> Result<Figures> {
     let at_once = facts_at_once(args.facts)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     runtime.block_on(async {
-        let mut cluster = Cluster::prepare(&[(API, "")], false).await?;
+        let mut cluster = Cluster::prepare(&[(API, Default::default())], false).await?;
         cluster.start().await?;
         let client = cluster.client().await?;
         let facts = stream::iter((0..args.facts).map(|number| Ok::<_, ClientError>((terms(number), None))));
@@ -110,7 +111,9 @@ struct Phase {
 /// Repartitions as `beam views repartition` does. Returns all phases.
 async fn repartition_and_back(cluster: &Cluster, calm: Duration) -> Result<Vec<Phase>> {
     let env = &cluster.env;
-    let nodes = cluster.processes.view_nodes().await?;
+    let (peers, directory) = Operator::of(&cluster.processes).nodes(Role::View)?;
+    directory.ready(env, PATIENCE).await?;
+    let nodes = Nodes { env: env.clone(), peers, directory };
     env.sleep(WARM).await;
     let mut begun = vec![("before".to_owned(), env.now())];
     env.sleep(calm).await;
@@ -237,7 +240,8 @@ impl Traffic<'_> {
 
 /// Checks that all replicas have the same data.
 async fn all_agree(cluster: &Cluster) -> Result<()> {
-    let report = verify(&cluster.env, &cluster.processes.views()?, false, cluster.env.now() + PATIENCE).await;
+    let views = Operator::of(&cluster.processes).views()?;
+    let report = verify(&cluster.env, &views, false, cluster.env.now() + PATIENCE).await;
     ensure!(
         report.all_agree() && report.missing.is_empty() && report.unverified.is_empty(),
         "views differ: {report:?}"

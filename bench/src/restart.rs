@@ -7,6 +7,7 @@
 use crate::entries::Appended;
 use crate::figures::Figures;
 use crate::turns::median;
+use crate::usage::now;
 use anyhow::{Context, Result, ensure};
 use beam_log::types::LogTypes;
 use openraft::storage::RaftLogReader;
@@ -15,7 +16,7 @@ use rustix::fs::{Advice, fadvise};
 use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const BODY_BYTES: usize = 16 << 10;
 /// Entries per group, as under load.
@@ -213,9 +214,4 @@ fn segments(log: &Path) -> Result<Vec<PathBuf>> {
     let mut segments: Vec<_> = paths.into_iter().filter(named).collect();
     segments.sort();
     Ok(segments)
-}
-
-#[allow(clippy::disallowed_methods, reason = "a benchmark measures real time")]
-fn now() -> Instant {
-    Instant::now()
 }

@@ -4,7 +4,8 @@
 
 use crate::facts::{PER_SUBJECT, fact, mix, predicate, terms};
 use crate::figures::Figures;
-use crate::processes::Processes;
+use crate::logs::{self, UNLIMITED_MIB, three_logs};
+use crate::operator::Operator;
 use crate::read::raw_quic;
 use anyhow::{Context, Result, ensure};
 use beam_remote::view::{Asking, RemoteViews, View, Views};
@@ -12,7 +13,7 @@ use beam_wire::command::{Builder, Command};
 use beam_wire::env::Env;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::view::{KeyInterval, ViewCopy, ViewLookup};
-use beam_wire::{LogIndex, Range, Space, TransactionId, Version};
+use beam_wire::{LogIndex, Range, Role, Space, TransactionId, Version};
 use bytes::Bytes;
 use futures::StreamExt;
 use hdrhistogram::Histogram;
@@ -53,10 +54,14 @@ pub fn run(args: Args) -> Result<Figures> {
 }
 
 async fn measure(args: &Args, limit: Option<u32>, figures: &mut Figures) -> Result<()> {
-    let processes = Processes::start_with_view(limit).await?;
+    let topology = three_logs()
+        .node("view-a", "a", &[Role::View])
+        .with(|topology| topology.view.copy_mib_per_second = limit.or(Some(UNLIMITED_MIB)));
+    let processes = logs::start(topology).await?;
+    let operator = Operator::of(&processes);
     let env = processes.env.clone();
-    let last = fill(&processes, args.facts).await?;
-    let views = processes.views()?;
+    let last = fill(&operator, args.facts).await?;
+    let views = operator.views()?;
     let asked = Asked { view: applied(&env, &views, last.index).await?, views, env: env.clone(), at: last };
 
     let lasts = Duration::from_secs(args.seconds);
@@ -157,8 +162,8 @@ impl Asked {
 }
 
 /// Appends facts, and returns the last version.
-async fn fill(processes: &Processes, facts: u64) -> Result<Version> {
-    let (env, log) = (&processes.env, processes.log(0)?);
+async fn fill(operator: &Operator, facts: u64) -> Result<Version> {
+    let (env, log) = (&operator.env, operator.log(0)?);
     let epoch = log.tail(true, env.now() + PATIENCE).await?.epoch;
     let appender = log.appender();
     let mut last = Version { epoch, index: LogIndex(0) };

@@ -1,9 +1,10 @@
-//! What a process has used: time, CPU and disk space.
+//! What a process has used: time, CPU, memory and disk space.
 
 use anyhow::{Context, Result};
+use beam_testbed::{Process, eventually};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The space that the files below a directory take. Journals are longer than that.
 pub fn allocated_bytes(directory: &Path) -> Result<u64> {
@@ -17,12 +18,31 @@ pub fn allocated_bytes(directory: &Path) -> Result<u64> {
 }
 
 /// CPU time of a process, on all cores.
-pub fn cpu_seconds(process: u32) -> Result<f64> {
-    let stat = std::fs::read_to_string(format!("/proc/{process}/stat"))?;
+pub fn cpu_seconds(process: &Process) -> Result<f64> {
+    let stat = std::fs::read_to_string(format!("/proc/{}/stat", process.id()))?;
     // The name, in brackets, may hold spaces.
     let (_, fields) = stat.rsplit_once(") ").context("a process has a name")?;
     let ticks = fields.split(' ').skip(11).take(2).map(str::parse::<f64>).sum::<Result<f64, _>>()?;
     Ok(ticks / rustix::param::clock_ticks_per_second() as f64)
+}
+
+/// Waits until a view has folded and merged all that it will: it has hardly used the CPU for five seconds.
+pub async fn wait_for_rest(view: &Process) -> Result<()> {
+    let mut samples = Vec::new();
+    let used = async || {
+        samples.push(cpu_seconds(view)?);
+        Ok(samples.last_chunk().map(|[before, _, _, _, _, now]| now - before))
+    };
+    let rests = eventually("a view rests").within(Duration::from_secs(24 * 3600)).every_ms(1000);
+    rests.sees(used, |seconds| seconds.is_some_and(|seconds| seconds < 0.2)).await.map(drop)
+}
+
+/// The peak memory of a process.
+pub fn peak_mib(process: &Process) -> Result<f64> {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", process.id()))?;
+    let line = status.lines().find(|l| l.starts_with("VmHWM:")).context("the kernel does not report peak memory")?;
+    let kib: f64 = line.split_whitespace().nth(1).context("VmHWM has no value")?.parse()?;
+    Ok(kib / 1024.0)
 }
 
 #[allow(clippy::disallowed_methods, reason = "a benchmark measures real time")]

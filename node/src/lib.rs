@@ -3,6 +3,7 @@
 //! [`node`] starts one node, and is the only place that knows more than one role. [`local`] runs a whole cluster in this process, and
 //! [`cli`] is what the binary does. The roles themselves are crates below this one: `docs/ARCHITECTURE.md` is the map.
 
+pub mod caller;
 pub mod cli;
 pub mod demo;
 pub mod discovery;

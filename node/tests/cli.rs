@@ -1,130 +1,60 @@
 //! The binary as users run it: a real cluster on this machine, SIGKILL, and invalid input. Every failure names the cause, the place and
 //! what to do, and has its exit code.
 
-use beam_node::local::ports::free_address;
-use std::io::{BufRead, BufReader, Write};
+use beam_testbed::output::{fails, succeeds, text};
+use beam_testbed::{Home, Process, TopologyBuilder, eventually, to_toml};
+use beam_wire::topology::Topology;
+use std::io::Write;
 use std::net::UdpSocket;
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 
-/// The topology at the root, with two views per datacenter instead of four and ports that are free now.
-fn topology() -> String {
-    let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../topology.toml")).unwrap();
-    let mut out = String::new();
-    for line in text.lines() {
-        match line.split_once("127.0.0.1:") {
-            Some((before, after)) => {
-                let rest: String = after.chars().skip_while(char::is_ascii_digit).collect();
-                out += &format!("{before}{}{rest}\n", free_address().unwrap());
-            }
-            None => out += &format!("{line}\n"),
-        }
-    }
-    out
+const BEAM: &str = env!("CARGO_BIN_EXE_beam");
+
+fn topology() -> Topology {
+    TopologyBuilder::standard().build_on_loopback().unwrap()
 }
 
+fn home() -> Home {
+    Home::new(BEAM, &topology()).unwrap()
+}
+
+/// `beam dev` in its directory.
 struct Cluster {
-    home: tempfile::TempDir,
-    process: Option<Child>,
+    process: Process,
+    home: Home,
 }
 
 impl Cluster {
     fn start() -> Cluster {
-        let home = tempfile::tempdir().unwrap();
-        std::fs::write(home.path().join("topology.toml"), topology()).unwrap();
-        let mut cluster = Cluster { home, process: None };
-        cluster.run();
-        cluster
+        let home = home();
+        Cluster { process: serving(&home), home }
     }
 
-    /// Starts `beam dev`, and waits until it serves.
     fn run(&mut self) {
-        let mut process = beam(self.home.path()).arg("dev").stderr(Stdio::piped()).spawn().unwrap();
-        let mut lines = BufReader::new(process.stderr.take().unwrap()).lines();
-        let mut before = String::new();
-        while !before.contains("Ctrl-C stops it") {
-            let line = lines.next().unwrap_or_else(|| panic!("`beam dev` has ended: {before}"));
-            before += &format!("{}\n", line.unwrap());
-        }
-        // Later output must not fill the pipe.
-        #[allow(clippy::disallowed_methods, reason = "this test runs processes, in real time")]
-        std::thread::spawn(move || lines.for_each(drop));
-        self.process = Some(process);
-        self.serves();
+        self.process = serving(&self.home);
     }
 
-    fn serves(&mut self) {
-        eventually(|| {
-            assert_eq!(self.process.as_mut().expect("it runs").try_wait().unwrap(), None, "`beam dev` has ended");
-            let status = self.beam(&["status"]);
-            if status.status.success() { Ok(()) } else { Err(format!("the cluster does not serve: {}", text(&status))) }
-        });
-    }
-
-    /// SIGKILL: no destructor runs, nothing is flushed.
     fn kill(&mut self) {
-        let mut process = self.process.take().expect("it runs");
-        process.kill().unwrap();
-        process.wait().unwrap();
+        self.process.kill().unwrap();
     }
 
     fn beam(&self, arguments: &[&str]) -> Output {
-        beam(self.home.path()).args(arguments).output().unwrap()
+        self.home.run(arguments)
     }
 
-    fn file(&self, name: &str, content: &str) -> PathBuf {
-        let path = self.home.path().join(name);
-        std::fs::write(&path, content).unwrap();
-        path
+    fn file(&self, name: &str, content: &str) {
+        std::fs::write(self.home.path().join(name), content).unwrap();
     }
 }
 
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        if self.process.is_some() {
-            self.kill();
-        }
-    }
-}
-
-/// Repeats a check until it passes. The limit is a time, since one check of a cluster that is down takes half a minute.
-#[track_caller]
-fn eventually(mut check: impl FnMut() -> Result<(), String>) {
-    #[allow(clippy::disallowed_methods, reason = "this test runs processes, in real time")]
-    let began = Instant::now();
-    while let Err(why) = check() {
-        assert!(began.elapsed() < Duration::from_secs(90), "{why}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
-}
-
-fn beam(home: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_beam"));
-    command.current_dir(home).env_remove("BEAM_TOPOLOGY").env_remove("BEAM_CERTS").env_remove("BEAM_CLIENT");
-    command.env("XDG_STATE_HOME", home.join("state"));
-    command
-}
-
-fn text(output: &Output) -> String {
-    format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
-}
-
-/// The command failed with this exit code, and its output contains all of this.
-#[track_caller]
-fn fails(output: &Output, code: i32, says: &[&str]) {
-    let text = text(output);
-    assert_eq!(output.status.code(), Some(code), "{text}");
-    for words in says {
-        assert!(text.contains(words), "{words:?} is missing: {text}");
-    }
-}
-
-#[track_caller]
-fn succeeds(output: &Output) -> String {
-    assert!(output.status.success(), "{}", text(output));
-    String::from_utf8(output.stdout.clone()).unwrap()
+/// Starts `beam dev`, and waits until it serves.
+fn serving(home: &Home) -> Process {
+    let process = home.dev().unwrap();
+    home.run_until_success(&["status"]).unwrap();
+    process
 }
 
 fn count(cluster: &Cluster) -> String {
@@ -254,7 +184,7 @@ fn interrupted_loads_go_on() {
     let begun = || {
         // One fact at a time, so that it takes long.
         let slowly = ["--batch", "1", "--in-flight", "1"];
-        let mut process = beam(cluster.home.path()).args(load).args(slowly).stderr(Stdio::piped()).spawn().unwrap();
+        let mut process = cluster.home.command(&load).args(slowly).stderr(Stdio::piped()).spawn().unwrap();
         std::thread::sleep(Duration::from_secs(3));
         assert!(process.try_wait().unwrap().is_none(), "the load was too quick");
         process
@@ -309,10 +239,8 @@ fn a_damaged_log_is_reported_and_rebuilt_from_the_other_nodes() {
     fails(&cluster.beam(&["log", "verify", "--data", data_text]), 1, &["no log"]);
 
     cluster.run();
-    eventually(|| {
-        let members = members(&cluster);
-        if raft_id(&members).is_some_and(|id| id != before) { Ok(()) } else { Err(members.to_string()) }
-    });
+    let has_new_id = |members: &serde_json::Value| raft_id(members).is_some_and(|id| id != before);
+    eventually("it votes as a new member").sees_blocking(|| members(&cluster), has_new_id).unwrap();
     assert_eq!(count(&cluster), "1");
     cluster.kill();
     succeeds(&cluster.beam(&["log", "verify", "--data", data_text]));
@@ -345,27 +273,24 @@ fn flip(log: &Path, words: &[u8]) -> PathBuf {
 
 #[test]
 fn a_topology_with_a_mistake_is_refused_with_line_and_suggestion() {
-    let home = tempfile::tempdir().unwrap();
-    let wrong = topology().replace("preferred = ", "prefered = ");
+    let home = Home::empty(BEAM).unwrap();
+    let wrong = to_toml(&topology()).unwrap().replace("preferred = ", "prefered = ");
     std::fs::write(home.path().join("topology.toml"), &wrong).unwrap();
     let line = 1 + wrong.lines().position(|l| l.contains("prefered")).unwrap();
     let place = format!("topology.toml:{line}:1");
-    let output = beam(home.path()).args(["topology", "check", "topology.toml"]).output().unwrap();
+    let output = home.run(&["topology", "check", "topology.toml"]);
     fails(&output, 1, &[&place, "prefered", "preferred"]);
-    let output = beam(home.path()).args(["dev"]).output().unwrap();
+    let output = home.run(&["dev"]);
     fails(&output, 1, &[&place, "preferred"]);
     assert!(!home.path().join("beam-data").exists(), "nothing was made");
 }
 
 #[test]
 fn every_command_reads_the_topology_of_the_variable() {
-    let home = tempfile::tempdir().unwrap();
-    std::fs::write(home.path().join("topology.toml"), topology()).unwrap();
-    let other = topology().replace("cluster = \"beam\"", "cluster = \"other\"").replace("beam.test", "other.test");
-    std::fs::write(home.path().join("other.toml"), other).unwrap();
-    let run = |arguments: &[&str]| {
-        text(&beam(home.path()).env("BEAM_TOPOLOGY", "other.toml").args(arguments).output().unwrap())
-    };
+    let home = home();
+    let other = Topology { cluster: "other".parse().unwrap(), zone: "other.test".to_owned(), ..topology() };
+    std::fs::write(home.path().join("other.toml"), to_toml(&other).unwrap()).unwrap();
+    let run = |arguments: &[&str]| text(&home.command(arguments).env("BEAM_TOPOLOGY", "other.toml").output().unwrap());
     assert!(run(&["topology", "check"]).contains("other.toml: cluster other, 3 datacenters, 18 nodes"));
     assert!(run(&["topology", "zone"]).contains("$ORIGIN other.test."));
     assert!(run(&["cert", "ca"]).contains("cluster other"));
@@ -375,32 +300,30 @@ fn every_command_reads_the_topology_of_the_variable() {
 
 #[test]
 fn output_that_nobody_reads_is_no_panic() {
-    let home = tempfile::tempdir().unwrap();
-    std::fs::write(home.path().join("topology.toml"), topology()).unwrap();
+    let home = home();
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let output = beam(home.path()).args(["topology", "check"]).stdout(writer).output().unwrap();
+    let output = home.command(&["topology", "check"]).stdout(writer).output().unwrap();
     assert_eq!((output.status.code(), text(&output)), (Some(141), String::new()));
 }
 
 #[test]
 fn a_cluster_goes_on_when_nobody_reads_its_log() {
-    let home = tempfile::tempdir().unwrap();
-    std::fs::write(home.path().join("topology.toml"), topology()).unwrap();
+    let home = home();
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
-    let process = beam(home.path()).arg("dev").env("BEAM_LOG", "info").stderr(writer).spawn().unwrap();
-    Cluster { home, process: Some(process) }.serves();
+    let mut process = Process::spawn_into(home.command(&["dev"]).env("BEAM_LOG", "info"), writer).unwrap();
+    home.run_until_success(&["status"]).unwrap();
+    assert_eq!(process.exit_status(), None);
 }
 
 #[test]
 fn a_port_in_use_is_named_once_with_a_remedy() {
-    let home = tempfile::tempdir().unwrap();
     let topology = topology();
-    std::fs::write(home.path().join("topology.toml"), &topology).unwrap();
-    let server = topology.split("servers = [\"").nth(1).and_then(|rest| rest.split('"').next()).unwrap();
+    let home = Home::new(BEAM, &topology).unwrap();
+    let server = &topology.dns.servers[0].to_string();
     let _held = UdpSocket::bind(server).unwrap();
-    let output = beam(home.path()).arg("dev").output().unwrap();
+    let output = home.run(&["dev"]);
     fails(&output, 1, &[server, "Does `beam dev` run already?"]);
     assert_eq!(text(&output).matches("Address already in use").count(), 1, "{}", text(&output));
 }
@@ -408,9 +331,8 @@ fn a_port_in_use_is_named_once_with_a_remedy() {
 /// It would otherwise look as if no node answered.
 #[test]
 fn commands_for_admins_say_which_certificate_they_need() {
-    let home = tempfile::tempdir().unwrap();
-    std::fs::write(home.path().join("topology.toml"), topology()).unwrap();
-    let run = |arguments: &[&str]| beam(home.path()).env("BEAM_CERTS", "certs").args(arguments).output().unwrap();
+    let home = home();
+    let run = |arguments: &[&str]| home.command(arguments).env("BEAM_CERTS", "certs").output().unwrap();
     succeeds(&run(&["cert", "ca"]));
     succeeds(&run(&["cert", "client", "--role", "writer", "alice"]));
     for command in [&["log", "info"][..], &["views", "list"], &["log", "lead", "log-va"]] {
@@ -439,8 +361,8 @@ fn queries_are_explained_limited_listed_and_cancelled() {
     };
     let listed = || json(&["status", "--queries", "--output", "json"])["queries"][0].take();
     let running = || {
-        let mut command = beam(cluster.home.path());
-        let mut process = command.args(["query", &endless("COUNT(*)")]).stderr(Stdio::piped()).spawn().unwrap();
+        let mut command = cluster.home.command(&["query", &endless("COUNT(*)")]);
+        let mut process = command.stderr(Stdio::piped()).spawn().unwrap();
         let mut listed = std::iter::repeat_with(listed).take_while(|_| process.try_wait().unwrap().is_none());
         let found = listed.find(|query| query["state"] == "running").unwrap();
         (process, found)
@@ -452,7 +374,7 @@ fn queries_are_explained_limited_listed_and_cancelled() {
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
     let rows = ["query", "--format", "tsv", "SELECT * { ?a ?p ?b . ?c ?p ?d . ?e ?p ?f . ?g ?p ?h }"];
-    let unread = beam(cluster.home.path()).args(rows).stdout(writer).output().unwrap();
+    let unread = cluster.home.command(&rows).stdout(writer).output().unwrap();
     assert_eq!((unread.status.code(), text(&unread)), (Some(141), String::new()));
     assert_ne!(listed()["state"], "running");
 
@@ -472,9 +394,9 @@ fn queries_are_explained_limited_listed_and_cancelled() {
 
 #[test]
 fn queries_can_be_read_from_stdin_and_files() {
-    let home = tempfile::tempdir().unwrap();
-    let mut child = beam(home.path())
-        .args(["query", "-"])
+    let home = Home::empty(BEAM).unwrap();
+    let mut child = home
+        .command(&["query", "-"])
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -483,10 +405,10 @@ fn queries_can_be_read_from_stdin_and_files() {
     child.stdin.take().unwrap().write_all(b"ASK {}").unwrap();
     let output = child.wait_with_output().unwrap();
     fails(&output, 1, &["topology.toml", "--topology"]);
-    let output = beam(home.path()).args(["query", "@missing.rq"]).output().unwrap();
+    let output = home.run(&["query", "@missing.rq"]);
     fails(&output, 1, &["missing.rq"]);
     std::fs::write(home.path().join("all.rq"), "ASK {}").unwrap();
-    let output = beam(home.path()).args(["query", "all.rq"]).output().unwrap();
+    let output = home.run(&["query", "all.rq"]);
     fails(&output, 1, &["is the name of a file", "@all.rq"]);
 }
 
@@ -552,8 +474,7 @@ fn a_database_is_exported_and_loaded_again() {
     assert_eq!(names.filter(|name| name.to_string_lossy().contains("all.")).count(), 1, "only complete exports stay");
 
     // The reader leaves after the first line.
-    let script = format!("{} export | head -n 1", env!("CARGO_BIN_EXE_beam"));
-    let head = Command::new("sh").args(["-c", &script]).current_dir(cluster.home.path()).output().unwrap();
+    let head = cluster.home.script(r#""$0" export | head -n 1"#).output().unwrap();
     assert_eq!((succeeds(&head).lines().count(), String::from_utf8_lossy(&head.stderr).contains("pipe")), (1, false));
 
     succeeds(&cluster.beam(&["update", "CLEAR ALL"]));
@@ -573,8 +494,8 @@ fn a_database_is_exported_and_loaded_again() {
 fn the_shell_reads_statements_from_a_pipe() {
     let cluster = Cluster::start();
     let shell = |script: &str, options: &[&str]| {
-        let mut command = beam(cluster.home.path());
-        command.arg("shell").args(options).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut command = cluster.home.command(&["shell"]);
+        command.args(options).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().unwrap();
         child.stdin.take().unwrap().write_all(script.as_bytes()).unwrap();
         child.wait_with_output().unwrap()
@@ -602,14 +523,14 @@ fn the_shell_reads_statements_from_a_pipe() {
 
 #[test]
 fn completions_and_man_pages_cover_every_command() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Home::empty(BEAM).unwrap();
     for shell in ["bash", "zsh", "fish"] {
-        let script = succeeds(&beam(home.path()).args(["completions", shell]).output().unwrap());
+        let script = succeeds(&home.run(&["completions", shell]));
         assert!(script.contains("verify-backup") && script.contains("default-graph"), "{shell}: {script}");
     }
-    succeeds(&beam(home.path()).args(["man", "pages"]).output().unwrap());
+    succeeds(&home.run(&["man", "pages"]));
     let page = |name: &str| std::fs::read_to_string(home.path().join("pages").join(name)).unwrap();
     assert!(page("beam.1").contains("export") && page("beam-log-members.1").contains("beam log members"));
     assert!(page("beam-export.1").contains("all.nq.zst"), "{}", page("beam-export.1"));
-    assert!(succeeds(&beam(home.path()).arg("man").output().unwrap()).starts_with(".ie"));
+    assert!(succeeds(&home.run(&["man"])).starts_with(".ie"));
 }

@@ -5,6 +5,7 @@
 
 use anyhow::{Result, ensure};
 use beam_client::{Client, Position, Version};
+use beam_testbed::eventually;
 use beam_wire::env::{Env, Task};
 use beam_wire::{LogIndex, Name, Term};
 use std::collections::{BTreeMap, BTreeSet};
@@ -109,21 +110,19 @@ impl Checked {
     }
 
     /// Waits until every reader has completed this many further calls.
-    pub async fn wait_for_reads(&self, calls: u64) {
+    pub async fn wait_for_reads(&self, calls: u64) -> Result<()> {
         let read = || self.record.read.lock().expect("not poisoned").clone();
         let before = read();
         let is_failed = || !self.record.failed.lock().expect("not poisoned").is_empty();
-        while read().iter().any(|(reader, ended)| ended - before[reader] < calls) && !is_failed() {
-            self.env.sleep(PAUSE).await;
-        }
+        let fewest = async || Ok(read().iter().map(|(reader, ended)| ended - before[reader]).min());
+        let done = eventually(format!("each reader has made {calls} calls")).within(Duration::from_secs(600));
+        done.every_ms(25).sees(fewest, |fewest| fewest.is_none_or(|made| made >= calls) || is_failed()).await.map(drop)
     }
 
     /// Waits for running calls, then checks every answer. No call may have failed.
     pub async fn stop(self) -> Result<Outcome> {
         self.record.stop.store(true, Relaxed);
-        while !self.tasks.iter().all(Task::is_finished) {
-            self.env.sleep(PAUSE).await;
-        }
+        crate::all_finished(&self.tasks).await?;
         let failed = self.record.failed.lock().expect("not poisoned");
         ensure!(failed.is_empty(), "{} calls failed: {failed:?}", failed.len());
         let written = self.record.written();

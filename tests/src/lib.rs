@@ -17,17 +17,15 @@ use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::demo::checks;
 use beam_node::node::{Ending, Node, NodeOptions};
 use beam_remote::log::RemoteLog;
+use beam_testbed::{TopologyBuilder, eventually};
 use beam_view::storage::StoreOptions;
 use beam_wire::command::FORMAT;
 use beam_wire::env::sim::{Link, SimWorld};
-use beam_wire::env::{Env, SrvAnswer, SrvTarget};
-use beam_wire::env::{Size, Sizes};
-use beam_wire::message::hello::Hello;
-use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, Peers, Service};
+use beam_wire::env::{Env, Size, Sizes, SrvAnswer, SrvTarget, Task};
+use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, NodeAddress, Peers, Target};
 use beam_wire::topology::{self, Topology};
-use beam_wire::{CallError, ClientRole, Code, Identity, LogIndex, Name, Role};
+use beam_wire::{ClientRole, Identity, LogIndex, Name, Role};
 use futures::FutureExt;
-use futures::future::BoxFuture;
 use segment_disks::SegmentDisks;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -36,9 +34,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use beam_wire::env::sim::seeds;
-
-/// The topology at the root of the repository.
-pub const TOPOLOGY: &str = include_str!("../../topology.toml");
 
 /// Longer than any test takes, in virtual time.
 const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(3600);
@@ -70,7 +65,7 @@ pub struct SimCluster {
 }
 
 impl SimCluster {
-    /// Starts every node of the repository's topology, after `change` was applied to it. Links have the topology's round trips and
+    /// Starts every node of [`TopologyBuilder::standard`], after `change` was applied to it. Links have the topology's round trips and
     /// lose this share of packets.
     pub async fn start(world: SimWorld, loss: f64, change: impl FnOnce(&mut Topology)) -> Result<SimCluster> {
         let mut cluster = SimCluster::prepare(world, loss, change)?;
@@ -82,8 +77,7 @@ impl SimCluster {
 
     /// As [`SimCluster::start`], without starting any node.
     pub fn prepare(world: SimWorld, loss: f64, change: impl FnOnce(&mut Topology)) -> Result<SimCluster> {
-        let mut topology = Topology::parse(TOPOLOGY, "topology.toml")?;
-        change(&mut topology);
+        let mut topology = TopologyBuilder::standard().with(change).build();
         let datacenters = topology.datacenters.clone();
         let place = |dc: &Name| datacenters.iter().position(|d| d == dc).expect("checked by the topology") as u8 + 1;
         for (number, node) in topology.nodes.iter_mut().enumerate() {
@@ -371,8 +365,7 @@ impl SimCluster {
         let number = (self.clients - 1) % CLIENTS_MAX + 1;
         let at = address(self.place(datacenter), 1, number);
         let endpoint = Endpoint::open(&env, at, tls, EndpointOptions::wan([7; 64]))?;
-        let service = NoService(Hello::of(&identity, env.random_u64()));
-        let peers = Peers::start(env.clone(), endpoint, Arc::new(service));
+        let peers = beam_node::caller::peers(&env, endpoint);
         let datacenters = self.topology.datacenters.clone();
         let options = DirectoryOptions::default();
         let roles = [Role::Log, Role::View, Role::Api];
@@ -452,20 +445,17 @@ impl SimCluster {
         let deadline = env.now() + patience;
         let epoch = log.tail(false, deadline).await?.epoch;
         let before = log.info(&log.nodes()[0].node, deadline).await?.first;
-        let oldest = loop {
+        let oldest = async || {
             let status = client.status().await?;
             let checkpoints = status.views.iter().map(|v| v.status.as_ref().map_or(LogIndex(0), |s| s.checkpoint));
-            match checkpoints.min() {
-                Some(oldest) if oldest.0 >= least && oldest > before => break oldest,
-                _ => env.sleep(Duration::from_millis(100)).await,
-            }
-            anyhow::ensure!(env.now() < deadline, "some view has no checkpoint at or after {least}");
+            Ok(checkpoints.min().unwrap_or(LogIndex(0)))
         };
+        let checkpointed = eventually(format!("all views have a checkpoint at or after {least}")).within(patience);
+        let oldest = checkpointed.sees(oldest, |oldest| oldest.0 >= least && *oldest > before).await?;
         log.discard(epoch, oldest, deadline).await?;
         for node in log.nodes() {
-            while log.info(&node.node, deadline).await?.first < oldest {
-                env.sleep(Duration::from_millis(100)).await;
-            }
+            let first = async || Ok(log.info(&node.node, deadline).await?.first);
+            eventually("the log is truncated").within(patience).sees(first, |first| *first >= oldest).await?;
         }
         Ok(oldest)
     }
@@ -476,6 +466,29 @@ impl SimCluster {
     }
 }
 
+/// Waits until a directory knows a node of this role that `is_it` accepts.
+pub async fn discover(directory: &Directory, role: Role, is_it: impl Fn(&NodeAddress) -> bool) -> Result<Target> {
+    let nodes = async || Ok(directory.nodes_everywhere(role));
+    let nodes = eventually("DNS names the node").every_ms(10).sees(nodes, |nodes| nodes.iter().any(&is_it)).await?;
+    Ok(nodes.into_iter().find(is_it).context("it was seen")?.target())
+}
+
+/// Waits until all tasks have ended, for ten minutes at most.
+pub async fn all_finished(tasks: &[Task]) -> Result<()> {
+    let running = async || Ok(tasks.iter().filter(|task| !task.is_finished()).count());
+    eventually("no task runs").within(Duration::from_secs(600)).sees(running, |count| *count == 0).await.map(drop)
+}
+
+/// This many milliseconds.
+pub fn ms(ms: u64) -> Duration {
+    Duration::from_millis(ms)
+}
+
+/// This many seconds.
+pub fn seconds(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
 /// Runs a test on a thread with a larger stack: without optimisation, the future of a whole cluster overflows that of a test.
 pub fn with_large_stack(test: impl FnOnce() -> Result<()> + Send + 'static) {
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(|| test().unwrap());
@@ -483,20 +496,6 @@ pub fn with_large_stack(test: impl FnOnce() -> Result<()> + Send + 'static) {
 }
 
 const STACK_BYTES: usize = 64 << 20;
-
-/// A caller that serves no calls itself.
-struct NoService(Hello);
-
-impl Service for NoService {
-    fn hello(&self) -> Hello {
-        self.0.clone()
-    }
-
-    fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
-        let error = CallError::never(Code::UnknownKind, format!("{} serves no {:?}", self.0.name, call.kind));
-        Box::pin(std::future::ready(Err(error)))
-    }
-}
 
 const CLIENT_PORT: u16 = 5000;
 

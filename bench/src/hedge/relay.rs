@@ -1,6 +1,6 @@
 //! A relay that forwards calls to a view, and delays some replies. Delayed packets would be retransmitted, so a network proxy cannot do this.
 
-use crate::processes;
+use crate::operator;
 use anyhow::Result;
 use beam_certs::Credentials;
 use beam_wire::env::Env;
@@ -43,7 +43,7 @@ impl Relay {
         let endpoint = Endpoint::open(env, here, tls, EndpointOptions::wan(env.random()).at(here))?;
         let view = Target { node: Some(view.clone()), datacenter: None, role: None, addresses: vec![at] };
         // No view may ask another for facts.
-        let peers = processes::peers(env, certs)?;
+        let peers = operator::peers(env, certs)?;
         let forwarder = Arc::new(Forwarder { env: env.clone(), hello, view, late_ppm: AtomicU32::new(0), peers });
         let address = endpoint.local_addr();
         Peers::start(env.clone(), endpoint, Arc::new(Answering(forwarder.clone())));

@@ -9,6 +9,7 @@ mod variants;
 use crate::dataset::Dataset;
 use crate::figures::Figures;
 use crate::loaded::Beam;
+use crate::logs::three_logs;
 use crate::peers::{Peer, Programs};
 use crate::turns::{RATE_TURN, in_turns};
 use crate::usage::now;
@@ -40,16 +41,16 @@ pub struct Args {
     copies: Vec<f64>,
     /// The numbers of partitions to measure
     #[arg(long, value_delimiter = ',', default_values_t = [1, 2])]
-    partitions: Vec<usize>,
+    partitions: Vec<u32>,
     /// Also run each query in this many other wordings
     #[arg(long, default_value_t = 0)]
     variants: u64,
     /// The cache of all views together. The default is what Virtuoso gets
     #[arg(long, default_value_t = 2656)]
-    cache_mib: usize,
+    cache_mib: u32,
     /// The memory of one query
     #[arg(long, default_value_t = 2048)]
-    memory_mib: usize,
+    memory_mib: u32,
     #[command(flatten)]
     programs: Programs,
 }
@@ -84,12 +85,11 @@ pub fn run(args: Args) -> Result<Figures> {
         for partitions in args.partitions.iter().copied() {
             let (first, facts) = (figures.figures.len(), dataset.facts as f64);
             runtime.block_on(async {
-                let settings = format!(
-                    "[query]\nmemory_mib = {}\n[view]\ncache_mib = {}\n",
-                    args.memory_mib,
-                    args.cache_mib / partitions.max(1)
-                );
-                let beam = Beam::start(&dataset.file(), partitions, settings).await?;
+                let topology = three_logs().with(|topology| {
+                    topology.query.memory_mib = Some(args.memory_mib);
+                    topology.view.cache_mib = Some(args.cache_mib / partitions.max(1));
+                });
+                let beam = Beam::start(&dataset.file(), partitions, topology).await?;
                 eprintln!("Beam in {partitions}: loaded in {:.1} s", beam.load_seconds);
                 let way = Way::Sdk(beam.client.clone());
                 let mut own = ask_all(&way, &queries).await?;

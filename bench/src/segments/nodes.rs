@@ -2,21 +2,23 @@
 
 use crate::dataset::Dataset;
 use crate::figures::Figures;
-use crate::processes::{Processes, UNLIMITED_MIB, peers, topology_text};
+use crate::logs::{UNLIMITED_MIB, start_only, three_logs};
+use crate::operator::{Operator, client, peers};
 use crate::read::raw_quic;
-use crate::usage::{allocated_bytes, now};
+use crate::usage::{allocated_bytes, cpu_seconds, now, peak_mib, wait_for_rest};
 use anyhow::{Context, Result, ensure};
 use beam_client::FACTS_PER_TRANSACTION;
 use beam_client::LOADS_IN_FLIGHT;
 use beam_node::load::load;
-use beam_node::local::ports::free_addresses;
 use beam_rdf::batch::batches;
 use beam_rdf::read::open;
+use beam_testbed::{Processes, eventually, name};
 use beam_view::storage::{Store, StoreOptions};
 use beam_wire::env::Env;
 use beam_wire::message::view::{ViewState, ViewStatus};
 use beam_wire::quic::{Lane, Target};
-use beam_wire::{LogIndex, Name};
+use beam_wire::{LogIndex, Name, Role};
+use std::path::PathBuf;
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(3600);
@@ -48,23 +50,20 @@ pub struct Stopped {
 
 impl Nodes {
     pub async fn start() -> Result<Nodes> {
-        let mut more = format!("[view]\ncopy_mib_per_second = {UNLIMITED_MIB}\n");
-        let nodes =
-            [("api", "api", ""), ("view", "view", ""), ("same", "view", ""), ("half", "view", "partition = '1/2'")];
-        for ((name, role, rest), address) in nodes.iter().zip(free_addresses(nodes.len())?) {
-            more += &format!(
-                "[[node]]\nname = '{name}'\ndatacenter = 'a'\nroles = ['{role}']\naddress = '{address}'\n{rest}\n"
-            );
-        }
-        let (mut processes, view) = (Processes::prepare(&topology_text(&more)?).await?, Name::new("view")?);
-        processes.names().iter().chain([&view, &Name::new("api")?]).try_for_each(|name| processes.run(name))?;
-        processes.wait_for_leader().await?;
-        Ok(Nodes { processes, view, last: LogIndex(0) })
+        let topology = three_logs()
+            .node("api", "a", &[Role::Api])
+            .node("view", "a", &[Role::View])
+            .node("same", "a", &[Role::View])
+            .node("half", "a", &[Role::View])
+            .partition(1, 2)
+            .with(|topology| topology.view.copy_mib_per_second = Some(UNLIMITED_MIB));
+        let processes = start_only(topology, |node| !["same", "half"].contains(&node.name.as_str())).await?;
+        Ok(Nodes { processes, view: name("view"), last: LogIndex(0) })
     }
 
     pub async fn load(&mut self, dataset: &Dataset, figures: &mut Figures) -> Result<Loaded> {
         let (client, log, facts) =
-            (self.processes.client(PATIENCE).await?, self.processes.log(0)?, dataset.facts as f64);
+            (client(&self.processes, PATIENCE).await?, Operator::of(&self.processes).log(0)?, dataset.facts as f64);
         client.query_all("ASK { ?s ?p ?o }", beam_client::Position::Latest).await?;
         let began = now();
         load(&client, batches(open(&dataset.file(), None, 1)?, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
@@ -74,11 +73,12 @@ impl Nodes {
         ensure!(applied == dataset.facts, "{applied} of {facts} facts were applied: has the file duplicates?");
         figures.add("loaded and applied", facts / seconds, "facts/s");
 
-        self.processes.wait_for_rest(&self.view).await?;
-        let disk_bytes = allocated_bytes(&self.processes.view_directory(&self.view))?;
-        figures.add("applied and merged, per core", facts / self.processes.cpu_seconds(&self.view)?, "facts/s");
+        let process = self.processes.process(&self.view)?;
+        wait_for_rest(process).await?;
+        let disk_bytes = allocated_bytes(&self.view_directory(&self.view))?;
+        figures.add("applied and merged, per core", facts / cpu_seconds(process)?, "facts/s");
         figures.add("on disk", disk_bytes as f64 / facts, "B/fact");
-        figures.add("peak memory of the view", self.processes.peak_mib(&self.view)?, "MiB");
+        figures.add("peak memory of the view", peak_mib(process)?, "MiB");
         Ok(Loaded { seconds, disk_bytes })
     }
 
@@ -92,7 +92,7 @@ impl Nodes {
             self.processes.kill(&name)?;
             figures.add(format!("bootstrap by {how}"), facts as f64 / seconds, "facts/s");
             if facts == dataset.facts {
-                let rate = allocated_bytes(&self.processes.view_directory(&name))? as f64 / 1e6 / seconds;
+                let rate = allocated_bytes(&self.view_directory(&name))? as f64 / 1e6 / seconds;
                 let floor = ("raw QUIC", raw_quic(&self.processes, 1 << 29).await?);
                 figures.add_beside(format!("bootstrap by {how}"), rate, "MB/s", floor);
             }
@@ -107,7 +107,7 @@ impl Nodes {
         self.processes.kill(&view)?;
         self.restart_ms(&replica).await?;
         let (client, more) =
-            (self.processes.client(PATIENCE).await?, batches(open(&dataset.file(), None, 2)?, FACTS_PER_TRANSACTION));
+            (client(&self.processes, PATIENCE).await?, batches(open(&dataset.file(), None, 2)?, FACTS_PER_TRANSACTION));
         self.processes
             .env
             .timeout(KILLED_AFTER, load(&client, more, LOADS_IN_FLIGHT, |_| ()))
@@ -121,7 +121,7 @@ impl Nodes {
     /// Until a view serves all that the log has.
     async fn restart_ms(&mut self, view: &Name) -> Result<f64> {
         self.processes.kill(view)?;
-        self.last = self.processes.log(0)?.tail(true, self.processes.env.now() + PATIENCE).await?.index;
+        self.last = Operator::of(&self.processes).log(0)?.tail(true, self.processes.env.now() + PATIENCE).await?.index;
         let began = now();
         self.processes.run(view)?;
         self.until_serving(view).await?;
@@ -131,8 +131,7 @@ impl Nodes {
     pub fn stop(mut self) -> Result<Stopped> {
         let topology = self.processes.topology.clone();
         topology.nodes.iter().try_for_each(|node| self.processes.kill(&node.name))?;
-        let (directory, node) =
-            (self.processes.view_directory(&self.view), topology.node(&self.view).context("the view")?);
+        let (directory, node) = (self.view_directory(&self.view), topology.node(&self.view).context("the view")?);
         let store = Store::open(&directory, &topology.cluster, &node.serves, &StoreOptions::default())?;
         Ok(Stopped { store, env: self.processes.env.clone(), _directory: self.processes })
     }
@@ -141,21 +140,24 @@ impl Nodes {
     async fn until_serving(&self, view: &Name) -> Result<u64> {
         let (env, node) = (&self.processes.env, self.processes.topology.node(view).context("the view")?);
         let target = Target { node: Some(view.clone()), datacenter: None, role: None, addresses: vec![node.address] };
-        let (deadline, mut connections) = (env.now() + PATIENCE, peers(env, &self.processes.certs())?);
-        loop {
-            ensure!(env.now() < deadline, "{view} does not serve");
-            env.sleep(Duration::from_millis(10)).await;
+        let (deadline, certs) = (env.now() + PATIENCE, self.processes.home.certs());
+        let mut connections = peers(env, &certs)?;
+        let status = async || {
             let Ok(Ok(peer)) = env.timeout(DIAL_WITHIN, connections.peer(&target, Lane::Calls)).await else {
                 // Without the back-off of the failed dial.
-                connections = peers(env, &self.processes.certs())?;
-                continue;
+                connections = peers(env, &certs)?;
+                return Ok(None);
             };
-            if let Ok(status) = peer.ask(&ViewStatus { watch: false }, deadline).await
-                && status.state == ViewState::Serving
-                && status.applied >= self.last
-            {
-                return Ok(status.facts);
-            }
-        }
+            Ok(peer.ask(&ViewStatus { watch: false }, deadline).await.ok())
+        };
+        let serving = eventually(format!("{view} serves {}", self.last)).within(PATIENCE).every_ms(10);
+        let seen = serving.sees(status, |seen| {
+            seen.as_ref().is_some_and(|status| status.state == ViewState::Serving && status.applied >= self.last)
+        });
+        Ok(seen.await?.context("it was seen")?.facts)
+    }
+
+    fn view_directory(&self, view: &Name) -> PathBuf {
+        self.processes.home.data_of(view.as_str()).join("view")
     }
 }

@@ -137,7 +137,7 @@ impl Stage {
         let mut gateways = Vec::new();
         for site in cluster.sites(GRAPH).await? {
             let client = async || anyhow::Ok(site.client.clone());
-            let upstream = Upstream::connect(cluster.topology.as_ref().clone(), client).await?;
+            let upstream = Upstream::connect(cluster.topology.clone(), client).await?;
             let address = free_address()?;
             gateways.push((address, gateway::start(upstream, GatewayOptions::new(address)).await?));
         }
@@ -156,14 +156,14 @@ impl Stage {
         env.sleep(CALM).await;
 
         let from = env.now();
-        shape.begin(&mut self.cluster).await?;
+        shape.begin(&mut self.cluster).await;
         env.sleep_until(from + CUT).await;
         let until = env.now();
         callers.retain(|(_, datacenter, _)| !shape.cuts_off(*datacenter));
         let sample = |(call, datacenter, calling): (_, _, Calling)| (call, datacenter, calling.sample(from, until));
         let samples = callers.into_iter().map(sample).collect();
         self.cluster.wan.heal();
-        self.cluster.start_missing().await?;
+        self.cluster.nodes.start_missing().await?;
         Ok(samples)
     }
 

@@ -6,9 +6,8 @@ use super::operation::Operation;
 use super::profile::Profile;
 use super::relay::Relays;
 use super::run::{Latency, Run};
-use crate::etcd::{Connection, Etcd};
+use crate::etcd::{Connection, Etcd, member_addresses};
 use anyhow::Result;
-use beam_node::local::ports::free_addresses;
 use beam_wire::Name;
 use beam_wire::env::wan::EmulatedWan;
 use beam_wire::env::{Env, Task};
@@ -46,7 +45,7 @@ pub struct EtcdSite {
 impl Peer {
     /// Starts the members.
     pub async fn start(env: &Env, binary: &Path, profile: &Profile, wan: &EmulatedWan<usize>) -> Result<Peer> {
-        let members = free_addresses(profile.datacenters.len())?;
+        let members = member_addresses()?;
         let relays = Relays::start(env, wan, &members).await?;
         let etcd = Etcd::start_behind(env, binary, &members, &relays.addresses).await?;
         etcd.lead_from(0).await?;

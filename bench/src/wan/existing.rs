@@ -3,9 +3,10 @@
 use super::operation::Site;
 use super::profile::Link;
 use super::run::{Measured, Network, Run};
-use super::{Args, Progress, cluster, latencies, run};
+use super::{Args, Progress, latencies, run};
 use anyhow::{Context, Result, bail};
 use beam_client::{Client, ClientConfig};
+use beam_node::demo::checks::leader_datacenter;
 use beam_wire::message::log::LogInfo;
 use beam_wire::quic::{Lane, NodeAddress};
 use hdrhistogram::Histogram;
@@ -79,7 +80,7 @@ async fn round_trips(site: &Site, args: &Args, name: &str) -> Result<Run> {
         emulated: false,
         seconds: args.seconds,
         datacenters,
-        leader: cluster::leader(&site.client).await?.1,
+        leader: leader_datacenter(&site.client).await?,
         networks,
         local: local.with_context(|| format!("datacenter {} has no log node", site.datacenter))?,
         latencies: vec![],

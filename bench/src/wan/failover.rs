@@ -1,9 +1,10 @@
 //! Faults while clients write from every datacenter: the longest time without an acknowledged write, and the time until full health.
 
-use super::cluster::{Cluster, LEADER_RETURNS_WITHIN, leader};
+use super::cluster::{Cluster, LEADER_RETURNS_WITHIN};
 use super::operation::Site;
 use super::run::{Failover, Writers};
 use anyhow::Result;
+use beam_node::demo::checks::leader_datacenter;
 use beam_wire::env::Task;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -58,7 +59,8 @@ struct Ledger {
 /// Injects a fault, ends it, and waits until the cluster is healthy.
 pub async fn measure(cluster: &mut Cluster, sites: &[Site], fault: Fault) -> Result<Failover> {
     let env = sites[0].env.clone();
-    let (node, home) = leader(&sites[0].client).await?;
+    let home = leader_datacenter(&sites[0].client).await?;
+    let node = cluster.log_node(cluster.position(&home)).clone();
     let followers = || cluster.topology.datacenters.iter().filter(|other| **other != home);
     let datacenter = if fault == Fault::FollowerCut { followers().next_back().expect("three") } else { &home }.clone();
     let began = env.now();
@@ -67,13 +69,13 @@ pub async fn measure(cluster: &mut Cluster, sites: &[Site], fault: Fault) -> Res
 
     let from = env.now();
     match fault {
-        Fault::LeaderKilled => cluster.kill(&node).await?,
+        Fault::LeaderKilled => cluster.nodes.kill(&[node]).await,
         Fault::LeaderCut | Fault::FollowerCut => cluster.isolate(&datacenter),
     }
     env.sleep_until(from + FAULT).await;
     let until = env.now();
     match fault {
-        Fault::LeaderKilled => cluster.start_missing().await?,
+        Fault::LeaderKilled => cluster.nodes.start_missing().await?,
         Fault::LeaderCut | Fault::FollowerCut => cluster.wan.heal(),
     }
     cluster.wait_until_healthy(sites).await?;

@@ -22,6 +22,7 @@ mod table;
 
 use against::Comparison;
 use anyhow::{Context, Result, ensure};
+use beam_node::demo::checks::leader_datacenter;
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
@@ -171,7 +172,7 @@ async fn measure(profile: &Profile, args: &Args, json: bool) -> Result<Run> {
     let sites = cluster.sites("urn:beam:bench:wan").await?;
     cluster.wait_until_healthy(&sites).await?;
     cluster.wait_for_preferred_leader(&sites, LEADER_RETURNS_WITHIN).await?;
-    run.leader = cluster::leader(&sites[0].client).await?.1;
+    run.leader = leader_datacenter(&sites[0].client).await?;
     sites[0].load().await?;
     progress.end();
 
@@ -260,5 +261,5 @@ async fn stop(cluster: Cluster, sites: Vec<Site>) {
         site.client.close().await;
     }
     drop(sites);
-    cluster.stop().await;
+    cluster.nodes.stop().await;
 }

@@ -1,6 +1,6 @@
 //! The calls that are measured, and the facts that they read.
 
-use crate::processes::peers_from;
+use crate::operator::peers_from;
 use anyhow::{Result, ensure};
 use beam_client::{
     Builder, Client, ClientError, ClientOptions, FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, Position, Term, TransactionId,

@@ -1,7 +1,6 @@
 //! The shapes of cuts that leave a majority connected. Datacenters are named by their position; the first has the leader.
 
 use super::cluster::Cluster;
-use anyhow::Result;
 use beam_wire::Name;
 
 const DATACENTERS: [usize; 3] = [0, 1, 2];
@@ -68,7 +67,7 @@ impl Shape {
     }
 
     /// Injects the fault.
-    pub async fn begin(self, cluster: &mut Cluster) -> Result<()> {
+    pub async fn begin(self, cluster: &mut Cluster) {
         let whole = |at: usize| vec![at, cluster.log_place(at)];
         let others = |at: usize| DATACENTERS.into_iter().filter(move |other| *other != at);
         let (these, those, direction): (Vec<usize>, Vec<usize>, _) = match self {
@@ -82,7 +81,7 @@ impl Shape {
             }
             Shape::Killed(at) => {
                 let node = cluster.log_node(at).clone();
-                return cluster.kill(&node).await;
+                return cluster.nodes.kill(&[node]).await;
             }
         };
         match direction {
@@ -90,6 +89,5 @@ impl Shape {
             Direction::Outbound => cluster.wan.cut(&these, &those),
             Direction::Inbound => cluster.wan.cut(&those, &these),
         }
-        Ok(())
     }
 }

@@ -8,11 +8,10 @@ use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::message::Kind;
 use beam_wire::message::allow::may;
-use beam_wire::message::hello::Hello;
-use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, Peers, Service};
+use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers};
 use beam_wire::topology::Topology;
 use beam_wire::{CallError, Code, Identity, Name, Role};
-use futures::future::{BoxFuture, FutureExt};
+use futures::FutureExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -103,20 +102,6 @@ fn admins_only(caller: &Identity) -> Result<(), CallError> {
     ))
 }
 
-/// A client serves no calls.
-struct Caller(Hello);
-
-impl Service for Caller {
-    fn hello(&self) -> Hello {
-        self.0.clone()
-    }
-
-    fn serve(&self, _: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
-        let refusal = CallError::never(Code::UnknownKind, "this is a client and serves no calls");
-        futures::future::ready(Err(refusal)).boxed()
-    }
-}
-
 impl Connection {
     /// Connects to log nodes directly.
     pub async fn open_log(&self) -> Result<(RemoteLog, Env)> {
@@ -134,9 +119,8 @@ impl Connection {
         admins_only(&tls.identity)?;
         let local = if topology.nodes.iter().any(|n| n.address.is_ipv6()) { "[::]:0" } else { "0.0.0.0:0" };
         let options = EndpointOptions::wan(env.random());
-        let endpoint = Endpoint::open(&env, local.parse().expect("an address"), tls.clone(), options)?;
-        let hello = Hello::of(&tls.identity, env.random_u64());
-        let peers = Peers::start(env.clone(), endpoint, Arc::new(Caller(hello)));
+        let endpoint = Endpoint::open(&env, local.parse().expect("an address"), tls, options)?;
+        let peers = crate::caller::peers(&env, endpoint);
         let datacenters = topology.datacenters.clone();
         let directory = Directory::start(&env, &topology.zone, datacenters, roles, DirectoryOptions::default());
         directory.ready(&env, self.limit()).await?;

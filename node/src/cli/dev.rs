@@ -37,7 +37,7 @@ pub fn run(args: Args) -> Result<()> {
             );
         };
         let count = topology.nodes.len();
-        let wan = Wan::new(args.wan, &topology);
+        let wan = Wan::new(args.wan, &topology)?;
         let signals = StopSignals::listen()?;
         let started = Local::start(topology, &args.data, dns, wan).await;
         let cluster = started.map_err(|error| {

@@ -71,7 +71,7 @@ impl Progress {
 /// writes are in the report.
 pub async fn run(options: Options, home: &Path) -> Result<(Report, Local)> {
     let topology = on_free_ports(Topology::parse(TOPOLOGY, "the built-in topology")?)?;
-    let wan = Wan::new(options.lab, &topology);
+    let wan = Wan::new(options.lab, &topology)?;
     let dns = SocketAddr::from(([127, 0, 0, 1], 0));
     let nodes = topology.nodes.len();
     let datacenters = topology.datacenters.clone();

@@ -12,12 +12,10 @@ use crate::node::{Ending, Node, NodeOptions};
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions};
-use beam_wire::env::Sizes;
 use beam_wire::env::dns::Resolver;
-use beam_wire::env::wan::EmulatedWan;
-use beam_wire::env::{Env, UdpSockets};
+use beam_wire::env::{Env, Sizes};
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Identity, Name};
+use beam_wire::{ClientRole, Identity, Name, Role};
 use futures::future::{FutureExt, pending, select_all};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -33,8 +31,7 @@ pub const CLIENTS: [(&str, ClientRole); 3] =
 pub struct Local {
     topology: Arc<Topology>,
     directory: PathBuf,
-    /// None if datacenters have no distance.
-    wan: Option<EmulatedWan<Name>>,
+    wan: Wan,
     resolver: Arc<Resolver>,
     sizes: Sizes,
     running: BTreeMap<Name, Node>,
@@ -63,16 +60,14 @@ impl Local {
         let mut local = Local {
             topology: topology.clone(),
             directory: directory.to_owned(),
-            wan: wan.start().context("cannot emulate a WAN")?,
+            wan,
             resolver,
             sizes,
             running: BTreeMap::new(),
             _dns: dns,
         };
-        local.certify(&bare)?;
-        for name in topology.nodes.iter().map(|n| n.name.clone()) {
-            local.start_node(&name).await?;
-        }
+        certify(&bare, &topology, &local.certs())?;
+        local.start_missing().await?;
         Ok(local)
     }
 
@@ -86,22 +81,13 @@ impl Local {
         self.directory.join("certs")
     }
 
-    /// Issues certificates that are missing or about to expire.
-    fn certify(&self, env: &Env) -> Result<()> {
-        let cluster = &self.topology.cluster;
-        let nodes = self.topology.nodes.iter().map(|n| self.topology.identity(n));
-        let clients = CLIENTS
-            .iter()
-            .map(|(name, role)| Identity::client(cluster.clone(), Name::new(*name).expect("these are names"), *role));
-        let identities: Vec<Identity> = nodes.chain(clients).collect();
-        beam_certs::ensure(env, &self.certs(), cluster, &identities)?;
-        Ok(())
+    /// The environment of a client in a datacenter, at the distances of the emulated WAN.
+    pub fn env(&self, datacenter: &Name) -> Env {
+        self.env_of(datacenter, &[])
     }
 
-    /// An environment in a datacenter, at the distances of the emulated WAN.
-    pub fn env(&self, datacenter: &Name) -> Env {
-        let sockets = self.wan.as_ref().map(|wan| wan.sockets(datacenter.clone()));
-        Env::with_sizes(self.resolver.clone(), sockets.unwrap_or_else(|| Arc::new(UdpSockets)), self.sizes.clone())
+    fn env_of(&self, datacenter: &Name, roles: &[Role]) -> Env {
+        Env::with_sizes(self.resolver.clone(), self.wan.sockets(datacenter, roles), self.sizes.clone())
     }
 
     /// The certificate of one of [`CLIENTS`], or of a node.
@@ -109,9 +95,21 @@ impl Local {
         Ok(Credentials::load(&self.certs(), name)?)
     }
 
+    /// Starts the nodes that don't run, each from its own disk.
+    pub async fn start_missing(&mut self) -> Result<()> {
+        for node in &self.topology.clone().nodes {
+            self.start_node(&node.name).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts a node, unless it runs.
     async fn start_node(&mut self, name: &Name) -> Result<()> {
+        if self.running.contains_key(name) {
+            return Ok(());
+        }
         let node = self.topology.node(name).with_context(|| format!("the topology has no node {name}"))?;
-        let env = self.env(&node.datacenter).child(name.as_str());
+        let env = self.env_of(&node.datacenter, &node.roles).child(name.as_str());
         let options = NodeOptions::in_directory(
             &env,
             self.topology.clone(),
@@ -130,7 +128,12 @@ impl Local {
 
     /// Kills all nodes of the datacenter at one instant.
     pub async fn lose_datacenter(&mut self, datacenter: &Name) {
-        let lost: Vec<_> = self.nodes_of(datacenter).iter().filter_map(|n| self.running.remove(n)).collect();
+        self.kill(&self.nodes_of(datacenter)).await;
+    }
+
+    /// Kills nodes at one instant.
+    pub async fn kill(&mut self, nodes: &[Name]) {
+        let lost: Vec<_> = nodes.iter().filter_map(|n| self.running.remove(n)).collect();
         for node in &lost {
             node.kill();
         }
@@ -142,9 +145,7 @@ impl Local {
     /// Restarts the nodes of a datacenter, each from its own disk.
     pub async fn return_datacenter(&mut self, datacenter: &Name) -> Result<()> {
         for name in self.nodes_of(datacenter) {
-            if !self.running.contains_key(&name) {
-                self.start_node(&name).await?;
-            }
+            self.start_node(&name).await?;
         }
         Ok(())
     }
@@ -175,4 +176,16 @@ impl Local {
     pub async fn stop(self) {
         futures::future::join_all(self.running.into_values().map(Node::stop)).await;
     }
+}
+
+/// Issues the certificates of all nodes and of [`CLIENTS`] that are missing in `certs` or about to expire.
+pub fn certify(env: &Env, topology: &Topology, certs: &Path) -> Result<()> {
+    let cluster = &topology.cluster;
+    let nodes = topology.nodes.iter().map(|n| topology.identity(n));
+    let clients = CLIENTS
+        .iter()
+        .map(|(name, role)| Identity::client(cluster.clone(), Name::new(*name).expect("these are names"), *role));
+    let identities: Vec<Identity> = nodes.chain(clients).collect();
+    beam_certs::ensure(env, certs, cluster, &identities)?;
+    Ok(())
 }

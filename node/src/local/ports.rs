@@ -19,11 +19,6 @@ pub fn free_address() -> io::Result<SocketAddr> {
     OF_THIS_PROCESS.lock().unwrap_or_else(PoisonError::into_inner).next()
 }
 
-/// `count` addresses from [`free_address`].
-pub fn free_addresses(count: usize) -> io::Result<Vec<SocketAddr>> {
-    (0..count).map(|_| free_address()).collect()
-}
-
 struct Blocks {
     locks: Vec<UdpSocket>,
     /// What is left of the last block.

@@ -1,10 +1,12 @@
 //! The emulated WAN between the datacenters of a local cluster.
 
-use beam_wire::Name;
+use anyhow::{Context, Result};
 use beam_wire::env::wan::{EmulatedWan, Link};
+use beam_wire::env::{Sockets, UdpSockets};
 use beam_wire::topology::Topology;
+use beam_wire::{Name, Role};
 use std::collections::BTreeMap;
-use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The distances to emulate.
@@ -41,37 +43,37 @@ impl Lab {
     }
 }
 
-/// The links between datacenters.
-pub struct Wan {
-    links: BTreeMap<(Name, Name), Link>,
-}
+type Placement = dyn Fn(&Name, &[Role]) -> Arc<dyn Sockets> + Send + Sync;
+
+/// The network of a local cluster.
+pub struct Wan(Box<Placement>);
 
 impl Wan {
     /// The WAN of a lab, for the datacenters of a topology.
-    pub fn new(lab: Lab, topology: &Topology) -> Wan {
+    ///
+    /// # Errors
+    /// If the operating system allows no further thread.
+    pub fn new(lab: Lab, topology: &Topology) -> Result<Wan> {
         let mut links = BTreeMap::new();
         for (a, b, round_trip) in lab.round_trips(topology) {
             let link = Link { one_way: round_trip / 2, ..Link::default() };
             links.insert((a.clone(), b.clone()), link);
             links.insert((b, a), link);
         }
-        Wan { links }
-    }
-
-    /// Limits each link between datacenters to this bandwidth in each direction.
-    pub fn with_mbit(mut self, mbit: u32) -> Wan {
-        self.links.values_mut().for_each(|link| link.bytes_per_second = Some(f64::from(mbit) * 125_000.0));
-        self
-    }
-
-    /// Starts the emulation, if datacenters have a distance.
-    ///
-    /// # Errors
-    /// If the operating system allows no further thread.
-    pub fn start(self) -> io::Result<Option<EmulatedWan<Name>>> {
-        if self.links.is_empty() {
-            return Ok(None);
+        if links.is_empty() {
+            return Ok(Wan::with_sockets(|_, _| Arc::new(UdpSockets)));
         }
-        EmulatedWan::start(move |from: &Name, to: &Name| self.links.get(&(from.clone(), to.clone())).copied()).map(Some)
+        let link = move |from: &Name, to: &Name| links.get(&(from.clone(), to.clone())).copied();
+        let emulated = EmulatedWan::start(link).context("cannot emulate a WAN")?;
+        Ok(Wan::with_sockets(move |datacenter, _| emulated.sockets(datacenter.clone())))
+    }
+
+    /// A network of the caller's own: `sockets` gets the datacenter and the roles of a node. A client has no roles.
+    pub fn with_sockets(sockets: impl Fn(&Name, &[Role]) -> Arc<dyn Sockets> + Send + Sync + 'static) -> Wan {
+        Wan(Box::new(sockets))
+    }
+
+    pub(super) fn sockets(&self, datacenter: &Name, roles: &[Role]) -> Arc<dyn Sockets> {
+        self.0(datacenter, roles)
     }
 }

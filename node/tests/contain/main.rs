@@ -2,7 +2,9 @@
 
 mod cluster;
 
-use cluster::{API, BOTH, Cluster, VIEW, eventually, fails, succeeds};
+use beam_testbed::eventually;
+use beam_testbed::output::{fails, succeeds, text};
+use cluster::{API, BOTH, Cluster, VIEW};
 
 const NOT_SENT_ON: &str = "so it was not sent to another node";
 const QUARANTINED: &str = "this query is quarantined";
@@ -25,27 +27,28 @@ fn select(function: &str) -> String {
 fn restart_two(cluster: &mut Cluster, text: &str) -> String {
     let ended = cluster.ended();
     assert_eq!(ended.len(), 2, "{ended:?}");
-    ended.into_iter().for_each(|name| cluster.run(name));
-    let find = |cluster: &Cluster| cluster.quarantined().into_iter().find(|cause| cause["query"] == text);
-    eventually("the query is quarantined", || find(cluster).is_some());
-    find(cluster).unwrap()["id"].as_str().unwrap().to_owned()
+    ended.iter().for_each(|name| cluster.run(name.as_str()));
+    let is_it = |cause: &serde_json::Value| cause["query"] == text;
+    let all =
+        eventually("the query is quarantined").sees_blocking(|| cluster.quarantined(), |all| all.iter().any(is_it));
+    all.unwrap().into_iter().find(is_it).unwrap()["id"].as_str().unwrap().to_owned()
 }
 
 #[test]
 fn a_query_that_aborts_ends_two_views_and_is_refused_until_it_is_allowed() {
-    let views = ["view-1", "view-2", "view-3", "view-4"].map(|name| (name, VIEW, ""));
-    let mut cluster = Cluster::start(&[&views[..], &[("api-1", API, ""), ("api-2", API, "")]].concat());
+    let views = ["view-1", "view-2", "view-3", "view-4"].map(|name| (name, VIEW, None));
+    let mut cluster = Cluster::start(&[&views[..], &[("api-1", API, None), ("api-2", API, None)]].concat());
     let query = select("abort");
-    fails(&cluster.beam(&["query", &query]), 1, NOT_SENT_ON);
+    fails(&cluster.beam(&["query", &query]), 1, &[NOT_SENT_ON]);
     succeeds(&cluster.beam(&["query", "ASK { ?s ?p ?o }"]));
     let id = restart_two(&mut cluster, &query);
 
     let status = succeeds(&cluster.beam(&["status"]));
     assert!(status.contains(&query) && status.contains(&format!("beam allow {id}")), "{status}");
-    let status = succeeds(&cluster.beam(&["status", "--client", "reader"]));
-    assert!(status.contains(&id) && !status.contains(&query), "{status}");
+    let output = cluster.beam(&["status", "--client", "reader"]);
+    assert!(succeeds(&output).contains(&id) && !text(&output).contains(&query), "{output:?}");
     assert!(cluster.metrics().contains("beam_cluster_quarantined_queries{cluster=\"beam\"} 1"));
-    fails(&cluster.beam(&["query", &query]), 1, QUARANTINED);
+    fails(&cluster.beam(&["query", &query]), 1, &[QUARANTINED]);
     let (status, problem) = cluster.http("query", &query, 30);
     assert!(status == 400 && problem.contains(&format!("beam allow {id}")), "{status} {problem}");
 
@@ -53,12 +56,12 @@ fn a_query_that_aborts_ends_two_views_and_is_refused_until_it_is_allowed() {
     ["api-1", "api-2"].into_iter().for_each(|name| cluster.kill(name));
     cluster.delete_data("api-1");
     cluster.run("api-1");
-    fails(&cluster.beam(&["query", &query]), 1, &format!("api-1: {QUARANTINED}"));
+    fails(&cluster.beam(&["query", &query]), 1, &[&format!("api-1: {QUARANTINED}")]);
 
     // Without facts the query is harmless. A node that was down when it was allowed does not bring the quarantine back.
     succeeds(&cluster.beam(&["update", "CLEAR ALL"]));
-    fails(&cluster.beam(&["allow", &id, "--client", "reader"]), 5, "admin");
-    assert!(succeeds(&cluster.beam(&["allow", &id])).contains("api-2 will learn"));
+    fails(&cluster.beam(&["allow", &id, "--client", "reader"]), 5, &["admin"]);
+    fails(&cluster.beam(&["allow", &id]), 0, &["api-2 will learn"]);
     cluster.kill("api-1");
     cluster.run("api-2");
     succeeds(&cluster.beam(&["query", &query]));
@@ -67,7 +70,7 @@ fn a_query_that_aborts_ends_two_views_and_is_refused_until_it_is_allowed() {
 
 #[test]
 fn nodes_that_are_view_and_api_node_count_once() {
-    let mut cluster = Cluster::start(&["node-1", "node-2", "node-3", "node-4"].map(|name| (name, BOTH, "")));
+    let mut cluster = Cluster::start(&["node-1", "node-2", "node-3", "node-4"].map(|name| (name, BOTH, None)));
     let query = select("abort");
     let (status, problem) = cluster.http("query", &query, 60);
     assert!(status == 500 && problem.contains(NOT_SENT_ON), "{status} {problem}");
@@ -75,53 +78,51 @@ fn nodes_that_are_view_and_api_node_count_once() {
 
     cluster.await_views();
     let update = format!("DELETE {{ ?s <urn:p> ?o }} WHERE {{ {} }}", calling("abort"));
-    fails(&cluster.beam(&["update", &update]), 1, NOT_SENT_ON);
+    fails(&cluster.beam(&["update", &update]), 1, &[NOT_SENT_ON]);
     restart_two(&mut cluster, &update);
-    fails(&cluster.beam(&["update", &update]), 1, QUARANTINED);
+    fails(&cluster.beam(&["update", &update]), 1, &[QUARANTINED]);
 }
 
 #[test]
 fn a_query_that_allocates_ends_two_nodes_of_three_partitions() {
-    let partitions = [("view-1a", VIEW, "1/3"), ("view-2a", VIEW, "2/3"), ("view-3a", VIEW, "3/3")];
-    let replicas = [("node-1b", BOTH, "1/3"), ("node-2b", BOTH, "2/3"), ("node-3b", BOTH, "3/3")];
+    let partitions =
+        [("view-1a", VIEW, Some((1, 3))), ("view-2a", VIEW, Some((2, 3))), ("view-3a", VIEW, Some((3, 3)))];
+    let replicas = [("node-1b", BOTH, Some((1, 3))), ("node-2b", BOTH, Some((2, 3))), ("node-3b", BOTH, Some((3, 3)))];
     let mut cluster = Cluster::start(&[partitions, replicas].concat());
     let query = select("allocate");
-    fails(&cluster.beam(&["query", &query]), 1, NOT_SENT_ON);
+    fails(&cluster.beam(&["query", &query]), 1, &[NOT_SENT_ON]);
     restart_two(&mut cluster, &query);
-    fails(&cluster.beam(&["query", &query]), 1, QUARANTINED);
+    fails(&cluster.beam(&["query", &query]), 1, &[QUARANTINED]);
 }
 
 #[test]
 fn views_on_which_a_query_spins_end_themselves() {
-    let views = ["view-1", "view-2", "view-3", "view-4"].map(|name| (name, VIEW, ""));
-    let mut cluster = Cluster::start(&[&views[..], &[("api-1", API, ""), ("api-2", API, "")]].concat());
+    let views = ["view-1", "view-2", "view-3", "view-4"].map(|name| (name, VIEW, None));
+    let mut cluster = Cluster::start(&[&views[..], &[("api-1", API, None), ("api-2", API, None)]].concat());
     let query = select("spin");
     // A request may or may not have been hedged to a second view.
     let mut incidents = 0;
     while incidents < 2 {
         assert!(!cluster.beam(&["query", "--timeout", "3", &query]).status.success());
-        let mut ended = Vec::new();
-        eventually("a view ends itself", || {
-            ended.extend(cluster.ended());
-            !ended.is_empty()
-        });
+        let ended =
+            eventually("a view ends itself").sees_blocking(|| cluster.ended(), |ended| !ended.is_empty()).unwrap();
         incidents += ended.len();
-        ended.into_iter().for_each(|name| cluster.run(name));
+        ended.iter().for_each(|name| cluster.run(name.as_str()));
     }
-    eventually("the query is quarantined", || !cluster.quarantined().is_empty());
+    eventually("the query is quarantined").sees_blocking(|| cluster.quarantined(), |all| !all.is_empty()).unwrap();
     assert_eq!(cluster.quarantined()[0]["incidents"][0]["kind"], "hang");
-    fails(&cluster.beam(&["query", &query]), 1, QUARANTINED);
+    fails(&cluster.beam(&["query", &query]), 1, &[QUARANTINED]);
 }
 
 #[test]
 fn a_slow_query_is_not_a_failed_cluster() {
-    let mut cluster = Cluster::start(&[("view", VIEW, ""), ("api", API, "")]);
+    let mut cluster = Cluster::start(&[("view", VIEW, None), ("api", API, None)]);
     let (query, update) = (format!("ASK {{ {ENDLESS} }}"), format!("INSERT {{ ?a ?b 1 }} WHERE {{ {ENDLESS} }}"));
-    fails(&cluster.beam(&["query", "--timeout", "2", &query]), 4, "the query exceeded its time limit of 2 s");
+    fails(&cluster.beam(&["query", "--timeout", "2", &query]), 4, &["the query exceeded its time limit of 2 s"]);
     // If the api node notices the deadline before the client does, it is known that nothing was committed.
     let output = cluster.beam(&["update", "--timeout", "2", &update]);
     let code = if output.status.code() == Some(4) { 4 } else { 1 };
-    fails(&output, code, "the update exceeded its time limit of 2 s");
+    fails(&output, code, &["the update exceeded its time limit of 2 s"]);
     for (operation, text, expected) in [("query", &query, &[503][..]), ("update", &update, &[503, 504])] {
         let (status, problem) = cluster.http(operation, text, 2);
         assert!(expected.contains(&status) && problem.contains("time limit"), "{status} {problem}");
@@ -129,15 +130,16 @@ fn a_slow_query_is_not_a_failed_cluster() {
     assert_eq!((cluster.quarantined().len(), cluster.ended().len()), (0, 0));
 
     cluster.kill("view");
-    fails(&cluster.beam(&["query", "--timeout", "2", &query]), 4, "no api node answered within 2 s");
+    fails(&cluster.beam(&["query", "--timeout", "2", &query]), 4, &["no api node answered within 2 s"]);
 }
 
 #[test]
 fn a_frequent_query_is_not_blamed_when_its_node_is_killed() {
-    let mut cluster = Cluster::start(&[("node", BOTH, "")]);
+    let mut cluster = Cluster::start(&[("node", BOTH, None)]);
     let query = "SELECT (SUM(?c * ?f) AS ?n) { ?a ?b ?c VALUES ?f { 1 2 3 4 5 6 7 8 9 } }";
     for _ in 0..2 {
-        eventually("the query is answered", || cluster.http("query", query, 30).0 == 200);
+        let ask = || cluster.http("query", query, 30);
+        eventually("the query is answered").sees_blocking(ask, |(status, _)| *status == 200).unwrap();
         cluster.kill_under_load("node", query);
         cluster.run("node");
         cluster.await_views();

@@ -1,6 +1,6 @@
 //! Who may do what: sites, tokens, graphs, limits, TLS.
 
-use crate::cluster::{ENDLESS, Expect, Home, eventually, is_installed, numbers, skip, source};
+use crate::cluster::{ENDLESS, Expect, Home, becomes, is_installed, numbers, skip, source};
 use reqwest::Method;
 use std::process::Command;
 
@@ -83,17 +83,19 @@ fn tokens_have_roles_and_limits_until_they_are_revoked() {
 
     home.run("token revoke alice").unwrap();
     let status = |token| beam.query("ASK {}").bearer_auth(token).reply().status;
-    eventually("it is refused", || status(&reader) == 401);
+    becomes(401, || status(&reader));
     assert_eq!(status(&writer), 200);
     let list = home.run("token list").unwrap();
     assert!(list.contains("bob") && !list.contains("alice"), "{list}");
 
     std::fs::write(home.path("tokens.json"), "{").unwrap();
-    eventually("a damaged file admits no token", || status(&writer) == 503);
+    // A damaged file admits no token.
+    becomes(503, || status(&writer));
     assert!(home.run("token create carol").unwrap_err().contains("line 1"));
     std::fs::copy(source("tests/compat/tokens/tokens.json"), home.path("tokens.json")).unwrap();
     let stored = std::fs::read_to_string(source("tests/compat/tokens/secret.txt")).unwrap().trim().to_owned();
-    eventually("a file of format 1 is read", || status(&stored) == 200);
+    // A file of format 1 is read.
+    becomes(200, || status(&stored));
     beam.put("graph=urn:orders", numbers(1)).bearer_auth(&stored).expect(201);
     beam.put("default", "").bearer_auth(&stored).expect(403);
 }
@@ -246,5 +248,5 @@ fn tls_has_both_http_versions_client_certificates_and_renewal() {
     assert_eq!(curl("--cert beam-data/certs/reader.pem --key beam-data/certs/reader.key"), "2:200");
     assert_eq!(curl("--cert beam-data/certs/admin.pem --key beam-data/certs/admin.key"), "2:401");
     certify();
-    eventually("the new certificate is used", || curl("--http2") == "2:401");
+    becomes("2:401".to_owned(), || curl("--http2"));
 }

@@ -1,14 +1,15 @@
 //! A cluster in a temporary directory, its gateways, and requests to them.
 
-use beam_node::local::ports::free_address;
+use beam_testbed::{Process, TopologyBuilder, eventually};
+use beam_wire::Role;
 use reqwest::Method;
 use reqwest::blocking::{Client, RequestBuilder};
 use reqwest::header::HeaderMap;
+use std::fmt::Debug;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
-use std::time::{Duration, Instant};
-use tempfile::{NamedTempFile, TempDir};
+use std::process::Command;
+use std::time::Duration;
 
 pub const BEAM: &str = env!("CARGO_BIN_EXE_beam");
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -36,48 +37,31 @@ pub fn is_installed(program: &str) -> bool {
     Command::new(program).arg("--version").output().is_ok()
 }
 
+/// Waits until `look` returns the expected value.
 #[track_caller]
-pub fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < PATIENCE, "timed out: {what}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+pub fn becomes<T: Debug + PartialEq>(expected: T, look: impl FnMut() -> T) {
+    eventually(format!("it is {expected:?}")).sees_blocking(look, |seen| *seen == expected).unwrap();
 }
 
 /// The directory in which commands run.
-pub struct Home(TempDir);
+pub struct Home(pub beam_testbed::Home);
 
 impl Home {
     /// With a topology of one node.
     pub fn small() -> Home {
-        Home::of(&["va"], &[("all", r#""log", "view", "api""#)])
+        Home::of(TopologyBuilder::new(&["va"]).everywhere("all", &[Role::Log, Role::View, Role::Api]))
     }
 
     /// With three datacenters.
     pub fn replicated() -> Home {
-        Home::of(
-            &["va", "or", "ie"],
-            &[("log", r#""log""#), ("api", r#""api""#), ("view-a", r#""view""#), ("view-b", r#""view""#)],
-        )
+        let logs = TopologyBuilder::new(&["va", "or", "ie"]).everywhere("log", &[Role::Log]);
+        let apis = logs.everywhere("api", &[Role::Api]);
+        Home::of(apis.everywhere("view-a", &[Role::View]).everywhere("view-b", &[Role::View]))
     }
 
-    fn of(datacenters: &[&str], nodes: &[(&str, &str)]) -> Home {
-        let address = || free_address().unwrap();
-        let mut text = format!(
-            "cluster = 'beam'\nzone = 'beam.test'\n[dns]\nservers = ['{}']\n[verdicts]\nslots_log2 = 16\n",
-            address()
-        );
-        for datacenter in datacenters {
-            text += &format!("[[datacenter]]\nname = '{datacenter}'\n");
-            for (name, roles) in nodes {
-                text += &format!("[[node]]\nname = '{name}-{datacenter}'\ndatacenter = '{datacenter}'\n");
-                text += &format!("roles = [{roles}]\naddress = '{}'\n", address());
-            }
-        }
-        let home = Home(tempfile::tempdir().unwrap());
-        std::fs::write(home.path("topology.toml"), text).unwrap();
-        home
+    fn of(builder: TopologyBuilder) -> Home {
+        let topology = builder.with(|topology| topology.verdicts.slots_log2 = 16).build_on_loopback().unwrap();
+        Home(beam_testbed::Home::new(BEAM, &topology).unwrap())
     }
 
     pub fn path(&self, file: &str) -> PathBuf {
@@ -85,8 +69,8 @@ impl Home {
     }
 
     pub fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(BEAM);
-        command.current_dir(self.0.path()).env_clear().args(line.split_whitespace());
+        let mut command = self.0.command(&[]);
+        command.env_clear().args(line.split_whitespace());
         command
     }
 
@@ -116,35 +100,26 @@ impl Home {
 /// A process that serves HTTP. It is killed when this is dropped.
 pub struct Server {
     pub url: String,
-    pub process: Child,
-    log: NamedTempFile,
+    pub process: Process,
     client: Client,
 }
 
 impl Server {
     /// Waits until it has printed its address.
     pub fn start(command: &mut Command) -> Server {
-        let (log, client) =
-            (NamedTempFile::new().unwrap(), Client::builder().no_proxy().timeout(PATIENCE).build().unwrap());
-        let mut server =
-            Server { url: String::new(), process: command.stderr(log.reopen().unwrap()).spawn().unwrap(), log, client };
-        eventually("an address is printed", || {
-            let log = server.log();
-            assert!(server.process.try_wait().unwrap().is_none(), "{log}");
-            let url =
-                log.split(' ').filter(|word| word.contains("://127.0.0.1:")).find(|url| url.matches('/').count() == 3);
-            url.map(|url| url.rsplit_once('/').unwrap().0.clone_into(&mut server.url)).is_some()
-        });
-        server
+        let url = |log: &str| {
+            let url = log.split(' ').find(|word| word.contains("://127.0.0.1:") && word.matches('/').count() == 3)?;
+            Some(url.rsplit_once('/')?.0.to_owned())
+        };
+        let mut process = Process::spawn(command).unwrap();
+        process.wait_until("an address is printed", |log| url(log).is_some()).unwrap();
+        let client = Client::builder().no_proxy().timeout(PATIENCE).build().unwrap();
+        Server { url: url(&process.output()).unwrap(), process, client }
     }
 
     pub fn serving(self) -> Server {
-        eventually("the cluster serves", || self.get("/health").reply().status == 200);
+        becomes(200, || self.get("/health").reply().status);
         self
-    }
-
-    pub fn log(&self) -> String {
-        std::fs::read_to_string(self.log.path()).unwrap()
     }
 
     pub fn address(&self) -> &str {
@@ -185,14 +160,6 @@ impl Server {
         let samples =
             text.lines().filter(|line| !line.starts_with('#') && parts.iter().all(|part| line.contains(part)));
         samples.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        self.process.kill().unwrap();
-        self.process.wait().unwrap();
-        print!("{}", self.log());
     }
 }
 

@@ -1,6 +1,7 @@
 //! Queries and updates: versions, formats, errors, and clients that leave.
 
-use crate::cluster::{ENDLESS, Expect, Home, eventually, numbers};
+use crate::cluster::{ENDLESS, Expect, Home, becomes, numbers};
+use beam_testbed::eventually;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
@@ -136,11 +137,12 @@ fn a_client_that_leaves_ends_its_query() {
     let mut socket = TcpStream::connect(beam.address()).unwrap();
     let head = "POST /sparql HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/sparql-query";
     write!(socket, "{head}\r\nContent-Length: {}\r\n\r\n{ENDLESS}", ENDLESS.len()).unwrap();
-    eventually("the query runs", || beam.metric(&["beam_api_queries_running"]) == 1.0);
+    becomes(1.0, || beam.metric(&["beam_api_queries_running"]));
     assert_eq!(beam.query("ASK {}").refused(429, "at most 1").header("retry-after"), "1");
     drop(socket);
-    eventually("it is cancelled", || beam.metric(&["beam_calls_total", "query", "cancelled"]) >= 1.0);
-    eventually("its slot is free", || beam.metric(&["beam_api_queries_running"]) == 0.0);
+    let cancelled = || beam.metric(&["beam_calls_total", "query", "cancelled"]);
+    eventually("it is cancelled").sees_blocking(cancelled, |calls| *calls >= 1.0).unwrap();
+    becomes(0.0, || beam.metric(&["beam_api_queries_running"]));
     beam.query("ASK {}").expect(200);
 }
 

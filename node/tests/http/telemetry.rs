@@ -1,10 +1,10 @@
 //! Metrics, traces, logs, and what systemd hears.
 
-use crate::cluster::{Expect, Home, Server, eventually, numbers, source};
+use crate::cluster::{Expect, Home, Server, becomes, numbers, source};
+use beam_testbed::eventually;
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message;
-use rustix::process::{Pid, Signal, kill_process};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
 use std::os::unix::net::UnixDatagram;
@@ -16,9 +16,9 @@ fn metrics_follow_the_loss_of_a_datacenter() {
     let home = Home::replicated();
     let beam = home.dev();
     let control = |path: &str| beam.post(&format!("/api/datacenters/{path}"), "text/plain", "");
-    let is_healthy = || beam.metric(&["beam_node_up"]) == 12.0 && beam.metric(&["beam_cluster_findings"]) == 0.0;
+    let up_and_findings = || (beam.metric(&["beam_node_up"]), beam.metric(&["beam_cluster_findings"]));
     beam.put("default", numbers(3)).expect(204);
-    eventually("all nodes report", || is_healthy() && beam.metric(&["beam_view_facts"]) == 18.0);
+    becomes(((12.0, 0.0), 18.0), || (up_and_findings(), beam.metric(&["beam_view_facts"])));
     let manual = std::fs::read_to_string(source("docs/monitoring.md")).unwrap();
     for line in beam.get("/metrics").expect(200).text().lines().filter(|line| line.starts_with("# TYPE")) {
         assert!(manual.contains(line.split(' ').nth(2).unwrap()), "docs/monitoring.md lacks {line}");
@@ -27,12 +27,10 @@ fn metrics_follow_the_loss_of_a_datacenter() {
     control("va/stop").expect(204);
     beam.update("INSERT DATA { <urn:a> <urn:p> 3 }").expect(204);
     assert_eq!(beam.query("SELECT ?o { ?s ?p ?o }").rows(), "0 1 2 3");
-    eventually("its nodes are down", || beam.metric(&["beam_node_up"]) == 8.0);
-    let is_one_finding = || {
-        let findings = |severity: &str| beam.metric(&["beam_cluster_findings", severity]);
-        (findings("degraded"), findings("unavailable")) == (1.0, 0.0)
-    };
-    eventually("the datacenter is one finding", is_one_finding);
+    becomes(8.0, || beam.metric(&["beam_node_up"]));
+    // The datacenter is one finding.
+    let findings = |severity: &str| beam.metric(&["beam_cluster_findings", severity]);
+    becomes((1.0, 0.0), || (findings("degraded"), findings("unavailable")));
     assert_eq!(beam.metric(&["beam_cluster_datacenter_down", "\"va\""]), 1.0);
     assert_eq!(beam.metric(&["beam_cluster_datacenter_may_be_lost", "\"or\""]), 0.0);
     let status = home.command("status --output json").output().unwrap();
@@ -47,7 +45,7 @@ fn metrics_follow_the_loss_of_a_datacenter() {
     for path in ["va/start", "or/start", "ie/start"] {
         control(path).expect(204);
     }
-    eventually("it is back", is_healthy);
+    becomes((12.0, 0.0), up_and_findings);
     control("nowhere/stop").refused(404, "no datacenter");
 }
 
@@ -85,11 +83,12 @@ fn a_trace_leads_from_the_client_to_the_views() {
         .expect(200);
     let (mut spans, mut parent) = (Vec::new(), vec![9; 8]);
     for name in ["GET /sparql", "query", "lookup"] {
-        eventually(name, || {
+        let child = || {
             spans.extend(received.try_iter().filter(|span| span.trace_id == [7; 16]));
-            let child = spans.iter().find(|span| span.name == name && span.parent_span_id == parent);
-            child.map(|span| parent.clone_from(&span.span_id)).is_some()
-        });
+            spans.iter().find(|span| span.name == name && span.parent_span_id == parent).cloned()
+        };
+        let child = eventually(format!("the span {name} arrives")).sees_blocking(child, Option::is_some);
+        parent = child.unwrap().unwrap().span_id;
     }
 }
 
@@ -100,26 +99,27 @@ fn a_node_has_metrics_json_logs_and_a_watchdog() {
     let systemd = UnixDatagram::bind(home.path("notify")).unwrap();
     systemd.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
     let hear = |state: &str| {
-        eventually(state, || {
+        let receive = || {
             let mut message = [0; 64];
-            systemd.recv(&mut message).unwrap();
-            message.starts_with(state.as_bytes())
-        })
+            let length = systemd.recv(&mut message).unwrap();
+            String::from_utf8_lossy(&message[..length]).into_owned()
+        };
+        eventually(format!("systemd hears {state}")).sees_blocking(receive, |heard| heard.starts_with(state)).unwrap();
     };
     // The watchdog is for the process with this id only.
     let line = "WATCHDOG_PID=$$ exec \"$0\" node --name all-va --data data --certs beam-data/certs --metrics 127.0.0.1:0 --log-format json";
-    let mut command = std::process::Command::new("sh");
-    command.args(["-c", line, crate::cluster::BEAM]).current_dir(home.path("")).env_clear();
+    let mut command = home.0.script(line);
+    command.env_clear();
     let mut node = Server::start(command.env("NOTIFY_SOCKET", home.path("notify")).env("WATCHDOG_USEC", "9000000"));
     hear("READY=1");
     hear("WATCHDOG=1");
-    eventually("it leads", || node.metric(&["beam_log_is_leader", "node=\"all-va\""]) == 1.0);
+    becomes(1.0, || node.metric(&["beam_log_is_leader", "node=\"all-va\""]));
     node.query("ASK {}").refused(404, "beam http");
 
-    kill_process(Pid::from_child(&node.process), Signal::TERM).unwrap();
+    node.process.stop().unwrap();
     hear("STOPPING=1");
-    assert!(node.process.wait().unwrap().success());
-    let lines: Vec<serde_json::Value> = node.log().lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let lines: Vec<serde_json::Value> =
+        node.process.output().lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert!(
         lines.iter().any(|line| line["message"] == "node all-va is stopping" && line["level"] == "INFO"),
         "{lines:?}"

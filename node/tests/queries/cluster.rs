@@ -4,11 +4,11 @@ use beam_client::{Builder, Client, Position, Statement};
 use beam_engine::STACK_BYTES;
 use beam_engine::testing::{Database, Table, convert};
 use beam_node::local::Local;
-use beam_node::local::ports::free_address;
 use beam_node::local::wan::{Lab, Wan};
 use beam_rdf::convert::from_quad;
+use beam_testbed::TopologyBuilder;
+use beam_wire::Role;
 use beam_wire::env::Sizes;
-use beam_wire::topology::Topology;
 use oxrdf::{Dataset, GraphName, NamedOrBlankNode, Triple};
 use std::time::Duration;
 
@@ -24,27 +24,22 @@ pub struct Cluster {
 impl Cluster {
     /// Each partition has a view in two of the datacenters. The first view is also an api node.
     pub fn start(partitions: usize) -> Cluster {
-        let mut text = "cluster = 'test'\nzone = 'beam.test'\n[verdicts]\nslots_log2 = 12\n".to_owned();
-        let mut nodes: Vec<_> = (0..3).map(|datacenter| (datacenter, "roles = ['log', 'api']".to_owned())).collect();
-        text.extend((0..3).map(|datacenter| format!("[[datacenter]]\nname = 'd{datacenter}'\n")));
-        let roles = |i| if i == 0 { "['view', 'api']" } else { "['view']" };
-        nodes.extend(
-            (0..2 * partitions)
-                .map(|i| (i % 3, format!("roles = {}\npartition = '{}/{partitions}'", roles(i), i / 2 + 1))),
-        );
-        for (i, (datacenter, roles)) in nodes.iter().enumerate() {
-            let address = free_address().unwrap();
-            text += &format!("[[node]]\nname = 'n{i}'\ndatacenter = 'd{datacenter}'\naddress = '{address}'\n{roles}\n");
+        let datacenters = ["a", "b", "c"];
+        let mut builder = TopologyBuilder::new(&datacenters)
+            .everywhere("log", &[Role::Log, Role::Api])
+            .with(|topology| topology.verdicts.slots_log2 = 12);
+        for i in 0..2 * partitions {
+            let roles: &[Role] = if i == 0 { &[Role::View, Role::Api] } else { &[Role::View] };
+            let view = builder.node(&format!("view-{i}"), datacenters[i % 3], roles);
+            builder = view.partition(i as u32 / 2 + 1, partitions as u32);
         }
-        let (topology, directory) = (Topology::parse(&text, "topology.toml").unwrap(), tempfile::tempdir().unwrap());
+        let (topology, directory) = (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
         let runtime =
             tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build().unwrap();
         let (local, client) = runtime.block_on(async {
-            let (wan, datacenters) = (Wan::new(Lab::None, &topology), topology.datacenters.clone());
-            let local =
-                Local::start_with_sizes(topology, directory.path(), "127.0.0.1:0".parse().unwrap(), wan, Sizes::tiny())
-                    .await
-                    .unwrap();
+            let wan = Wan::new(Lab::None, &topology).unwrap();
+            let (dns, datacenters) = (topology.dns.servers[0], topology.datacenters.clone());
+            let local = Local::start_with_sizes(topology, directory.path(), dns, wan, Sizes::tiny()).await.unwrap();
             let client = local.connect(&datacenters[0], &datacenters[..1]).await.unwrap();
             (local, client.within(Duration::from_secs(120)))
         });

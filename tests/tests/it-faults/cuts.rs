@@ -7,6 +7,7 @@ use anyhow::{Result, ensure};
 use beam_client::{Client, Position};
 use beam_disk::sim::Loss;
 use beam_remote::log::RemoteLog;
+use beam_testbed::name;
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::env::Task;
 use beam_wire::env::sim::SimWorld;
@@ -106,10 +107,6 @@ fn interruption(successes: &[Instant], from: Instant, until: Instant) -> Duratio
     let last = successes.iter().rposition(|at| *at <= from).expect("a call succeeds before the fault");
     let ends: Vec<Instant> = successes[last..].iter().copied().chain([until]).collect();
     ends.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap()
-}
-
-fn name(text: &str) -> Name {
-    Name::new(text).unwrap()
 }
 
 fn log_address(cluster: &SimCluster, datacenter: &str) -> SocketAddr {

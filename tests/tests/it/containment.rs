@@ -12,6 +12,7 @@ use beam_node::demo::checks;
 use beam_node::node::{begin_body, log_options};
 use beam_rdf::quads::{QuadFormat, Quads};
 use beam_remote::view::RemoteViews;
+use beam_testbed::name;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::command::{Builder, Bulk, Command, JOINED_BYTES_MAX, PIECES_MAX, Piece, Rejection, Verdict};
 use beam_wire::env::sim::SimWorld;
@@ -21,7 +22,7 @@ use beam_wire::message::api::ApiTransact;
 use beam_wire::message::view::{ViewProblem, ViewProblems, ViewSave, ViewStatus, ViewVerdict};
 use beam_wire::quic::{Directory, Lane, Peers};
 use beam_wire::topology::Topology;
-use beam_wire::{CallError, ClientRole, Code, LogIndex, Name, Role, Term, TransactionId};
+use beam_wire::{CallError, ClientRole, Code, LogIndex, Role, Term, TransactionId};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -134,10 +135,6 @@ impl Story {
         let commit = commit_of(id, after, pieces.iter().map(|piece| piece.index).collect());
         Ok(self.source.log.append(vec![commit], deadline).await?[0])
     }
-}
-
-fn name(text: &str) -> Name {
-    text.parse().expect("a valid name")
 }
 
 /// It compresses to some 40 KB. Two exceed the limit.

@@ -3,13 +3,12 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position, Version};
 use beam_disk::sim::Loss;
-use beam_tests::{SimCluster, with_large_stack};
+use beam_tests::{SimCluster, discover, ms, seconds, with_large_stack};
 use beam_wire::env::Env;
 use beam_wire::env::sim::{Link, SimWorld, seeds};
 use beam_wire::message::view::{ViewLoad, ViewLookup};
 use beam_wire::quic::{CallOptions, Lane};
 use beam_wire::{ClientRole, LogIndex, Name, Range, Role, Space};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -55,14 +54,6 @@ async fn ask_each(env: &Env, client: &Client, time: Duration) -> Result<Vec<Dura
     }
     took.sort();
     Ok(took)
-}
-
-fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
-
-fn ms(ms: u64) -> Duration {
-    Duration::from_millis(ms)
 }
 
 /// One replica of a partition is killed, then the other one in the same datacenter. Queries fail over to the other replica, then to
@@ -225,14 +216,7 @@ async fn caller_leaves(world: SimWorld) -> Result<()> {
     let (mut cluster, _client, version) = start(world).await?;
     let env = cluster.env();
     let (peers, directory, _) = cluster.nodes(&cluster.topology.datacenters[1].clone())?;
-    let view = loop {
-        let views: BTreeMap<Name, _> =
-            directory.nodes_everywhere(Role::View).into_iter().map(|n| (n.node.clone(), n)).collect();
-        match views.get(&Name::new("view-va-1a")?) {
-            Some(view) => break view.target(),
-            None => env.sleep(ms(10)).await,
-        }
-    };
+    let view = discover(&directory, Role::View, |view| view.node.as_str() == "view-va-1a").await?;
     let peer = peers.peer(&view, Lane::Calls).await?;
     let round_trip = ms(60);
     let deadline = || env.now() + seconds(20);

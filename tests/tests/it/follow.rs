@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, Term};
 use beam_disk::sim::Loss;
-use beam_tests::{SimCluster, with_large_stack};
+use beam_tests::{SimCluster, seconds, with_large_stack};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::{LogIndex, Name, Role};
 use std::time::Duration;
@@ -28,10 +28,6 @@ fn a_large_entry_arrives_over_a_slow_link_from_another_datacenter() {
     with_large_stack(|| {
         SimWorld::run(42, |world| story(world, Entries { count: 2, letters: 890 << 10 }, false, seconds(90)))
     });
-}
-
-fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
 }
 
 /// Entries of incompressible text.

@@ -3,7 +3,8 @@
 
 use anyhow::{Context, Result, ensure};
 use beam_client::{Client, Position};
-use beam_tests::{SimCluster, with_large_stack};
+use beam_testbed::eventually;
+use beam_tests::{SimCluster, discover, with_large_stack};
 use beam_wire::command::{Builder, Command};
 use beam_wire::env::Env;
 use beam_wire::env::sim::{Link, SimWorld};
@@ -72,10 +73,9 @@ async fn load_without_end(world: SimWorld) -> Result<()> {
         reads += 1;
     }
     load.stop.store(true, Relaxed);
-    while !writers.iter().all(|writer| writer.is_finished()) {
-        env.sleep(Duration::from_millis(50)).await;
-        ensure!(env.now() < until + PATIENCE, "a writer is still running");
-    }
+    let running = async || Ok(writers.iter().filter(|writer| !writer.is_finished()).count());
+    let patience = (until + PATIENCE).saturating_duration_since(env.now());
+    eventually("no writer runs").within(patience).every_ms(50).sees(running, |count| *count == 0).await?;
     let failed = load.failed.lock().expect("not poisoned").take();
     ensure!(failed.is_none(), "{}", failed.unwrap_or_default());
     let written = load.written.load(Relaxed);
@@ -150,12 +150,7 @@ impl ApiNode {
         let version = client.update("INSERT DATA { <urn:api> <urn:p> 0 }").await?.version;
         let (peers, directory, _) = cluster.nodes(&here)?;
         let api = client.api_load().await?.0;
-        let target = loop {
-            match directory.nodes_everywhere(Role::Api).into_iter().find(|node| node.node == api) {
-                Some(node) => break node.target(),
-                None => env.sleep(Duration::from_millis(10)).await,
-            }
-        };
+        let target = discover(&directory, Role::Api, |node| node.node == api).await?;
         let peer = peers.peer(&target, Lane::Calls).await?;
         // Establishes the connection.
         peer.ask(&ApiLoad, env.now() + PATIENCE).await?;

@@ -4,6 +4,7 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, ClientError, Committed, Transaction};
 use beam_disk::sim::Loss;
+use beam_testbed::eventually;
 use beam_tests::recover::recover;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
@@ -56,15 +57,10 @@ impl Slow {
         Slow { _task: env.tasks().serve("transaction", task), outcome }
     }
 
-    async fn end(self, env: &Env) -> Result<Done> {
-        let until = env.now() + PATIENCE;
-        loop {
-            if let Some(done) = self.outcome.lock().expect("not poisoned").take() {
-                return Ok(done);
-            }
-            ensure!(env.now() < until, "the transaction is still running");
-            env.sleep(Duration::from_millis(50)).await;
-        }
+    async fn end(self) -> Result<Done> {
+        let outcome = async || Ok(self.outcome.lock().expect("not poisoned").take());
+        let ended = eventually("the transaction has ended").within(PATIENCE).every_ms(50);
+        ended.sees(outcome, Option::is_some).await?.context("it was seen")
     }
 }
 
@@ -118,7 +114,7 @@ fn story() -> Result<()> {
 
         // The transaction that had read before is retried, and commits once.
         recovered.store(true, Relaxed);
-        let done = slow.end(&env).await?.context("the transaction")?;
+        let done = slow.end().await?.context("the transaction")?;
         ensure!(done.version.epoch == epoch && done.attempts == 2 && done.value, "{done:?}");
         ensure!(value(near, "slow", Position::Latest).await?.len() == 1, "it did not commit exactly once");
 

@@ -9,14 +9,14 @@ use beam_control::verify::verify;
 use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_remote::view::RemoteViews;
+use beam_testbed::{TopologyBuilder, eventually, name, partition};
 use beam_tests::checked::{Checked, Outcome};
 use beam_tests::{SimCluster, seeds, with_large_stack};
-use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::message::view::{Served, ViewHold, ViewState};
+use beam_wire::message::view::{ViewHold, ViewState};
 use beam_wire::quic::Lane;
 use beam_wire::topology::{Node, Topology};
-use beam_wire::{CallError, Code, Name, Range, Role, Space};
+use beam_wire::{CallError, Code, Name, Range, Role};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -34,29 +34,21 @@ const KILLS: u32 = 16;
 /// Calls of every reader that check the copied data.
 const CALLS: u64 = 15;
 
-fn name(text: impl Into<String>) -> Name {
-    Name::new(text).expect("tests use good names")
-}
-
-fn part(i: u32, n: u32) -> Vec<Served> {
-    Space::ALL.map(|space| Served { space, range: Range::partition(i, n) }).into()
-}
-
 /// Two replicas of each partition in two datacenters. The third has no views, and queries the others.
 fn partition_into(topology: &mut Topology, n: u32) {
     topology.verdicts.slots_log2 = 12;
     topology.view.checkpoint = Some(CHECKPOINT);
-    let like = topology.nodes_with(Role::View).next().expect("there is a view").clone();
     topology.nodes.retain(|node| !node.has_role(Role::View));
-    for datacenter in topology.datacenters.iter().take(2) {
-        for i in 0..n {
+    let mut builder = TopologyBuilder::from(topology.clone());
+    for datacenter in ["va", "or"] {
+        for i in 1..=n {
             for letter in ["a", "b"] {
-                let name = name(format!("view-{datacenter}-{}{letter}", i + 1));
-                let serves = part(i, n);
-                topology.nodes.push(Node { name, datacenter: datacenter.clone(), serves, ..like.clone() });
+                let view = format!("view-{datacenter}-{i}{letter}");
+                builder = builder.node(&view, datacenter, &[Role::View]).partition(i, n);
             }
         }
     }
+    *topology = builder.build();
 }
 
 /// Truncates the log, so that new views must bootstrap from replicas.
@@ -76,16 +68,9 @@ async fn operator(cluster: &mut SimCluster) -> Result<Nodes> {
 
 /// Waits for a plan that is not refused.
 async fn accepted_plan(nodes: &Nodes, wanted: Layout) -> Result<Plan> {
-    let give_up = nodes.env.now() + PATIENCE;
-    loop {
-        let plan = plan(wanted, &nodes.survey().await);
-        let refused = plan.refused.as_ref().map(ToString::to_string);
-        match plan.impossible.as_ref().map(ToString::to_string).or(refused) {
-            None => return Ok(plan),
-            Some(why) => ensure!(nodes.env.now() < give_up, "{why}"),
-        }
-        nodes.env.sleep(Duration::from_millis(500)).await;
-    }
+    let look = async || Ok(plan(wanted, &nodes.survey().await));
+    let accepted = eventually("a plan is accepted").within(PATIENCE).every_ms(500);
+    accepted.sees(look, |plan| plan.impossible.is_none() && plan.refused.is_none()).await
 }
 
 /// Plans and executes a repartitioning, and prints its progress.
@@ -231,7 +216,7 @@ fn by_command(seed: u64) -> Result<Outcome> {
         check_partitions(&nodes.survey().await, 5)?;
         let home = cluster.topology.datacenters[0].clone();
         all_agree(&nodes, &home, 16).await.context("in five")?;
-        traffic.wait_for_reads(CALLS).await;
+        traffic.wait_for_reads(CALLS).await?;
         let to_five = traffic.take_gap();
 
         truncate_log(&mut cluster, &clients).await?;
@@ -246,7 +231,7 @@ fn by_command(seed: u64) -> Result<Outcome> {
         ensure!(interrupted > 0, "the command was never interrupted");
         check_partitions(&nodes.survey().await, 4)?;
         let to_four = traffic.take_gap();
-        traffic.wait_for_reads(CALLS).await;
+        traffic.wait_for_reads(CALLS).await?;
         println!(
             "seed {seed}: {} killed, {} of them wiped, up to {} down at once, interrupted {interrupted} times; longest gap between \
              writes: {calm:?} before, {to_five:?} to five, {to_four:?} to four",
@@ -357,11 +342,8 @@ async fn hold_all(nodes: &Nodes, plan: &Plan) -> Result<()> {
         let views = node.views.iter().flat_map(|says| &says.instances);
         node.views.is_ok() && views.into_iter().all(|view| view.status.state == ViewState::Serving)
     };
-    while !nodes.survey().await.iter().all(is_serving) {
-        ensure!(nodes.env.now() < give_up, "not all views serve");
-        nodes.env.sleep(Duration::from_millis(200)).await;
-    }
-    Ok(())
+    let serving = eventually("all views serve").within(give_up - nodes.env.now()).every_ms(200);
+    serving.sees(async || Ok(nodes.survey().await), |all| all.iter().all(is_serving)).await.map(drop)
 }
 
 /// The lowest number of replicas of any range while a future runs.
@@ -411,18 +393,18 @@ fn repartition_manually_with_new_nodes() {
             for like in old.iter().filter(|node| node.name.as_str().ends_with("-1a")) {
                 for i in 0..3 {
                     for letter in ["a", "b"] {
-                        let name = name(format!("new-{}-{}{letter}", like.datacenter, i + 1));
-                        cluster.join_node(Node { name, serves: part(i, 3), ..like.clone() }, LOSS).await?;
+                        let name = name(&format!("new-{}-{}{letter}", like.datacenter, i + 1));
+                        cluster.join_node(Node { name, serves: partition(i + 1, 3), ..like.clone() }, LOSS).await?;
                     }
                 }
             }
-            until_all_serve(&env, &clients, old.len() + 12).await?;
+            until_all_serve(&clients, old.len() + 12).await?;
             for node in &old {
                 cluster.retire_node(&node.name).await;
                 env.sleep(Duration::from_millis(300)).await;
             }
-            until_all_serve(&env, &clients, 12).await?;
-            traffic.wait_for_reads(CALLS).await;
+            until_all_serve(&clients, 12).await?;
+            traffic.wait_for_reads(CALLS).await?;
             let repartitioning = traffic.take_gap();
             println!("longest gap between writes: {calm:?} before, {repartitioning:?} meanwhile");
             ensure!(
@@ -438,23 +420,18 @@ fn repartition_manually_with_new_nodes() {
 }
 
 /// Waits until every api node knows exactly this many views, all of them serving.
-async fn until_all_serve(env: &Env, clients: &BTreeMap<Name, Client>, count: usize) -> Result<()> {
-    let give_up = env.now() + 3 * PATIENCE;
-    loop {
-        let mut waits = None;
+async fn until_all_serve(clients: &BTreeMap<Name, Client>, count: usize) -> Result<()> {
+    let serving_and_known = async || {
+        let mut seen = BTreeMap::new();
         for (datacenter, client) in clients {
             let status = client.status().await?;
             let serving = status.views.iter().filter(|view| view.status.as_ref().is_ok_and(is_serving)).count();
-            if (serving, status.views.len()) != (count, count) {
-                waits = Some(format!("{datacenter} sees {} views, {serving} of which serve", status.views.len()));
-            }
+            seen.insert(datacenter, (serving, status.views.len()));
         }
-        match waits {
-            None => return Ok(()),
-            Some(why) => ensure!(env.now() < give_up, "{why}; expected {count}"),
-        }
-        env.sleep(Duration::from_millis(200)).await;
-    }
+        Ok(seen)
+    };
+    let serving = eventually(format!("{count} of {count} views serve")).within(3 * PATIENCE).every_ms(200);
+    serving.sees(serving_and_known, |seen| seen.values().all(|seen| *seen == (count, count))).await.map(drop)
 }
 
 /// A view node is lost with its disk. A node with another name replaces it, without further action.
@@ -474,10 +451,10 @@ fn a_new_node_replaces_a_lost_view() {
                 cluster.kill_node(&victim, Loss::Nothing).await;
                 cluster.wipe_view(&victim)?;
                 cluster.retire_node(&victim).await;
-                let successor = name(format!("{victim}-successor"));
+                let successor = name(&format!("{victim}-successor"));
                 cluster.join_node(Node { name: successor, ..lost }, LOSS).await?;
-                until_all_serve(&env, &clients, 8).await.with_context(|| format!("after {victim}"))?;
-                traffic.wait_for_reads(CALLS).await;
+                until_all_serve(&clients, 8).await.with_context(|| format!("after {victim}"))?;
+                traffic.wait_for_reads(CALLS).await?;
             }
             checks::until_serving(&env, &clients, PATIENCE).await?;
             println!("{:?}", traffic.stop().await?);

@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 use beam_client::{Client, ClientError, Position, QueryResult, Version};
 use beam_disk::sim::Loss;
 use beam_node::demo::checks;
-use beam_tests::{SimCluster, seeds, with_large_stack};
+use beam_tests::{SimCluster, all_finished, seeds, with_large_stack};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::{ClientRole, Name, Term};
@@ -202,9 +202,7 @@ fn travel(seed: u64) -> Result<()> {
         }
         env.sleep(Duration::from_secs(3)).await;
         stop.store(true, Relaxed);
-        while !tasks.iter().all(beam_wire::env::Task::is_finished) {
-            env.sleep(Duration::from_millis(100)).await;
-        }
+        all_finished(&tasks).await?;
         let failed = failed.lock().expect("not poisoned");
         ensure!(failed.is_empty(), "{failed:?}");
         let answers = answers.load(Relaxed);

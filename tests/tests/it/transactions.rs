@@ -5,9 +5,10 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, Client, ClientError, Done, Position, Transaction};
 use beam_disk::sim::Loss;
+use beam_testbed::eventually;
 use beam_tests::appends::{self, Append, Ended};
 use beam_tests::model::{self, Answer, Asked, Model};
-use beam_tests::{SimCluster, seeds, with_large_stack};
+use beam_tests::{SimCluster, all_finished, seeds, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Env, Task};
 use beam_wire::{Code, Term, TransactionId, Version};
@@ -419,9 +420,8 @@ fn chaos(seed: u64) -> Result<()> {
         let mut tasks: Vec<Task> = Vec::new();
         for (client_number, client) in clients.values().enumerate() {
             // A Recent read must not see a version before the initial data.
-            while client.status().await?.recent.is_none_or(|recent| recent < begun) {
-                env.sleep(ms(50)).await;
-            }
+            let recent = async || Ok(client.status().await?.recent);
+            eventually("the initial data is recent").every_ms(50).sees(recent, |recent| *recent >= Some(begun)).await?;
             let spawn = |name, work: futures::future::BoxFuture<'static, ()>| env.tasks().serve(name, work);
             let within = client.within(Duration::from_secs(10));
             tasks.push(spawn("transfer", Box::pin(transfer(story.clone(), within.clone()))));
@@ -437,9 +437,7 @@ fn chaos(seed: u64) -> Result<()> {
             cluster.inject_fault(Loss::Torn).await?;
         }
         story.stop.store(true, Relaxed);
-        while !tasks.iter().all(Task::is_finished) {
-            env.sleep(ms(100)).await;
-        }
+        all_finished(&tasks).await?;
         judge(&mut cluster, &story, first).await
     })
 }
@@ -532,9 +530,7 @@ fn disjoint_transactions_do_not_conflict() {
                     tasks.push(env.tasks().serve("alone", work));
                 }
             }
-            while !tasks.iter().all(Task::is_finished) {
-                env.sleep(ms(100)).await;
-            }
+            all_finished(&tasks).await?;
             let [transactions, conflicts] = [0, 1].map(|n| counts[n].load(Relaxed));
             println!("{transactions} disjoint transactions, {conflicts} conflicts");
             ensure!(transactions > 300, "only {transactions} transactions");

@@ -8,6 +8,7 @@ use beam_control::truncation::{Retention, TruncateOptions, Truncation, decide};
 use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_remote::log::RemoteLog;
+use beam_testbed::eventually;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
@@ -95,18 +96,14 @@ async fn retention(client: &Client, topology: &Topology) -> Result<(Truncation, 
 }
 
 /// Waits until every log node starts after an index. Returns the lowest first entry.
-async fn truncated_beyond(env: &Env, client: &Client, beyond: LogIndex) -> Result<LogIndex> {
-    let give_up = env.now() + SEVERAL_CHECKS;
-    loop {
+async fn truncated_beyond(client: &Client, beyond: LogIndex) -> Result<LogIndex> {
+    let lowest = async || {
         let status = client.status().await?;
         let firsts = status.log.iter().map(|n| n.status.as_ref().map_or(LogIndex(0), |info| info.first));
-        let lowest = firsts.min().context("no log node")?;
-        if lowest > beyond {
-            return Ok(lowest);
-        }
-        ensure!(env.now() < give_up, "the log still starts at {lowest}");
-        env.sleep(Duration::from_secs(1)).await;
-    }
+        firsts.min().context("no log node")
+    };
+    let truncated = eventually(format!("the log starts after {beyond}")).within(SEVERAL_CHECKS).every_ms(1000);
+    truncated.sees(lowest, |lowest| *lowest > beyond).await
 }
 
 #[test]
@@ -125,7 +122,7 @@ async fn story(world: SimWorld) -> Result<()> {
 
     // Under load, the log is truncated automatically.
     written.more(here, 24).await?;
-    let first = truncated_beyond(&env, here, LogIndex(0)).await.context("under load")?;
+    let first = truncated_beyond(here, LogIndex(0)).await.context("under load")?;
 
     // The views of one datacenter are lost: the log is retained for them, and the status says so.
     let gone: Vec<Name> = topology.nodes_in(ie).filter(|n| n.has_role(Role::View)).map(|n| n.name.clone()).collect();
@@ -134,10 +131,10 @@ async fn story(world: SimWorld) -> Result<()> {
     }
     // Api nodes may have checked just before the loss.
     env.sleep(Duration::from_secs(20)).await;
-    let waits_from = truncated_beyond(&env, here, LogIndex(0)).await?;
+    let waits_from = truncated_beyond(here, LogIndex(0)).await?;
     written.more(here, 16).await?;
     env.sleep(SEVERAL_CHECKS).await;
-    let still = truncated_beyond(&env, here, LogIndex(0)).await?;
+    let still = truncated_beyond(here, LogIndex(0)).await?;
     ensure!(still == waits_from, "the log was truncated from {waits_from} to {still} although {ie} has no views");
     let (decision, sentence) = retention(here, &topology).await?;
     ensure!(
@@ -148,7 +145,7 @@ async fn story(world: SimWorld) -> Result<()> {
 
     // Beyond its size limit, the log is truncated without them.
     written.more(here, 48).await?;
-    let beyond = truncated_beyond(&env, here, waits_from).await.context("past its size")?;
+    let beyond = truncated_beyond(here, waits_from).await.context("past its size")?;
     written.check_content(here).await.context("while a datacenter has no views")?;
     written.check_content(&clients[ie]).await.context("in the datacenter without views")?;
 
@@ -177,7 +174,7 @@ async fn story(world: SimWorld) -> Result<()> {
     checks::until_serving(&env, &clients, PATIENCE).await.context("after their return")?;
     written.check_content(&clients[ie]).await.context("after their return")?;
     written.more(here, 24).await?;
-    let last = truncated_beyond(&env, here, beyond).await.context("with all views")?;
+    let last = truncated_beyond(here, beyond).await.context("with all views")?;
     let (decision, sentence) = retention(here, &topology).await?;
     ensure!(
         decision.despite.is_empty() && !matches!(decision.retained_for, Retention::MissingReplica { .. }),
@@ -265,9 +262,8 @@ impl ManualTruncation {
         let deadline = self.env.now() + PATIENCE;
         self.log.discard(before.epoch, before.index, deadline).await?;
         for node in nodes {
-            while self.log.info(node, deadline).await?.first < before.index {
-                self.env.sleep(Duration::from_millis(100)).await;
-            }
+            let first = async || Ok(self.log.info(node, deadline).await?.first);
+            eventually("the log is truncated").sees(first, |first| *first >= before.index).await?;
         }
         Ok(())
     }
@@ -282,15 +278,10 @@ impl ManualTruncation {
     /// Waits until all running views serve and have applied this entry.
     async fn until_all_have(&self, index: LogIndex) -> Result<()> {
         let running = self.all(Role::View).into_iter().filter(|view| self.cluster.is_running(view)).count();
-        let give_up = self.env.now() + PATIENCE;
-        loop {
-            let applied = self.applied().await?;
-            if applied.values().filter(|applied| **applied >= index).count() == running {
-                return Ok(());
-            }
-            ensure!(self.env.now() < give_up, "{running} views should have applied {index}: {applied:?}");
-            self.env.sleep(Duration::from_millis(200)).await;
-        }
+        let have_it =
+            |applied: &BTreeMap<Name, LogIndex>| applied.values().filter(|at| **at >= index).count() == running;
+        let applied = eventually(format!("{running} views have applied {index}")).within(PATIENCE).every_ms(200);
+        applied.sees(async || self.applied().await, have_it).await.map(drop)
     }
 }
 
@@ -359,9 +350,8 @@ fn a_lagging_view_reads_from_the_only_log_node_with_its_next_entry() {
             story.part(&views[..1], &logs).await;
             let all_have = story.append().await?;
             let (slow, others) = logs.split_last().context("log nodes")?;
-            while story.log.info(slow, story.env.now() + PATIENCE).await?.committed < Some(all_have.index) {
-                story.env.sleep(Duration::from_millis(100)).await;
-            }
+            let committed = async || Ok(story.log.info(slow, story.env.now() + PATIENCE).await?.committed);
+            eventually("the entry is committed").sees(committed, |seen| *seen >= Some(all_have.index)).await?;
             story.part(std::slice::from_ref(slow), others).await;
             story.truncate(all_have, others).await?;
             let newest = story.append().await?;

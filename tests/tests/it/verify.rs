@@ -9,6 +9,7 @@ use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_remote::view::RemoteViews;
 use beam_segments::keys::Order;
+use beam_testbed::name;
 use beam_tests::SimCluster;
 use beam_view::storage::{Batch, Heat, Store};
 use beam_wire::env::Env;
@@ -154,10 +155,6 @@ impl Story {
 fn first_fact(store: &Store) -> Fact {
     let everything = KeyInterval { from: Bytes::new(), to: None };
     store.snapshot().live_range(Order::Spog, &everything).unwrap().next().expect("there are facts").unwrap().0
-}
-
-fn name(text: &str) -> Name {
-    Name::new(text).unwrap()
 }
 
 /// A view bootstraps from a replica that has silently lost a fact on its disk. The copy differs from all others, and both are rebuilt.

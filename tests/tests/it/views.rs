@@ -7,6 +7,7 @@ use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_remote::view::RemoteViews;
 use beam_segments::keys::Order;
+use beam_testbed::eventually;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_view::storage::{Heat, Store, StoreOptions};
 use beam_wire::env::sim::SimWorld;
@@ -128,12 +129,8 @@ fn an_interrupted_bootstrap_without_facts_is_discarded() {
                 let status = view.status.map_err(|error| anyhow::anyhow!("{error}"))?;
                 anyhow::Ok((status.checkpoint, status.serves))
             };
-            let serves = loop {
-                match checkpoint_and_serves().await? {
-                    (checkpoint, serves) if checkpoint.0 >= CHECKPOINT => break serves,
-                    _ => env.sleep(Duration::from_millis(100)).await,
-                }
-            };
+            let checkpointed = eventually("the view has a checkpoint");
+            let (_, serves) = checkpointed.sees(checkpoint_and_serves, |(at, _)| at.0 >= CHECKPOINT).await?;
             cluster.kill_node(&victim, Loss::Nothing).await;
             leave_only_the_checkpoint(
                 &cluster.view_directory(&victim),

@@ -3,9 +3,10 @@
 use anyhow::{Context, Result, ensure};
 use beam_client::{Builder, ChangeSet, Client, ClientError, Position, Version, Watch};
 use beam_disk::sim::Loss;
+use beam_testbed::eventually;
 use beam_tests::model::{Model, read_log};
 use beam_tests::recover::recover;
-use beam_tests::{SimCluster, seeds, with_large_stack};
+use beam_tests::{SimCluster, all_finished, discover, seeds, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Env, Task};
 use beam_wire::message::api::{ApiCommitted, ApiWatch, FactChange, WatchReply};
@@ -136,9 +137,7 @@ fn story(seed: u64) -> Result<()> {
             cluster.inject_fault(Loss::Unsynced).await?;
         }
         stop.store(true, Relaxed);
-        while !writers.iter().all(Task::is_finished) {
-            env.sleep(ms(100)).await;
-        }
+        all_finished(&writers).await?;
         let datacenter = cluster.topology.datacenters[0].clone();
         let log = read_log(&env, &cluster.log(&datacenter)?, PATIENCE).await?;
         let mut model = Model::default();
@@ -151,15 +150,13 @@ fn story(seed: u64) -> Result<()> {
         expected.retain(|(index, changes)| *index > begun.index && !changes.is_empty());
         ensure!(expected.len() > 50, "only {} versions changed facts", expected.len());
         let last = expected.last().map(|(index, _)| *index);
-        let patience = env.now() + PATIENCE;
-        for (_, kept) in &watchers {
-            while kept.lock().unwrap().after.map(|after| after.index) < last && env.now() < patience {
-                env.sleep(ms(100)).await;
-            }
-        }
+        let slowest = async || Ok(watchers.iter().map(|(_, kept)| kept.lock().unwrap().after.map(|v| v.index)).min());
+        let arrived = eventually(format!("all watchers are at {last:?}")).within(PATIENCE);
+        let arrived = arrived.sees(slowest, |slowest| slowest.flatten() >= last).await;
         over.store(true, Relaxed);
         let failed = std::mem::take(&mut *failed.lock().unwrap());
         ensure!(failed.is_empty(), "{failed:?}");
+        arrived?;
         for (_, kept) in &watchers {
             let received = &kept.lock().unwrap().received;
             let received: Vec<_> = received.iter().map(|changed| (changed.version.index, of(&changed.facts))).collect();
@@ -294,14 +291,10 @@ async fn recovered(world: SimWorld) -> Result<()> {
 
 /// A direct connection to one api node.
 async fn api_node(cluster: &mut SimCluster) -> Result<Peer> {
-    let (env, here) = (cluster.env(), cluster.topology.datacenters[0].clone());
+    let here = cluster.topology.datacenters[0].clone();
     let (peers, directory, _) = cluster.nodes(&here)?;
-    loop {
-        match directory.nodes_everywhere(Role::Api).into_iter().find(|node| node.datacenter == here) {
-            Some(node) => return Ok(peers.peer(&node.target(), Lane::Calls).await?),
-            None => env.sleep(ms(10)).await,
-        }
-    }
+    let target = discover(&directory, Role::Api, |node| node.datacenter == here).await?;
+    Ok(peers.peer(&target, Lane::Calls).await?)
 }
 
 /// The next change depends on views that are cut off from the log. The api node sends heartbeats meanwhile: without them, a watcher would

@@ -1,13 +1,14 @@
 //! A directory with a topology, the cluster that runs in it, and the documented commands that are typed there.
 
 use crate::inside;
-use beam_node::local::ports::free_address;
+use beam_testbed::output::{succeeds, text};
+use beam_testbed::{Process, TopologyBuilder, eventually};
+use beam_wire::Role;
+use beam_wire::topology::{Node, Topology};
 use std::cell::Cell;
-use std::io::{BufRead, BufReader};
+use std::ops::Deref;
 use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const COMMANDS: &str = include_str!("../../a26f149/commands.txt");
 const TOPOLOGY: &str = include_str!("../../a26f149/topology.toml");
@@ -35,80 +36,55 @@ impl Nodes {
         Nodes { logs, views: &["va"], apis: &["va"], spare_logs: false }
     }
 
-    fn has(&self, block: &str) -> bool {
-        let name = block.split('"').nth(1).unwrap_or_default();
-        if name.starts_with("log") {
-            return self.logs.contains(&name);
+    fn has(&self, node: &Node) -> bool {
+        if node.has_role(Role::Log) {
+            return self.logs.contains(&node.name.as_str());
         }
-        let datacenters = if name.starts_with("view") { self.views } else { self.apis };
-        name.split('-').nth(1).is_some_and(|datacenter| datacenters.contains(&datacenter))
+        let datacenters = if node.has_role(Role::View) { self.views } else { self.apis };
+        datacenters.contains(&node.datacenter.as_str())
     }
 
     /// The topology with these nodes, on ports that are free now.
-    fn topology(&self) -> String {
-        let mut blocks = TOPOLOGY.split("[[node]]");
-        let mut text = blocks.next().unwrap().to_owned();
-        for block in blocks.filter(|block| self.has(block)) {
-            text += &format!("[[node]]{block}");
+    fn topology(&self) -> Topology {
+        let released = TopologyBuilder::from(Topology::parse(TOPOLOGY, "topology.toml").unwrap());
+        let mut builder = released.with(|topology| topology.nodes.retain(|node| self.has(node)));
+        if self.spare_logs {
+            builder = builder.node("log-va-2", "va", &[Role::Log]).node("log-or-2", "or", &[Role::Log]);
         }
-        for datacenter in if self.spare_logs { &["va", "or"][..] } else { &[] } {
-            text += &format!(
-                "\n[[node]]\nname = \"log-{datacenter}-2\"\ndatacenter = \"{datacenter}\"\nroles = [\"log\"]\n\
-                 address = \"127.0.0.1:0\"\n"
-            );
-        }
-        let mut lines = Vec::new();
-        for line in text.lines() {
-            lines.push(match line.split_once("127.0.0.1:") {
-                Some((before, after)) => {
-                    let port = free_address().unwrap().port();
-                    format!("{before}127.0.0.1:{port}{}", after.trim_start_matches(|c: char| c.is_ascii_digit()))
-                }
-                None => line.to_owned(),
-            });
-        }
-        lines.join("\n")
+        builder.build_on_loopback().unwrap()
     }
 }
 
 /// The directory in which commands are typed.
-pub struct Home {
-    directory: tempfile::TempDir,
+pub struct Home(beam_testbed::Home);
+
+impl Deref for Home {
+    type Target = beam_testbed::Home;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
 }
 
 impl Home {
     pub fn new(nodes: Nodes) -> Home {
-        let home = Home { directory: tempfile::tempdir().unwrap() };
-        home.set_nodes(nodes);
-        home
+        Home(beam_testbed::Home::new(env!("CARGO_BIN_EXE_beam-today"), &nodes.topology()).unwrap())
     }
 
     pub fn set_nodes(&self, nodes: Nodes) {
-        std::fs::write(self.path().join("topology.toml"), nodes.topology()).unwrap();
-    }
-
-    pub fn path(&self) -> &Path {
-        self.directory.path()
-    }
-
-    /// Where `beam dev` keeps the data of a node.
-    pub fn data_of(&self, node: &str) -> PathBuf {
-        self.path().join("beam-data/nodes").join(node)
+        self.set_topology(&nodes.topology()).unwrap();
     }
 
     /// Waits until a view has folded facts into a segment.
     pub fn wait_for_segments(&self, node: &str) {
-        let is_segment = |file: std::fs::DirEntry| file.path().extension().is_some_and(|kind| kind == "segment");
-        let has_folded = |_| {
-            std::thread::sleep(Duration::from_millis(100));
-            std::fs::read_dir(self.data_of(node).join("view/segments")).unwrap().flatten().any(is_segment)
-        };
-        assert!((0..1200).any(has_folded), "{node} has no segment");
-    }
-
-    /// Waits until every range has replicas that agree.
-    pub fn wait_for_replicas(&self) {
-        wait("the replicas do not agree", || self.beam(&["verify"]).output().unwrap());
+        let directory = self.data_of(node).join("view/segments");
+        let files = || directory.read_dir().unwrap().flatten().map(|file| file.path()).collect::<Vec<_>>();
+        eventually(format!("{node} has a segment"))
+            .within(Duration::from_secs(120))
+            .sees_blocking(files, |files| {
+                files.iter().any(|file| file.extension().is_some_and(|kind| kind == "segment"))
+            })
+            .unwrap();
     }
 
     /// Makes /var/lib/beam the data of a node.
@@ -125,34 +101,18 @@ impl Home {
         std::fs::rename(inside(self.path(), "/var/lib/beam").join(part), self.data_of(node).join(part)).unwrap();
     }
 
-    /// A command that is typed in this directory.
-    pub fn beam(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_beam-today"));
-        command.args(arguments).current_dir(self.path()).stdin(Stdio::null());
-        for variable in ["BEAM_TOPOLOGY", "BEAM_CERTS", "BEAM_CLIENT", "BEAM_DATACENTER"] {
-            command.env_remove(variable);
-        }
-        command
-    }
-
     /// Runs a command that must succeed. Returns its stdout.
+    #[track_caller]
     pub fn succeeds(&self, arguments: &[&str]) -> String {
-        let output = self.beam(arguments).output().unwrap();
-        assert!(output.status.success(), "beam {}: {}", arguments.join(" "), text(&output));
-        String::from_utf8(output.stdout).unwrap()
+        succeeds(&self.run(arguments))
     }
 
-    /// Runs `beam dev`, and waits until it answers queries.
-    pub fn start(&self) -> Cluster {
-        let cluster = self.start_without_quorum();
-        wait("the cluster answers no query", || self.beam(&["query", "ASK {}", "--timeout", "5"]).output().unwrap());
-        wait("some ranges are not served", || self.beam(&["status"]).output().unwrap());
+    /// Runs `beam dev`, and waits until it answers queries and serves all ranges.
+    pub fn start(&self) -> Process {
+        let cluster = self.dev().unwrap();
+        self.run_until_success(&["query", "ASK {}", "--timeout", "5"]).unwrap();
+        self.run_until_success(&["status"]).unwrap();
         cluster
-    }
-
-    /// Runs `beam dev`, and waits until all nodes run.
-    pub fn start_without_quorum(&self) -> Cluster {
-        start(self.beam(&["dev"]), "Ctrl-C stops it")
     }
 
     /// Runs the documented commands of a stage, and compares their exit codes.
@@ -168,12 +128,14 @@ impl Home {
             let words: Vec<String> = words(command).into_iter().map(|word| self.localized(word, token.get())).collect();
             let words: Vec<&str> = words.iter().map(String::as_str).collect();
             if expected == "runs" {
-                start(self.beam(&words), "listens on").stop();
+                let mut process = Process::spawn(&mut self.command(&words)).unwrap();
+                process.wait_until("it listens", |output| output.contains("listens on")).unwrap();
+                process.stop().unwrap();
                 continue;
             }
-            let run = || self.beam(&words).output().unwrap();
             // A survivor that has heard a leader within ten seconds may still be wrong about the majority.
-            let output = if stage == "a lost majority" { wait(command, run) } else { run() };
+            let output =
+                if stage == "a lost majority" { self.run_until_success(&words).unwrap() } else { self.run(&words) };
             assert_eq!(output.status.code(), expected.parse().ok(), "beam {command}: {}", text(&output));
             let printed = text(&output);
             let after = printed.split("--apply ").nth(1).and_then(|rest| rest.get(..16));
@@ -208,62 +170,4 @@ fn words(line: &str) -> Vec<String> {
         }
     }
     words
-}
-
-pub fn text(output: &Output) -> String {
-    format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
-}
-
-/// Repeats a command until it succeeds.
-fn wait(what: &str, run: impl Fn() -> Output) -> Output {
-    #[allow(clippy::disallowed_methods, reason = "this test runs processes, in real time")]
-    let began = Instant::now();
-    loop {
-        let output = run();
-        if output.status.success() {
-            return output;
-        }
-        assert!(began.elapsed() < Duration::from_secs(90), "{what}: {}", text(&output));
-        std::thread::sleep(Duration::from_millis(200));
-    }
-}
-
-/// A process that runs until it is stopped.
-pub struct Cluster(Child);
-
-/// Starts a process, and waits until it says that it is ready.
-fn start(mut command: Command, ready: &str) -> Cluster {
-    let mut process = command.stderr(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
-    let mut lines = BufReader::new(process.stderr.take().unwrap()).lines();
-    let cluster = Cluster(process);
-    let mut before = String::new();
-    loop {
-        let line = lines.next().unwrap_or_else(|| panic!("it has ended: {before}")).unwrap();
-        if line.contains(ready) {
-            break;
-        }
-        before += &format!("{line}\n");
-    }
-    // A full pipe would stop it.
-    #[allow(clippy::disallowed_methods, reason = "this test runs processes, in real time")]
-    std::thread::spawn(move || lines.for_each(drop));
-    cluster
-}
-
-impl Cluster {
-    /// Stops it with SIGTERM, as an operator does.
-    pub fn stop(mut self) {
-        let id = rustix::process::Pid::from_child(&self.0);
-        rustix::process::kill_process(id, rustix::process::Signal::TERM).unwrap();
-        let status = self.0.wait().unwrap();
-        assert!(status.success(), "it ended with {status}");
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        // After `stop` there is nothing left to do.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }

@@ -5,6 +5,7 @@ mod cluster;
 mod stopped;
 mod stored;
 
+use beam_testbed::output::text;
 use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
@@ -31,17 +32,17 @@ fn stored_data_opens_and_examples_and_commands_work_on_it() {
     // Every view applies all that the examples load, so there are no more than needed.
     let home = Home::new(Nodes { views: &["va"], spare_logs: true, ..Nodes::all() });
     A26F149.unpack("beam-data.tar.zst", home.path());
-    let cluster = home.start();
+    let mut cluster = home.start();
     A26F149.assert_complete(&home, "9");
     home.wait_for_segments("view-va-1a");
     for (name, program) in EXAMPLES {
         let output = Command::new(program).current_dir(home.path()).output().unwrap();
-        assert!(output.status.success(), "example {name}: {}", cluster::text(&output));
+        assert!(output.status.success(), "example {name}: {}", text(&output));
     }
     stored::write_rdf_files(home.path());
     home.run_documented("a running cluster");
     A26F149.assert_complete(&home, "9");
-    cluster.stop();
+    cluster.stop().unwrap();
 
     home.link_data("log-ie");
     home.run_documented("a log node that does not run");
@@ -66,9 +67,9 @@ fn stored_backups_restore_the_same_content() {
             let (from, to) = (home.path().join("backup/db"), home.data_of("view-va-2a"));
             home.succeeds(&["restore", from.to_str().unwrap(), "--node", "view-va-2a", "--data", to.to_str().unwrap()]);
         }
-        let cluster = home.start();
+        let mut cluster = home.start();
         A26F149.assert_complete(&home, "latest");
-        cluster.stop();
+        cluster.stop().unwrap();
     }
 }
 
@@ -76,12 +77,12 @@ fn stored_backups_restore_the_same_content() {
 fn data_and_backups_of_format_2_open_with_the_same_content() {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
     FORMAT_2.unpack("beam-data.tar.zst", home.path());
-    let cluster = home.start();
+    let mut cluster = home.start();
     // One graph was dropped later.
     FORMAT_2.assert_complete(&home, "10");
     let dropped = "ASK { GRAPH <http://example.com/copy> { ?s ?p ?o FILTER(?s != <urn:a>) } }";
     assert_eq!(home.succeeds(&["query", dropped, "--format", "tsv"]).trim(), "false");
-    cluster.stop();
+    cluster.stop().unwrap();
     assert_restores(FORMAT_2);
 }
 
@@ -89,9 +90,9 @@ fn data_and_backups_of_format_2_open_with_the_same_content() {
 fn data_and_backups_of_format_3_open_with_the_same_content() {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
     FORMAT_3.unpack("beam-data.tar.zst", home.path());
-    let cluster = home.start();
+    let mut cluster = home.start();
     FORMAT_3.assert_complete(&home, "latest");
-    cluster.stop();
+    cluster.stop().unwrap();
     assert_restores(FORMAT_3);
 }
 
@@ -101,10 +102,10 @@ fn views_and_backups_with_segments_open_with_the_same_content() {
     SEGMENTS.unpack("beam-data.tar.zst", home.path());
     let segment = home.data_of("view-va-1a").join("view/segments/00000001.segment");
     let written = || segment.metadata().unwrap().modified().unwrap();
-    let (unpacked, cluster) = (written(), home.start());
+    let (unpacked, mut cluster) = (written(), home.start());
     SEGMENTS.assert_complete(&home, "latest");
     assert_eq!(written(), unpacked, "the view was rebuilt");
-    cluster.stop();
+    cluster.stop().unwrap();
     assert_restores(SEGMENTS);
 }
 
@@ -112,12 +113,12 @@ fn views_and_backups_with_segments_open_with_the_same_content() {
 fn checksums_in_one_row_are_those_of_the_facts() {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
     CHECKSUMS.unpack("beam-data.tar.zst", home.path());
-    let cluster = home.start();
+    let mut cluster = home.start();
     CHECKSUMS.assert_complete(&home, "latest");
-    home.wait_for_replicas();
+    home.run_until_success(&["verify"]).unwrap();
     let report = home.succeeds(&["verify", "--scan"]);
     assert!(report.contains("all replicas are identical: 11,974 facts"), "{report}");
-    cluster.stop();
+    cluster.stop().unwrap();
 }
 
 fn assert_restores(sample: Sample) {
@@ -128,37 +129,37 @@ fn assert_restores(sample: Sample) {
         let data = home.data_of(node);
         home.succeeds(&["restore", backup.to_str().unwrap(), "--node", node, "--data", data.to_str().unwrap()]);
     }
-    let cluster = home.start();
+    let mut cluster = home.start();
     sample.assert_complete(&home, "latest");
-    cluster.stop();
+    cluster.stop().unwrap();
 }
 
 #[test]
 fn entries_in_the_journal_of_a_killed_node_are_found() {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
     JOURNAL.unpack("beam-data.tar.zst", home.path());
-    let cluster = home.start();
+    let mut cluster = home.start();
     JOURNAL.assert_complete(&home, "latest");
-    cluster.stop();
+    cluster.stop().unwrap();
 }
 
 #[test]
 fn a_lost_majority_is_recovered_as_documented() {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
     A26F149.unpack("beam-data.tar.zst", home.path());
-    let cluster = home.start_without_quorum();
+    let mut cluster = home.dev().unwrap();
     home.run_documented("a lost majority");
     A26F149.assert_complete(&home, "latest");
-    cluster.stop();
+    cluster.stop().unwrap();
 
     for lost in ["log-or", "log-ie"] {
         std::fs::remove_dir_all(home.data_of(lost)).unwrap();
     }
     home.set_nodes(Nodes::with_logs(&["log-va", "log-or", "log-ie"]));
-    let cluster = home.start();
+    let mut cluster = home.start();
     home.run_documented("empty log nodes after a recovery");
     A26F149.assert_complete(&home, "latest");
-    cluster.stop();
+    cluster.stop().unwrap();
 }
 
 /// The directory that documented commands call `path`.

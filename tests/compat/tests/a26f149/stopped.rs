@@ -1,7 +1,8 @@
 //! The views that earlier versions have stored are exported without a cluster.
 
-use crate::cluster::{Home, Nodes, text};
+use crate::cluster::{Home, Nodes};
 use crate::stored::{A26F149, FORMAT_2, SEGMENTS};
+use beam_testbed::output::text;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -32,13 +33,13 @@ fn stopped_views_export_all_their_facts_and_stay_as_they_are() {
         files(home.path(), &mut after);
         assert!(before == after, "{}: the export has changed files", sample.0);
 
-        let half = text(&home.beam(&export[..5]).output().unwrap());
+        let half = text(&home.run(&export[..5]));
         assert!(half.contains("lack subject 2/2") && half.contains("term 2/2"), "{half}");
 
-        let cluster = home.start_without_quorum();
-        let running = text(&home.beam(&export).output().unwrap());
+        let mut cluster = home.dev().unwrap();
+        let running = text(&home.run(&export));
         assert!(running.contains("is running"), "{running}");
-        cluster.stop();
+        cluster.stop().unwrap();
         assert_eq!(stopped.lines().count(), sample.facts(), "{}", sample.0);
     }
 }

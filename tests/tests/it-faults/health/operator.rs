@@ -1,6 +1,6 @@
 //! An operator who knows nothing but the remedies.
 
-use super::site::{PATIENCE, Site, name, partition, text};
+use super::site::{PATIENCE, Site, text};
 use anyhow::{Context, Result, ensure};
 use beam_backup::fill::fill;
 use beam_client::Position;
@@ -10,6 +10,7 @@ use beam_control::repartition::{Layout, Nodes, plan};
 use beam_disk::sim::Loss;
 use beam_log::recovery::rebuild::rebuild;
 use beam_quarantine::suspects::Suspects;
+use beam_testbed::{name, partition};
 use beam_tests::recover::recover;
 use beam_wire::message::contain::NodeSuspects;
 use beam_wire::message::log::Change;

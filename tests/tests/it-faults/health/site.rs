@@ -7,6 +7,7 @@ use beam_control::health::{Finding, Health, Reports, diagnose};
 use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_remote::log::RemoteLog;
+use beam_testbed::{eventually, name, partition};
 use beam_tests::SimCluster;
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
@@ -15,22 +16,13 @@ use beam_wire::message::log::{Apply, Change};
 use beam_wire::message::view::Served;
 use beam_wire::quic::{Directory, Lane, Peers};
 use beam_wire::topology::{Node, Topology};
-use beam_wire::{ClientRole, Code, Name, Range, Role, Space};
+use beam_wire::{ClientRole, Code, Name, Role};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Longer than nodes keep an answer of DNS.
 pub const PATIENCE: Duration = Duration::from_secs(90);
-
-pub fn name(text: &str) -> Name {
-    Name::new(text).expect("tests use good names")
-}
-
-/// Partition `i` of `n`, from 1, in all spaces.
-pub fn partition(i: u32, n: u32) -> Vec<Served> {
-    Space::ALL.map(|space| Served { space, range: Range::partition(i - 1, n) }).into()
-}
 
 /// The least that is healthy: three voters, and two views and an api node in `va` and in `or`.
 pub fn smallest(topology: &mut Topology) {
@@ -120,15 +112,8 @@ impl Site {
     }
 
     pub async fn until(&self, is_so: impl Fn(&Health) -> bool) -> Result<Health> {
-        let give_up = self.env.now() + PATIENCE;
-        loop {
-            let health = self.health().await?;
-            if is_so(&health) {
-                return Ok(health);
-            }
-            ensure!(self.env.now() < give_up, "the findings stay:\n{}", text(&health));
-            self.env.sleep(Duration::from_millis(250)).await;
-        }
+        let expected = eventually("the findings are as expected").within(PATIENCE).every_ms(250);
+        expected.sees(async || self.health().await, is_so).await
     }
 
     /// Waits until the status has the finding that the story is about, and returns that status.

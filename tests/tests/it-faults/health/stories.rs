@@ -1,12 +1,13 @@
 //! Each story breaks a cluster in one way, and checks what the status says beyond the kind of its finding.
 
-use super::site::{PATIENCE, Setup, Site, name, partition, smallest, text};
+use super::site::{PATIENCE, Setup, Site, smallest, text};
 use anyhow::{Context, Result, ensure};
 use beam_backup::database::{Source, back_up_database};
 use beam_client::{Incident, Position, QueryText, Suspect};
 use beam_control::health::{Health, Severity};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_remote::view::RemoteViews;
+use beam_testbed::{name, partition};
 use beam_tests::recover::recover;
 use beam_wire::Name;
 use beam_wire::command::FORMAT;

@@ -4,12 +4,13 @@
 //! acknowledged body at its index, and the same log as the others. Readers that followed the log must have seen the same entries, and
 //! no linearizable tail may be below an index that was acknowledged before the call.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::members::{add, promote, remove, replace};
 use super::readers::{Witness, watch_tails};
 use super::{ms, wan};
 use beam_disk::sim::{Loss, SimDiskOptions};
 use beam_remote::log::RemoteLog;
+use beam_testbed::name;
 use beam_tests::seeds;
 use beam_wire::LogIndex;
 use beam_wire::env::sim::{Link, SimWorld};

@@ -1,4 +1,4 @@
-//! A simulated cluster of log nodes. Their disks survive restarts.
+//! The log role alone on simulated hosts, for tests that set its options and look into it. Disks survive restarts.
 
 use beam_certs::{Authority, Credentials, days};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
@@ -6,6 +6,7 @@ use beam_log::storage::rejoin_marker;
 use beam_log::types::LogNode;
 use beam_log::{LogOptions, LogRole};
 use beam_remote::log::{Reader, RemoteLog};
+use beam_testbed::{TopologyBuilder, eventually, name};
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Env, SrvAnswer, SrvTarget};
 use beam_wire::identity::ClientRole;
@@ -13,8 +14,8 @@ use beam_wire::message::hello::Hello;
 use beam_wire::message::log::{Entries, Entry, LogInfoReply};
 use beam_wire::quic::directory::{Directory, DirectoryOptions};
 use beam_wire::quic::{Endpoint, EndpointOptions, Incoming, Peers, Service};
-use beam_wire::topology::service_name;
-use beam_wire::{CallError, Code, Identity, LogIndex, Name, Role as NodeRole};
+use beam_wire::topology::{Topology, service_name};
+use beam_wire::{CallError, Code, Identity, LogIndex, Role as NodeRole};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -25,10 +26,6 @@ use std::time::Duration;
 
 pub const ZONE: &str = "beam.test";
 pub const FIRST_ENTRY: &[u8] = b"genesis";
-
-pub fn name(text: &str) -> Name {
-    Name::new(text).unwrap()
-}
 
 /// A running log node; none before its start and after its end.
 type Role = Arc<Mutex<Option<Arc<LogRole>>>>;
@@ -69,8 +66,6 @@ impl Machine {
     }
 }
 
-/// One-way delays between datacenters, in milliseconds.
-const DELAYS: [(&str, &str, u64); 3] = [("va", "or", 30), ("va", "ie", 38), ("or", "ie", 65)];
 const DATACENTERS: [&str; 3] = ["va", "or", "ie"];
 
 pub struct Cluster {
@@ -80,6 +75,8 @@ pub struct Cluster {
     pub machines: BTreeMap<String, Machine>,
     pub options: LogOptions,
     authority: Authority,
+    /// It has the round trips between datacenters.
+    topology: Topology,
     /// Datacenter and address of every host, clients included.
     hosts: Vec<(String, SocketAddr)>,
     /// Jitter, loss etc. of all links between datacenters.
@@ -101,7 +98,8 @@ impl Cluster {
         let members: Vec<LogNode> = members.collect();
         let options = LogOptions::new(cluster.clone(), name("unnamed"), name("unnamed"), members.clone());
         let (world, machines, hosts) = (world.clone(), BTreeMap::new(), Vec::new());
-        let mut this = Self { world, env, machines, options, authority, hosts, link };
+        let topology = TopologyBuilder::standard().build();
+        let mut this = Self { world, env, machines, options, authority, topology, hosts, link };
         for node in members {
             this.add_machine(node, disk);
         }
@@ -132,9 +130,8 @@ impl Cluster {
         let dc = DATACENTERS.iter().position(|d| *d == datacenter).unwrap();
         let address = SocketAddr::from(([10, dc as u8, 0, self.hosts.len() as u8 + 1], 7100));
         for (other, at) in &self.hosts {
-            let delay = DELAYS.iter().find(|(a, b, _)| [(*a, *b), (*b, *a)].contains(&(datacenter, other)));
-            let link = match delay {
-                Some((_, _, ms)) => Link { latency: Duration::from_millis(*ms), ..self.link },
+            let link = match self.topology.round_trip(&name(datacenter), &name(other)) {
+                Some(round_trip) => Link { latency: round_trip / 2, ..self.link },
                 None => Link::default(),
             };
             self.world.net().set_link(address, *at, link);
@@ -251,16 +248,23 @@ impl Cluster {
         self.wait(|this| this.leader()).await
     }
 
-    /// Waits until `look` returns a value. Fails after one virtual minute.
-    pub async fn wait<T>(&self, look: impl Fn(&Self) -> Option<T>) -> T {
-        let deadline = self.deadline_in(60);
-        loop {
-            if let Some(found) = look(self) {
-                return found;
-            }
-            assert!(self.env.now() < deadline, "seed {}: the condition does not become true", self.world.seed());
-            self.env.sleep(Duration::from_millis(5)).await;
-        }
+    pub async fn wait_until_led_by(&self, host: &str) {
+        self.wait(|this| this.leader().filter(|leader| leader == host)).await;
+    }
+
+    pub async fn wait_until_committed(&self, host: &str, index: LogIndex) {
+        self.wait(|this| this.info(host).filter(|info| info.committed >= Some(index))).await;
+    }
+
+    /// Waits until `look` returns a value. Fails after one virtual minute, with the state of all nodes.
+    pub async fn wait<T: std::fmt::Debug>(&self, look: impl Fn(&Self) -> Option<T>) -> T {
+        let wait = eventually("the condition holds").within(Duration::from_secs(60)).every_ms(5);
+        let found = wait.sees(async || Ok(look(self)), Option::is_some).await;
+        found.ok().flatten().unwrap_or_else(|| panic!("seed {}: timed out: {}", self.world.seed(), self.describe()))
+    }
+
+    fn describe(&self) -> String {
+        format!("{:#?}", self.machines.keys().map(|host| (self.info(host), self.blocker(host))).collect::<Vec<_>>())
     }
 
     pub fn deadline_in(&self, seconds: u64) -> tokio::time::Instant {
@@ -350,8 +354,12 @@ impl Cluster {
         while reader.position() < below {
             let entries = self.env.timeout_at(self.deadline_in(60), reader.next()).await;
             let Ok(entries) = entries else {
-                let nodes: Vec<_> = self.machines.keys().map(|host| (self.info(host), self.blocker(host))).collect();
-                panic!("no entry from {} up to {below}: {:?}; {nodes:#?}", reader.position(), reader.last_error());
+                panic!(
+                    "no entry from {} up to {below}: {:?}; {}",
+                    reader.position(),
+                    reader.last_error(),
+                    self.describe()
+                );
             };
             let entries = entries.unwrap().unwrap();
             add(&mut data, entries);

@@ -1,8 +1,9 @@
 //! Only committed entries are served, also by a deposed leader whose log is replaced by a snapshot.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::{disk, ms, wan};
 use beam_disk::sim::{Loss, SimDiskOptions};
+use beam_testbed::name;
 use beam_wire::Code;
 use beam_wire::env::sim::SimWorld;
 use bytes::Bytes;
@@ -16,7 +17,7 @@ fn a_snapshot_past_the_tail_of_a_deposed_leader_commits_nothing_of_it() {
             // Only segments count for the limit beyond which a truncation waits for no member.
             cluster.options.store.journal_bytes = 0;
             cluster.start_all().await;
-            cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+            cluster.wait_until_led_by("log-va").await;
             let (beside, writer) = (cluster.client("va").at(name("log-va")), cluster.client("or"));
             let shared = beside.append(vec!["shared".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
             cluster.env.sleep(ms(500)).await;
@@ -63,7 +64,7 @@ fn an_entry_that_a_log_node_has_proposed_twice_is_acknowledged_with_its_first_in
         let mut cluster = Cluster::new(&world, disk(), wan());
         cluster.options.preferred = Some(name("va"));
         cluster.start_all().await;
-        cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+        cluster.wait_until_led_by("log-va").await;
         let clients = ["or", "ie"].map(|dc| cluster.client(dc).at(name(&format!("log-{dc}"))));
         let appenders = clients.each_ref().map(|client| client.appender());
         for appender in &appenders {

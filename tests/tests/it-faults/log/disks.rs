@@ -1,10 +1,11 @@
 //! Disks that fill up, fail, or rot.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::{disk, ms, wan};
 use beam_disk::sim::Loss;
 use beam_log::recovery::rebuild::rebuild;
 use beam_remote::log::RemoteLog;
+use beam_testbed::name;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::error::Retry;
 use beam_wire::{Code, LogIndex};
@@ -56,7 +57,7 @@ fn a_leader_with_a_full_disk_transfers_leadership() {
             last = client.append(bodies("after", 10), cluster.deadline_in(10)).await.unwrap()[9].index;
         }
         // It still accepts replicated entries.
-        cluster.wait(|c| c.info(&leader).filter(|info| info.committed >= Some(last))).await;
+        cluster.wait_until_committed(&leader, last).await;
         let own = cluster.client(leader.strip_prefix("log-").unwrap());
         assert_eq!(cluster.read_all(&own, last.next()).await.len(), 1 + 10 + 30);
     });
@@ -105,7 +106,7 @@ fn truncation_frees_space_when_all_disks_are_full() {
         let hosts = ["log-va", "log-or", "log-ie"];
         // Entries that a member still lacks are not truncated.
         for host in hosts {
-            cluster.wait(|c| c.info(host).filter(|info| info.committed >= Some(before.index))).await;
+            cluster.wait_until_committed(host, before.index).await;
         }
         cluster.env.sleep(ms(3000)).await;
         for host in hosts {
@@ -169,10 +170,10 @@ fn a_follower_with_a_full_disk_catches_up_once_it_has_space() {
         cluster.env.sleep(ms(5000)).await;
         assert_eq!(cluster.machines[follower].disk.used(), used, "the full disk was written to");
         free_disk(&cluster, follower);
-        cluster.wait(|c| c.info(follower).filter(|info| info.committed >= Some(last))).await;
+        cluster.wait_until_committed(follower, last).await;
         cluster.kill(follower, Loss::Unsynced);
         cluster.start(follower).await;
-        cluster.wait(|c| c.info(follower).filter(|info| info.committed >= Some(last))).await;
+        cluster.wait_until_committed(follower, last).await;
         let own = cluster.client(follower.strip_prefix("log-").unwrap());
         assert_eq!(cluster.read_all(&own, last.next()).await.len(), 1 + 10 + 500);
     });
@@ -192,7 +193,7 @@ fn a_truncation_makes_room_on_a_full_disk() {
         let client = cluster.client(other.strip_prefix("log-").unwrap());
         let kib = |count| vec![Bytes::from(vec![7; 1024]); count];
         let before = client.append(kib(1000), cluster.deadline_in(20)).await.unwrap()[999];
-        cluster.wait(|c| c.info(full).filter(|info| info.committed >= Some(before.index))).await;
+        cluster.wait_until_committed(full, before.index).await;
         fill_disk(&cluster, full, RESERVE / 8);
         cluster.env.sleep(ms(2000)).await;
         client.append(kib(100), cluster.deadline_in(20)).await.unwrap();
@@ -202,7 +203,7 @@ fn a_truncation_makes_room_on_a_full_disk() {
         cluster.start(&leader).await;
         let last = client.append(kib(100), cluster.deadline_in(20)).await.unwrap()[99].index;
         client.discard(before.epoch, before.index, cluster.deadline_in(20)).await.unwrap();
-        cluster.wait(|c| c.info(full).filter(|info| info.committed >= Some(last))).await;
+        cluster.wait_until_committed(full, last).await;
     });
 }
 
@@ -231,7 +232,7 @@ fn a_member_far_away_returns_after_a_truncation() {
                 cluster.kill("log-ie", Loss::Torn);
                 cluster.start("log-ie").await;
             }
-            cluster.wait(|c| c.info("log-ie").filter(|info| info.committed >= Some(last.index))).await;
+            cluster.wait_until_committed("log-ie", last.index).await;
         });
     }
 }
@@ -297,7 +298,7 @@ fn a_failed_fsync_takes_the_role_out_and_names_the_file() {
         client.append(bodies("after", 5), cluster.deadline_in(10)).await.unwrap();
         cluster.machines[&leader].disk.fail_syncs(false);
         cluster.start(&leader).await;
-        cluster.wait(|c| c.info(&leader).filter(|info| info.committed >= Some(last))).await;
+        cluster.wait_until_committed(&leader, last).await;
         let own = cluster.client(leader.strip_prefix("log-").unwrap());
         let all = cluster.read_all(&own, last.next()).await;
         let mut during: Vec<_> = all.values().filter(|body| body.starts_with(b"during")).collect();
@@ -319,7 +320,7 @@ fn a_node_with_a_corrupt_log_goes_out_of_service_and_is_rebuilt_from_its_peers()
         let large = |i: u64| Bytes::from([format!("the entry {i:08}").as_bytes(), &[7; 64 << 10]].concat());
         let versions = client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap();
         let last = versions[39].index;
-        cluster.wait(|c| c.info("log-ie").filter(|info| info.committed >= Some(last))).await;
+        cluster.wait_until_committed("log-ie", last).await;
         let before = cluster.info("log-ie").unwrap().raft_id;
         let rotting = cluster.machines["log-ie"].disk.clone();
         let file = "segment-000000000000";

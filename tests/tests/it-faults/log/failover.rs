@@ -1,10 +1,11 @@
 //! How long writes wait for the next leader.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::members::apply;
 use super::transfer::busy;
 use super::{disk, ms, wan};
 use beam_disk::sim::Loss;
+use beam_testbed::name;
 use beam_tests::seeds;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::message::log::Change;
@@ -16,7 +17,7 @@ fn longest_gaps(seed: u64, lose: impl Fn(&mut Cluster)) -> [Duration; 2] {
         let mut cluster = Cluster::new(&world, disk(), wan());
         cluster.options.preferred = Some(name("va"));
         cluster.start_all().await;
-        cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+        cluster.wait_until_led_by("log-va").await;
         let clients = ["or", "ie"].map(|dc| busy(&mut cluster, dc, 16));
         // At any moment between two keepalives.
         cluster.env.sleep(ms(300 + cluster.env.random_below(100) as u64)).await;
@@ -55,7 +56,7 @@ fn the_sixth_fail_over_is_as_quick_as_the_first() {
         let operator = cluster.operator("or");
         let mut gaps = Vec::new();
         for _ in 0..6 {
-            cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+            cluster.wait_until_led_by("log-va").await;
             cluster.env.sleep(ms(1_000)).await;
             let lost = cluster.env.now();
             cluster.cut_off("va");
@@ -123,7 +124,7 @@ fn packet_loss_causes_no_election() {
             let mut cluster = Cluster::new(&world, disk(), Link { loss: 0.03, jitter: ms(10), ..wan() });
             cluster.options.preferred = Some(name("va"));
             cluster.start_all().await;
-            cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+            cluster.wait_until_led_by("log-va").await;
             cluster.env.sleep(ms(10_000)).await;
             let term = |c: &Cluster| c.info("log-va").unwrap().term;
             let before = term(&cluster);

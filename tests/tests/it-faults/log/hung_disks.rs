@@ -1,7 +1,8 @@
 //! A disk whose syncs do not end.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::{disk, ms, wan};
+use beam_testbed::name;
 use beam_wire::env::sim::SimWorld;
 
 /// With `truncates`, openraft waits for the disk when it begins to hang.
@@ -10,8 +11,7 @@ fn hang_at_the_leader(seed: u64, truncates: bool) {
         let mut cluster = Cluster::new(&world, disk(), wan());
         cluster.options.preferred = Some(name("va"));
         cluster.start_all().await;
-        let va_leads = |c: &Cluster| (c.leader().as_deref() == Some("log-va")).then_some(());
-        cluster.wait(va_leads).await;
+        cluster.wait_until_led_by("log-va").await;
         let clients = ["va", "or", "ie"].map(|dc| cluster.client(dc));
         let before = clients[0].append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap()[0];
         cluster.env.sleep(ms(3000)).await;
@@ -41,7 +41,7 @@ fn hang_at_the_leader(seed: u64, truncates: bool) {
         assert!(found.iter().any(|warning| warning.contains("disk hangs")), "{found:?}");
 
         cluster.machines["log-va"].disk.hang_syncs(false);
-        cluster.wait(va_leads).await;
+        cluster.wait_until_led_by("log-va").await;
         assert_eq!(warnings().await, [""; 0]);
     });
 }
@@ -59,13 +59,13 @@ fn leadership_does_not_return_to_a_voter_whose_disk_hangs_in_an_idle_log() {
         let mut cluster = Cluster::new(&world, disk(), wan());
         cluster.options.preferred = Some(name("va"));
         cluster.start_all().await;
-        cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+        cluster.wait_until_led_by("log-va").await;
         let client = cluster.client("or");
         cluster.stop("log-va").await;
         client.append(vec!["without va".into()], cluster.deadline_in(10)).await.unwrap();
         cluster.start("log-va").await;
         let last = client.append(vec!["with va".into()], cluster.deadline_in(10)).await.unwrap()[0].index;
-        cluster.wait(|c| c.info("log-va").filter(|info| info.committed >= Some(last))).await;
+        cluster.wait_until_committed("log-va", last).await;
         cluster.env.sleep(ms(50)).await;
         cluster.machines["log-va"].disk.hang_syncs(true);
         let term = cluster.info("log-or").unwrap().term;

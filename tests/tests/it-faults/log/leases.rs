@@ -1,8 +1,9 @@
 //! Read leases. That no read is stale despite faults is checked in `chaos`, where half of the clusters use leases.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::{disk, ms, wan};
 use beam_disk::sim::Loss;
+use beam_testbed::name;
 use beam_wire::env::sim::{Link, SimWorld};
 
 #[test]
@@ -12,7 +13,7 @@ fn a_linearizable_read_at_the_leader_needs_no_other_datacenter() {
         (cluster.options.preferred, cluster.options.read_lease) = (Some(name("va")), true);
         cluster.start_all().await;
         let clients = ["va", "or", "ie"].map(|dc| cluster.client(dc));
-        cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+        cluster.wait_until_led_by("log-va").await;
         let last = clients[1].append(vec!["x".into()], cluster.deadline_in(10)).await.unwrap()[0];
         cluster.env.sleep(ms(500)).await;
         for (client, most) in clients.iter().zip([5, 65, 81]) {
@@ -40,7 +41,7 @@ async fn led_by_va(world: &SimWorld, election_max_ms: [Option<u64>; 3]) -> Clust
         cluster.start(host).await;
     }
     cluster.options.timer_settings.election = None;
-    cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
+    cluster.wait_until_led_by("log-va").await;
     cluster
 }
 

@@ -1,10 +1,11 @@
 //! Changes of members, drained datacenters and leadership transfers, under write load.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::round_trips::assert_one_round_trip;
 use super::{disk, ms, story, wan};
 use beam_disk::sim::Loss;
 use beam_remote::log::RemoteLog;
+use beam_testbed::name;
 use beam_tests::seeds;
 use beam_wire::env::Task;
 use beam_wire::env::sim::{Link, SimWorld};
@@ -271,7 +272,7 @@ fn writes_continue_while_a_drained_datacenter_is_off() {
             cluster.start_all().await;
             let operator = cluster.operator("or");
             let load = Load::start(&mut cluster);
-            cluster.wait(|c| c.leader().filter(|leader| leader == "log-va")).await;
+            cluster.wait_until_led_by("log-va").await;
             apply_change(&cluster, &operator, &drain("va")).await;
             let leader = cluster.wait_for_leader().await;
             assert_ne!(leader, "log-va");
@@ -300,7 +301,7 @@ fn writes_continue_while_a_drained_datacenter_is_off() {
             assert!(next != "log-va" && next != leader, "{next}");
             cluster.start(&leader).await;
             apply_change(&cluster, &operator, &Change::Return { datacenter: name("va") }).await;
-            cluster.wait(|c| c.leader().filter(|leader| leader == "log-va")).await;
+            cluster.wait_until_led_by("log-va").await;
             load.check_complete(&mut cluster, &["log-va", "log-or", "log-ie"]).await;
         });
     }

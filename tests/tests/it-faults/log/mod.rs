@@ -19,17 +19,13 @@ mod round_trips;
 mod transfer;
 
 use beam_disk::sim::SimDiskOptions;
+use beam_tests::ms;
 use beam_wire::env::sim::{Link, SimWorld, Trace};
 use beam_wire::error::Retry;
 use beam_wire::{Code, LogIndex, Version};
 use bytes::Bytes;
 use cluster::{Cluster, FIRST_ENTRY};
 use std::collections::BTreeMap;
-use std::time::Duration;
-
-fn ms(ms: u64) -> Duration {
-    Duration::from_millis(ms)
-}
 
 fn disk() -> SimDiskOptions {
     SimDiskOptions { sync: ms(1), ..SimDiskOptions::default() }

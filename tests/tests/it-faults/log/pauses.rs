@@ -1,12 +1,9 @@
 //! Leaders that pause, and leaders whose timers differ from those of their followers.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::{disk, ms, wan};
+use beam_testbed::name;
 use beam_wire::env::sim::SimWorld;
-
-async fn wait_for_va(cluster: &Cluster) {
-    cluster.wait(|c| (c.leader().as_deref() == Some("log-va")).then_some(())).await;
-}
 
 fn term(cluster: &Cluster) -> u64 {
     cluster.machines.keys().map(|host| cluster.info(host).unwrap().term).max().unwrap()
@@ -19,7 +16,7 @@ fn a_leader_that_pauses_regularly_does_not_get_leadership_back_each_time() {
         cluster.options.preferred = Some(name("va"));
         cluster.options.stable_for = ms(1_000);
         cluster.start_all().await;
-        wait_for_va(&cluster).await;
+        cluster.wait_until_led_by("log-va").await;
         cluster.env.sleep(ms(1_000)).await;
         let before = term(&cluster);
         for _ in 0..8 {
@@ -28,7 +25,7 @@ fn a_leader_that_pauses_regularly_does_not_get_leadership_back_each_time() {
         }
         assert_eq!(term(&cluster) - before, 3, "it is replaced, returns, and is replaced for good");
         // It leads again once the pauses have ended.
-        wait_for_va(&cluster).await;
+        cluster.wait_until_led_by("log-va").await;
     });
 }
 
@@ -44,7 +41,7 @@ fn a_leader_with_long_timers_keeps_followers_with_default_ones() {
         cluster.options.timer_settings.election = None;
         cluster.start("log-or").await;
         cluster.start("log-ie").await;
-        wait_for_va(&cluster).await;
+        cluster.wait_until_led_by("log-va").await;
         let before = term(&cluster);
         cluster.env.sleep(ms(10_000)).await;
         assert_eq!((term(&cluster), cluster.leader().as_deref()), (before, Some("log-va")));

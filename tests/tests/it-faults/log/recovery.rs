@@ -1,11 +1,12 @@
 //! The log loses its quorum permanently, and the survivors continue in a new epoch.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::{disk, ms, wan};
 use beam_disk::sim::Loss;
 use beam_log::recovery::conduct::{add_voters, carry_out, survey};
 use beam_log::recovery::plan::{NoRecovery, Plan, Source, plan};
 use beam_remote::log::RemoteLog;
+use beam_testbed::name;
 use beam_tests::seeds;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::error::Retry;

@@ -54,7 +54,7 @@ fn an_append_takes_only_its_round_trips_after_a_transfer() {
         let operator = cluster.operator("va");
         for to in ["log-ie", "log-or", "log-va", "log-or"] {
             apply(&cluster, &operator, &Change::Lead { node: Name::new(to).unwrap() }, false).await.unwrap();
-            cluster.wait(|c| (c.leader().as_deref() == Some(to)).then_some(())).await;
+            cluster.wait_until_led_by(to).await;
             assert_one_round_trip(&mut cluster).await;
         }
     });

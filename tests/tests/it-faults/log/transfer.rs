@@ -1,9 +1,10 @@
 //! How leadership transfers affect writers.
 
-use super::cluster::{Cluster, name};
+use super::cluster::Cluster;
 use super::members::{apply, drain};
 use super::{disk, ms, wan};
 use beam_disk::sim::Loss;
+use beam_testbed::name;
 use beam_tests::seeds;
 use beam_wire::env::Task;
 use beam_wire::env::sim::SimWorld;
@@ -107,7 +108,7 @@ fn target_dies(after: u64) {
         for change in [drain("va"), lead("log-or")] {
             apply(&cluster, &operator, &change, false).await.unwrap();
         }
-        cluster.wait(|c| (c.leader().as_deref() == Some("log-or")).then_some(())).await;
+        cluster.wait_until_led_by("log-or").await;
         let env = cluster.env.clone();
         let order = lead("log-ie");
         let dies = env.timeout(ms(after), apply(&cluster, &operator, &order, false)).await;

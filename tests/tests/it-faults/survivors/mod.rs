@@ -10,13 +10,14 @@ use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_log::recovery::plan::{NoRecovery, Plan};
 use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
+use beam_testbed::{eventually, name};
 use beam_tests::recover::{apply_plan, plan_recovery};
-use beam_tests::{SimCluster, with_large_stack};
+use beam_tests::{SimCluster, seconds, with_large_stack};
+use beam_wire::ClientRole;
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::view::ViewState;
 use beam_wire::topology::Topology;
-use beam_wire::{ClientRole, Name};
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -35,14 +36,6 @@ struct Story {
     views: RemoteViews,
     /// The version of each write.
     written: Vec<Version>,
-}
-
-fn name(text: &str) -> Name {
-    text.parse().expect("a name")
-}
-
-fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
 }
 
 fn story(seed: u64, test: impl AsyncFnOnce(&mut Story) -> Result<()> + Send + 'static) {
@@ -130,23 +123,17 @@ impl Story {
 
     /// Waits until views are in a state, and those that serve in the epoch of the log.
     async fn until_state(&self, views: &[&str], state: ViewState) -> Result<()> {
-        let deadline = self.env.now() + 2 * PATIENCE;
-        loop {
+        let look = async || {
             let epoch = self.log.tail(false, self.env.now() + seconds(1)).await.ok().map(|tail| tail.epoch);
-            let all = self.views.all();
-            let is_so = |view: &&str| {
-                let status =
-                    all.iter().find(|(node, _)| node.node == name(view)).and_then(|(_, status)| status.as_ref().ok());
-                status.is_some_and(|status| {
-                    status.state == state && (state != ViewState::Serving || status.epoch == epoch)
-                })
-            };
-            if views.iter().all(is_so) {
-                return Ok(());
-            }
-            ensure!(self.env.now() < deadline, "not all of {views:?} are {state:?} in epoch {epoch:?}: {all:#?}");
-            self.env.sleep(Duration::from_millis(200)).await;
-        }
+            Ok((epoch, self.views.all()))
+        };
+        let reached = eventually(format!("{views:?} are {state:?}")).within(2 * PATIENCE).every_ms(200);
+        let seen = reached.sees(look, |(epoch, all)| {
+            let status = |view| all.iter().find(|(node, _)| node.node == name(view))?.1.as_ref().ok();
+            let mut statuses = views.iter().copied().map(status);
+            statuses.all(|s| s.is_some_and(|s| s.state == state && (state != ViewState::Serving || s.epoch == *epoch)))
+        });
+        seen.await.map(drop)
     }
 
     async fn kill(&mut self, nodes: &[&str]) {
