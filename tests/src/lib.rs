@@ -466,6 +466,17 @@ impl SimCluster {
     }
 }
 
+/// The roles of a node and its connections refer to each other until it is gone. A test program would keep every cluster's disks.
+impl Drop for SimCluster {
+    fn drop(&mut self) {
+        for node in std::mem::take(&mut self.running).into_values() {
+            node.kill();
+            // It drops its roles before it waits for its tasks, which end with the runtime at the latest.
+            node.gone().now_or_never();
+        }
+    }
+}
+
 /// Waits until a directory knows a node of this role that `is_it` accepts.
 pub async fn discover(directory: &Directory, role: Role, is_it: impl Fn(&NodeAddress) -> bool) -> Result<Target> {
     let nodes = async || Ok(directory.nodes_everywhere(role));

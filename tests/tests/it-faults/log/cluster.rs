@@ -66,6 +66,15 @@ impl Machine {
     }
 }
 
+/// The role holds its connections, which hold the role as their service.
+impl Drop for Machine {
+    fn drop(&mut self) {
+        if let Ok(mut role) = self.role.lock() {
+            *role = None;
+        }
+    }
+}
+
 const DATACENTERS: [&str; 3] = ["va", "or", "ie"];
 
 pub struct Cluster {
