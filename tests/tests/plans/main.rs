@@ -9,10 +9,11 @@
 use anyhow::{Result, ensure};
 use beam_client::{Client, Operator, Position, QueryResult, Term};
 use beam_rdf::convert::to_oxrdf;
+use beam_testbed::TopologyBuilder;
 use beam_tests::SimCluster;
+use beam_wire::Role;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::topology::Topology;
-use beam_wire::{Range, Role};
 use goldenscript::{Command, Context, Runner};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
@@ -128,7 +129,7 @@ async fn serve(
     queries: Receiver<String>,
     answers: Sender<Result<Recorded>>,
 ) -> Result<()> {
-    let mut cluster = SimCluster::start(world, 0.0, |topology| shrink(topology, partitions)).await?;
+    let mut cluster = SimCluster::start(world, 0.0, |topology| *topology = one_datacenter(partitions as u32)).await?;
     let (_, client) = cluster.clients(PATIENCE).await?.pop_first().expect("there is a datacenter");
     client.update(&format!("{PREFIX} INSERT DATA {{ {} }}", data())).await?;
     cluster.env().sleep(Duration::from_secs(10)).await;
@@ -138,17 +139,13 @@ async fn serve(
     Ok(())
 }
 
-/// Leaves one datacenter, with one view for each partition.
-fn shrink(topology: &mut Topology, partitions: usize) {
-    topology.verdicts.slots_log2 = 12;
-    topology.datacenters.truncate(1);
-    topology.links.clear();
-    let views = &["view-va-1a", "view-va-2a"][..partitions];
-    topology.nodes.retain(|node| node.datacenter.as_str() == "va");
-    topology.nodes.retain(|node| !node.has_role(Role::View) || views.contains(&node.name.as_str()));
-    if partitions == 1 {
-        topology.nodes.iter_mut().flat_map(|node| &mut node.serves).for_each(|served| served.range = Range::ALL);
+/// One datacenter, with one view for each partition.
+fn one_datacenter(partitions: u32) -> Topology {
+    let mut builder = TopologyBuilder::new(&["va"]).everywhere("log", &[Role::Log]);
+    for i in 1..=partitions {
+        builder = builder.node(&format!("view-va-{i}a"), "va", &[Role::View]).partition(i, partitions);
     }
+    builder.everywhere("api", &[Role::Api]).with(|topology| topology.verdicts.slots_log2 = 12).build()
 }
 
 async fn record(client: &Client, query: &str, partitions: usize) -> Result<Recorded> {
