@@ -19,6 +19,7 @@ use beam_wire::env::Env;
 use beam_wire::topology::Topology;
 use beam_wire::{Code, Position};
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use hyper::Method;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -98,7 +99,13 @@ pub enum GatewayError {
 }
 
 /// Starts a gateway.
-pub async fn start(upstream: Upstream, options: GatewayOptions) -> Result<Server, GatewayError> {
+///
+/// The future is boxed, so that the gateway's routes are compiled in this crate, and not in the caller's.
+pub fn start(upstream: Upstream, options: GatewayOptions) -> BoxFuture<'static, Result<Server, GatewayError>> {
+    Box::pin(listen(upstream, options))
+}
+
+async fn listen(upstream: Upstream, options: GatewayOptions) -> Result<Server, GatewayError> {
     options.check()?;
     let GatewayOptions { listen, site, tokens, limits, controls } = options;
     let Upstream { topology, clients: [client, status, metrics] } = upstream;

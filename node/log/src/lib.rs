@@ -78,21 +78,25 @@ pub struct LogRole {
 
 impl LogRole {
     /// Opens the log and connects to the other log nodes. `first_entry` is the first entry of a new log.
-    pub async fn start(
+    ///
+    /// The future is boxed, so that the role's tasks are compiled in this crate, and not in the caller's.
+    pub fn start(
         env: &Env,
         options: LogOptions,
         peers: Peers,
         directory: Directory,
         disk: Arc<dyn Disk>,
         first_entry: Bytes,
-    ) -> Result<Arc<Self>, LogError> {
-        // The role has tasks of its own, so that it can end without its node.
-        let role = env.child("log");
-        let starting = start::start(role.clone(), options, peers, directory, disk, first_entry);
-        // openraft takes the environment of the task in which it spawns others.
-        let log = role.scope(starting).await.inspect_err(|_| role.tasks().kill())?;
-        env.tasks().own("log", outage::supervise(role, log.readiness.store.clone(), log.outage.clone())).detach();
-        Ok(Arc::new(Self { log: Arc::new(log) }))
+    ) -> BoxFuture<'_, Result<Arc<Self>, LogError>> {
+        Box::pin(async move {
+            // The role has tasks of its own, so that it can end without its node.
+            let role = env.child("log");
+            let starting = start::start(role.clone(), options, peers, directory, disk, first_entry);
+            // openraft takes the environment of the task in which it spawns others.
+            let log = role.scope(starting).await.inspect_err(|_| role.tasks().kill())?;
+            env.tasks().own("log", outage::supervise(role, log.readiness.store.clone(), log.outage.clone())).detach();
+            Ok(Arc::new(Self { log: Arc::new(log) }))
+        })
     }
 
     /// Whether this role answers calls of a kind.

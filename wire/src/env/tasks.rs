@@ -2,6 +2,7 @@
 
 use super::{Env, Inner};
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -79,11 +80,15 @@ impl Tasks {
         name: &'static str,
         task: impl Future<Output = Result<(), E>> + Send + 'static,
     ) -> Task {
+        self.own_boxed(name, Box::pin(task.map(|ended| ended.map_err(|error| error.to_string()))))
+    }
+
+    fn own_boxed(&self, name: &'static str, task: BoxFuture<'static, Result<(), String>>) -> Task {
         let shared = self.shared.clone();
         self.start(async move {
             let why = match AssertUnwindSafe(task).catch_unwind().await {
                 Ok(Ok(())) => "it returned".to_owned(),
-                Ok(Err(e)) => e.to_string(),
+                Ok(Err(why)) => why,
                 Err(panic) => {
                     shared.state().panics += 1;
                     format!("it panicked: {}", panic_text(&*panic))
@@ -97,9 +102,12 @@ impl Tasks {
 
     /// Spawns a task that serves requests or does background work. A panic is logged and counted, and has no other effect.
     pub fn serve(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) -> Task {
+        self.serve_boxed(name, Box::pin(task))
+    }
+
+    /// Each wrapper around a future doubles its size, and is compiled once for each type of future. So the future is boxed first.
+    fn serve_boxed(&self, name: &'static str, task: BoxFuture<'static, ()>) -> Task {
         let shared = self.shared.clone();
-        // Each wrapper around a future doubles its size, and large futures would be copied at every call.
-        let task = Box::pin(task);
         self.start(async move {
             if let Err(panic) = AssertUnwindSafe(task).catch_unwind().await {
                 shared.state().panics += 1;

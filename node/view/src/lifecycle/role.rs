@@ -59,7 +59,17 @@ type Instances = BTreeMap<u64, Arc<Instance>>;
 
 impl ViewRole {
     /// Opens all views that the node holds. Each follows the log from its last applied entry.
-    pub async fn start(env: &Env, options: ViewOptions, cluster: ClusterContext) -> Result<Arc<ViewRole>, ViewError> {
+    ///
+    /// The future is boxed, so that the role's tasks are compiled in this crate, and not in the caller's.
+    pub fn start(
+        env: &Env,
+        options: ViewOptions,
+        cluster: ClusterContext,
+    ) -> BoxFuture<'_, Result<Arc<ViewRole>, ViewError>> {
+        Box::pin(ViewRole::open(env, options, cluster))
+    }
+
+    async fn open(env: &Env, options: ViewOptions, cluster: ClusterContext) -> Result<Arc<ViewRole>, ViewError> {
         if options.serves.is_empty() {
             return Err(ViewError::NoRanges);
         }
