@@ -72,7 +72,7 @@ pub use remote::Remote;
 pub use rights::{Rights, graph_name};
 pub use source::{BATCH_MAX, FactPages, Found, Fragments, Source, Subjects};
 pub use terms::EncodedTerms;
-pub use traversal::{NEXT_STEP_WITHIN, TRANSITIONS_MAX, execute_traversal};
+pub use traversal::{TRANSITIONS_MAX, execute_traversal};
 pub use update::{Changes, FactMap, Large, Reads, effect_of, plan_update};
 
 use beam_wire::env::Control;

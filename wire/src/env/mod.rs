@@ -12,7 +12,6 @@
 
 mod control;
 pub mod dns;
-mod polling;
 mod random;
 mod runtime;
 pub mod sim;
@@ -59,7 +58,6 @@ struct Inner {
     dns: Arc<dyn Dns>,
     crypto: Arc<CryptoProvider>,
     tasks: Tasks,
-    polling: polling::Polling,
     sizes: Sizes,
 }
 
@@ -109,7 +107,6 @@ impl Env {
             dns,
             crypto,
             tasks: Tasks::new(inner.clone()),
-            polling: Default::default(),
             sizes,
         });
         Env { inner }
@@ -248,6 +245,10 @@ impl Env {
     pub async fn blocking_aside<T: Send + 'static>(&self, f: impl FnOnce() -> T + Send + 'static) -> T {
         if self.is_simulated() { f() } else { tasks::blocking_aside(f).await }
     }
+
+    /// It was a hint to keep the thread awake, and is now ignored.
+    #[deprecated(note = "threads no longer poll: remove the call")]
+    pub fn busy_poll(&self, _duration: Duration) {}
 
     /// Whether this is a simulation, with virtual time.
     pub fn is_simulated(&self) -> bool {

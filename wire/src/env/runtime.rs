@@ -50,7 +50,7 @@ impl quinn::Runtime for Runtime {
     }
 }
 
-pub(super) fn has_one_worker() -> bool {
+fn has_one_worker() -> bool {
     let runtime = Handle::current();
     runtime.runtime_flavor() == RuntimeFlavor::MultiThread && runtime.metrics().num_workers() == 1
 }

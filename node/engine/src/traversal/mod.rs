@@ -16,10 +16,5 @@ pub use plan::{expected_steps, plan};
 pub use run::execute_traversal;
 pub use traversed::Traversed;
 
-use std::time::Duration;
-
-/// How long a node polls for the next step of a traversal: a round trip in a rack, and what a view does meanwhile.
-pub const NEXT_STEP_WITHIN: Duration = Duration::from_micros(300);
-
 /// The most transitions of an automaton. Views refuse a larger one.
 pub const TRANSITIONS_MAX: usize = 64;

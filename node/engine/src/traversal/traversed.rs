@@ -1,6 +1,5 @@
 //! The adjacency lists that a query has fetched by traversals, and joins with them.
 
-use super::NEXT_STEP_WITHIN;
 use super::automaton::{Automaton, Key, Lists};
 use crate::Result;
 use crate::batch::Batch;
@@ -71,7 +70,6 @@ impl Traversed {
             }
             let node = |(state, node): &(u32, Id)| Ok((*state, cx.ids.term_id(*node)?));
             traversal.nodes = automaton.frontier.iter().map(node).collect::<Result<_>>()?;
-            cx.options.env.busy_poll(NEXT_STEP_WITHIN);
             let replies = views.traverse(&traversal).await?;
             lock(&self.0).add(cx, traversal.graph, &automaton, replies)?;
         }

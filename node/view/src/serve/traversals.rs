@@ -6,7 +6,7 @@ use super::service::ViewService;
 use crate::query::ViewData;
 use crate::refusal::Refusal;
 use beam_engine::Limits;
-use beam_engine::{NEXT_STEP_WITHIN, TRANSITIONS_MAX, execute_traversal};
+use beam_engine::{TRANSITIONS_MAX, execute_traversal};
 use beam_wire::env::Size;
 use beam_wire::message::query::{AdjacencyLists, ViewTraverse};
 use beam_wire::quic::Handle;
@@ -36,9 +36,7 @@ impl ViewService {
             let data = ViewData::whole(service.clone(), at)?;
             execute_traversal(&traversal, &data, holds, service.options(Limits::default())).await
         });
-        self.send_all(&mut call, Slices::new(work.boxed(), is_small, None)).await?;
-        self.env.busy_poll(NEXT_STEP_WITHIN);
-        Ok(())
+        self.send_all(&mut call, Slices::new(work.boxed(), is_small, None)).await
     }
 }
 
