@@ -9,7 +9,7 @@ use crate::transact::{Terms, judge, too_large};
 use crate::version::resolve::reason_by;
 use beam_engine::{FactMap, Large};
 use beam_fanout::snapshot::{Wanted, facts};
-use beam_fanout::{Question, Tally};
+use beam_fanout::{Question, Tally, Topic};
 use beam_remote::view::{Asking, Views};
 use beam_wire::command::{BULK_FORMAT, Builder, Bulk, Command, PartBuilder, Verdict};
 use beam_wire::fact::{GraphPattern, Pattern};
@@ -177,20 +177,8 @@ impl Question for CountAll {
     type Call = ViewCount;
     type Found = u64;
 
-    fn asking(&self) -> Asking {
-        Asking::Scan
-    }
-
-    fn at(&self) -> Version {
-        self.at
-    }
-
-    fn space(&self) -> Option<Space> {
-        Some(Space::Subject)
-    }
-
-    fn wanted(&self) -> &[Range] {
-        &[Range::ALL]
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Scan, at: self.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
     }
 
     fn request(&self, range: Range) -> ViewCount {

@@ -2,14 +2,14 @@
 
 use crate::ApiRole;
 use crate::version::resolve::reason_by;
-use beam_fanout::{Question, Tally};
+use beam_fanout::{Question, Tally, Topic};
 use beam_remote::view::Asking;
 use beam_wire::command::{Command, Rejection, TRIPLE_TERMS_MAX, TooLarge, Transact, Verdict};
 use beam_wire::error::Retry;
 use beam_wire::message::api::{ApiTransact, TransactReply};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::view::ViewVerdict;
-use beam_wire::{CallError, Code, Epoch, LogIndex, Range, Space, TransactionId, Version};
+use beam_wire::{CallError, Code, Epoch, LogIndex, Range, TransactionId, Version};
 use bytes::Bytes;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -232,20 +232,8 @@ impl Question for VerdictAt {
     type Call = ViewVerdict;
     type Found = Verdict;
 
-    fn asking(&self) -> Asking {
-        Asking::Verdict
-    }
-
-    fn at(&self) -> Version {
-        self.0
-    }
-
-    fn space(&self) -> Option<Space> {
-        None
-    }
-
-    fn wanted(&self) -> &[Range] {
-        &[Range::ALL]
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Verdict, at: self.0, space: None, wanted: &[Range::ALL] }
     }
 
     fn request(&self, _: Range) -> ViewVerdict {

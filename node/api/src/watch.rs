@@ -15,7 +15,7 @@ pub(super) use watcher::WatchCall;
 use crate::ApiRole;
 use crate::admit::Limit;
 use beam_engine::{BATCH_MAX, Source};
-use beam_fanout::{Question, Tally};
+use beam_fanout::{Question, Tally, Topic};
 use beam_remote::view::Asking;
 use beam_wire::command::{Command, FactRef, Transact, Verdict};
 use beam_wire::error::Retry;
@@ -23,7 +23,7 @@ use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::api::FactChange;
 use beam_wire::message::log::{Entries, Entry, Place};
 use beam_wire::message::view::{VERDICTS_MAX, VerdictsChunk, ViewVerdicts};
-use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Range, Space, Term, TermId, Version};
+use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Range, Term, TermId, Version};
 use futures::stream::{StreamExt, TryStreamExt};
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
@@ -269,20 +269,8 @@ impl Question for Verdicts {
     type Call = ViewVerdicts;
     type Found = (LogIndex, Verdict);
 
-    fn asking(&self) -> Asking {
-        Asking::Verdict
-    }
-
-    fn at(&self) -> Version {
-        self.at
-    }
-
-    fn space(&self) -> Option<Space> {
-        None
-    }
-
-    fn wanted(&self) -> &[Range] {
-        &[Range::ALL]
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Verdict, at: self.at, space: None, wanted: &[Range::ALL] }
     }
 
     fn request(&self, _: Range) -> ViewVerdicts {

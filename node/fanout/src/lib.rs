@@ -1,11 +1,15 @@
 //! Asks views: assigns the points of a question to views, follows each part until it is answered, and collects the answers.
 //!
+//! The way in is [`Fanout::ask`], with a [`Question`].
+//!
 //! [`cover`] decides which view is asked for what, [`choose`] which of several replicas, [`hedge`] when another one is asked as well, and
 //! [`eject`] which views get no requests for now. These four do no I/O. [`part`] sends and cancels requests as they decide, and
 //! [`outcomes`] reports the results back to them. At most one answer is used for each part.
 //!
 //! On top of that, [`lookup`] is the source of facts and terms for one query, and [`snapshot`] reads a whole version. [`position`] tells
 //! which versions the views have, and [`exposure`] limits the views that the text of one query may reach.
+//!
+//! It never writes, asks no log node, and never returns a part of an answer as if it were the whole.
 
 mod choose;
 mod cover;
@@ -44,14 +48,8 @@ pub trait Question: Send + Sync {
     /// What an answer consists of.
     type Found: Send + 'static;
 
-    /// The kind of request, for its latency.
-    fn asking(&self) -> Asking;
-    /// The version that is read.
-    fn at(&self) -> Version;
-    /// The space whose points are asked for; none if any view can answer.
-    fn space(&self) -> Option<Space>;
-    /// The points that are asked for, ascending and disjoint.
-    fn wanted(&self) -> &[Range];
+    /// What it is about.
+    fn topic(&self) -> Topic<'_>;
     /// The request for the points of one range.
     fn request(&self, range: Range) -> Self::Call;
     /// The number of results that are wanted. The search may stop when it has found one more.
@@ -80,6 +78,19 @@ pub trait Question: Send + Sync {
     fn expects(&self, _request: &Self::Call) -> usize {
         0
     }
+}
+
+/// What a question is about. It decides which views can answer.
+#[derive(Clone, Copy)]
+pub struct Topic<'a> {
+    /// The kind of request, for its latency.
+    pub asking: Asking,
+    /// The version that is read.
+    pub at: Version,
+    /// The space whose points are asked for; none if any view can answer.
+    pub space: Option<Space>,
+    /// The points that are asked for, ascending and disjoint.
+    pub wanted: &'a [Range],
 }
 
 /// An answer to a question.

@@ -32,16 +32,16 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
             if let Some(too_old) = self.too_old(wanted, &table) {
                 return too_old;
             }
-            let space = self.q.space().map_or(String::new(), |s| format!(" serves {} of the {s} space", uncovered.0));
+            let space = self.topic.space.map_or(String::new(), |s| format!(" serves {} of the {s} space", uncovered.0));
             let verb = if space.is_empty() { " answers" } else { "" };
-            CallError::later(Code::Unavailable, 500, format!("no view{verb}{space} at version {}", self.q.at()))
+            CallError::later(Code::Unavailable, 500, format!("no view{verb}{space} at version {}", self.topic.at))
         })
     }
 
     /// Refuses a version that no view keeps any more, not even one that has failed. Other views may keep what one has pruned: views that
     /// were bootstrapped from a replica have a shorter history.
     fn too_old(&self, wanted: &[Range], table: &[View]) -> Option<CallError> {
-        let (at, space) = (self.q.at(), self.facts_of()?);
+        let (at, space) = (self.topic.at, self.facts_of()?);
         let oldest = position::oldest(table, at.epoch, space, wanted).filter(|oldest| *oldest > at.index)?;
         // The error names a version that any query can read.
         let everywhere = [Space::Subject, Space::Object].map(|s| position::oldest(table, at.epoch, s, &[Range::ALL]));
@@ -53,18 +53,18 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
 
     /// The space, if facts are asked for. Terms and verdicts are kept longer than versions, so an old version does not matter for them.
     fn facts_of(&self) -> Option<Space> {
-        self.q.space().filter(|space| *space != Space::Term)
+        self.topic.space.filter(|space| *space != Space::Term)
     }
 
     /// What a view offers; nothing if it cannot answer at this version.
     pub(super) fn offers(&self, view: &View, ejected: bool) -> Vec<Offer> {
-        let (at, status) = (self.q.at(), &view.status);
+        let (at, status) = (self.topic.at, &view.status);
         let keeps = status.oldest <= at.index || self.facts_of().is_none();
         if status.epoch != Some(at.epoch) || !status.state.answers() || !keeps || !self.q.accepts(view) {
             return Vec::new();
         }
         let behind = at.index.0.saturating_sub(status.applied.0);
-        let asking = if behind > 0 { Asking::Behind } else { self.q.asking() };
+        let asking = if behind > 0 { Asking::Behind } else { self.topic.asking };
         let candidate = Candidate {
             view: view.node.clone(),
             home: view.home,
@@ -77,7 +77,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
             latency: view.record.mean(asking),
             hedge_delay: if self.fanout.hedging { view.record.hedge_delay(asking, &hedge::DELAY) } else { NEVER },
         };
-        let ranges: Vec<Range> = match self.q.space() {
+        let ranges: Vec<Range> = match self.topic.space {
             Some(space) => status.serves.iter().filter(|s| s.space == space).map(|s| s.range).collect(),
             None => vec![Range::ALL],
         };

@@ -101,7 +101,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
         for view in due.iter().filter_map(|view| fanout.views.find(view)) {
             let shared = self.offers(&view, true).into_iter().find_map(|offer| {
                 let shared = offer.range.intersect(&part.range)?;
-                let is_wanted = !within(self.q.wanted(), shared).is_empty();
+                let is_wanted = !within(self.topic.wanted, shared).is_empty();
                 (offer.candidate.behind <= ABOUT_TO_APPLY && is_wanted).then_some(shared)
             });
             let Some(shared) = shared else { continue };
@@ -111,7 +111,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
             fanout.total.add_probe();
             let (env, started, health) = (fanout.env.clone(), fanout.started, fanout.health.clone());
             let mut answer =
-                fanout.views.call(&view, self.q.asking(), self.q.request(shared), env.now() + PROBE_TIMEOUT);
+                fanout.views.call(&view, self.topic.asking, self.q.request(shared), env.now() + PROBE_TIMEOUT);
             let hedge_delay = part.hedge_delay;
             let probing = async move {
                 let first = env.timeout(PROBE_TIMEOUT, answer.next()).await;

@@ -4,7 +4,7 @@ use super::cover::{Part, within};
 use super::eject::is_blamed;
 use super::hedge::{Attempt, GiveUp, Hedge, Next};
 use super::outcomes::Sent;
-use super::{Answer, Fanout, Question, Tally};
+use super::{Answer, Fanout, Question, Tally, Topic};
 use beam_remote::view::Views;
 use beam_wire::resilience::Outcome;
 use beam_wire::{CallError, Code, Name, Range};
@@ -23,6 +23,7 @@ const REFUSED_MAX: u32 = 2;
 pub(super) struct Asked<'a, V, Q> {
     pub fanout: &'a Fanout<V>,
     pub q: &'a Q,
+    pub topic: Topic<'a>,
     pub tally: &'a Tally,
     pub deadline: Duration,
     /// The number of results so far. Of each part, only the attempt with the most results counts.
@@ -60,7 +61,7 @@ pub(super) type Events<'a, F> = BoxStream<'a, (usize, Event<F>)>;
 
 impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
     pub fn new(fanout: &'a Fanout<V>, q: &'a Q, tally: &'a Tally, deadline: Duration) -> Asked<'a, V, Q> {
-        Asked { fanout, q, tally, deadline, found: AtomicUsize::new(0), enough: Notify::new() }
+        Asked { fanout, q, topic: q.topic(), tally, deadline, found: AtomicUsize::new(0), enough: Notify::new() }
     }
 
     pub async fn answer(&self) -> Result<Answer<Q::Found>, CallError> {
@@ -77,7 +78,7 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
     }
 
     async fn all_parts(&self) -> Result<Vec<Q::Found>, Failed> {
-        let (wanted, none) = (self.q.wanted(), &BTreeSet::new());
+        let (wanted, none) = (self.topic.wanted, &BTreeSet::new());
         // The views for all parts are chosen together. A view that fails later is replaced for its part alone.
         let assigned = self.assign(wanted, none, &self.fanout.health().ejector);
         let parts = match assigned {
@@ -231,7 +232,7 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
     }
 
     fn gave_up(&self, why: GiveUp, last: Option<Failed>, uncovered: Option<CallError>) -> Failed {
-        let at = self.q.at();
+        let at = self.topic.at;
         match (why, last) {
             (GiveUp::NoViewLeft, Some(Failed { view: Some(view), error, incomplete })) => {
                 let message = format!("no view could answer at version {at}; the last error, from {view}: {error}");

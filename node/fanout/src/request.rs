@@ -82,7 +82,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
         };
         let request = self.q.request(part.range);
         let deadline = self.fanout.started + self.deadline;
-        let asking = if part.behind > 0 { Asking::Behind } else { self.q.asking() };
+        let asking = if part.behind > 0 { Asking::Behind } else { self.topic.asking };
         // Replies refer to the request by numbers.
         let replies = self.fanout.views.call(&view, asking, request.clone(), deadline);
         let mut found = 0;

@@ -8,7 +8,7 @@ use crate::ApiRole;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Memory, Summary};
 use beam_fanout::exposure::{Exposure, Pass};
-use beam_fanout::{Question, Tally, is_final};
+use beam_fanout::{Question, Tally, Topic, is_final};
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::message::query::{ResultChunk, ViewNext, ViewQuery};
 use beam_wire::{CallError, Code, Name, Range, Space, Version};
@@ -142,20 +142,8 @@ impl Question for Whole<'_> {
     type Call = ViewQuery;
     type Found = (Option<Name>, ResultChunk);
 
-    fn asking(&self) -> Asking {
-        Asking::Query
-    }
-
-    fn at(&self) -> Version {
-        self.query.at
-    }
-
-    fn space(&self) -> Option<Space> {
-        Some(Space::Subject)
-    }
-
-    fn wanted(&self) -> &[Range] {
-        &[Range::ALL]
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Query, at: self.query.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
     }
 
     fn exposure(&self) -> Option<&Exposure> {

@@ -8,25 +8,13 @@ use super::{STEP_TIMEOUT, Watcher};
 use crate::ApiRole;
 use crate::transact::VerdictAt;
 use beam_fanout::Tally;
-use beam_fanout::snapshot::Wanted;
 use beam_fanout::snapshot::facts::{FactVersion, copy_versions};
-use beam_fanout::snapshot::terms::Terms;
-use beam_wire::env::Size;
-
-use beam_wire::command::{Builder, Verdict};
+use beam_fanout::snapshot::{Batch, Wanted, with_terms};
+use beam_wire::command::Verdict;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::FactChange;
 use beam_wire::{CallError, Code, Fact, LogIndex, TermId, Version};
-use futures::future::ready;
-use futures::stream::{self, StreamExt};
-use std::pin::pin;
-use tokio::sync::mpsc;
-
-/// Batches of changes that wait for the watcher.
-const WAITING_MAX: usize = 1;
-
-/// The size of a batch without its last change, in bytes. Thousands of facts may share one long term.
-const BATCH_BYTES: usize = 4 << 20;
+use futures::{FutureExt, TryStreamExt};
 
 impl ApiRole {
     /// Sends what the transaction at a version has changed, if it was committed.
@@ -36,71 +24,43 @@ impl ApiRole {
         if asked.found.first() != Some(&Verdict::Committed) {
             return Ok(());
         }
-        let mut sent = false;
-        for inserted in [false, true] {
-            let (sender, mut batches) = mpsc::channel(WAITING_MAX);
-            let read = stream::once(self.changed_by(at, inserted, sender));
-            let failed = read.filter_map(|read| ready(read.err().map(Err)));
-            let batches = stream::poll_fn(|context| batches.poll_recv(context)).map(Ok);
-            let mut changes = pin!(stream::select(batches, failed));
-            while let Some(changes) = watcher.meanwhile(changes.next()).await? {
-                sent = true;
-                watcher.send_part(at, changes?).await?;
-            }
-        }
-        if sent { watcher.send(at, Vec::new()).await } else { Ok(()) }
+        let has_deleted = self.send_changed(watcher, at, false).await?;
+        let has_inserted = self.send_changed(watcher, at, true).await?;
+        if has_deleted || has_inserted { watcher.send(at, Vec::new()).await } else { Ok(()) }
     }
 
-    /// Reads all facts that an entry has inserted, or deleted, with their terms.
-    async fn changed_by(
-        &self,
-        at: Version,
-        inserted: bool,
-        changes: mpsc::Sender<Vec<FactChange>>,
-    ) -> Result<(), CallError> {
+    /// Sends all facts that an entry has inserted, or deleted. Returns whether there were any.
+    async fn send_changed(&self, watcher: &mut Watcher<'_>, at: Version, inserted: bool) -> Result<bool, CallError> {
         let wanted = Wanted { at, graphs: GraphPattern::Any, idle: STEP_TIMEOUT };
         let select = move |versions: &[FactVersion]| changed(versions, at.index, inserted);
-        let (copying, mut facts) = copy_versions(&self.env, self.views.clone(), wanted, select, drop).await?;
-        let terms = Terms::new(&self.env, self.views.clone(), wanted);
-        let joining = async {
-            let mut at_once = self.env.sizes().get(Size::ExportFacts);
-            while let Some(facts) = facts.next().await {
-                let mut left = &facts[..];
-                while !left.is_empty() {
-                    let (now, later) = left.split_at(at_once.min(left.len()));
-                    let Some(found) = terms.of(now).await? else {
-                        at_once = now.len() / 2;
-                        continue;
-                    };
-                    let term = |id: TermId| found.terms[&id].clone();
-                    let change = |fact: &Fact| FactChange {
-                        inserted,
-                        fact: [fact.subject, fact.predicate, fact.object].map(term),
-                        graph: (fact.graph != TermId::DEFAULT_GRAPH).then(|| term(fact.graph)),
-                    };
-                    let (mut batch, mut bytes) = (Vec::new(), 0);
-                    for (number, fact) in now.iter().enumerate() {
-                        let change = change(fact);
-                        bytes += Builder::bytes_of(&change.fact, change.graph.as_ref());
-                        batch.push(change);
-                        if bytes >= BATCH_BYTES || number + 1 == now.len() {
-                            // Without a receiver, the watcher has left.
-                            let _ = changes.send(std::mem::take(&mut batch)).await;
-                            bytes = 0;
-                        }
-                    }
-                    left = later;
-                }
+        let beginning = copy_versions(&self.env, self.views.clone(), wanted, select, drop);
+        let (copying, facts) = watcher.meanwhile(beginning).await??;
+        let mut batches = with_terms(&self.env, self.views.clone(), wanted, facts);
+        let sending = async {
+            let mut has_sent = false;
+            while let Some(batch) = watcher.meanwhile(batches.try_next()).await?? {
+                has_sent = true;
+                watcher.send_part(at, changes_of(batch, inserted)).await?;
             }
-            Ok(())
+            Ok::<_, CallError>(has_sent)
         };
-        let (oldest, ()) = futures::try_join!(copying, joining)?;
-        if oldest >= at.index {
+        // A copy that fails ends the batches. Its error waits for that, so that it does not interrupt a reply.
+        let (oldest, has_sent) = futures::try_join!(copying.map(Ok), sending)?;
+        if oldest? >= at.index {
             let message = format!("the views do not keep what was deleted at {at} any more");
             return Err(CallError::never(Code::TooOld, message));
         }
-        Ok(())
+        Ok(has_sent)
     }
+}
+
+/// Each change gets its terms only when it is sent: thousands of facts may share one long term.
+fn changes_of(Batch { facts, terms }: Batch, inserted: bool) -> impl Iterator<Item = FactChange> {
+    facts.into_iter().map(move |fact| {
+        let term = |id: TermId| terms[&id].clone();
+        let graph = (fact.graph != TermId::DEFAULT_GRAPH).then(|| term(fact.graph));
+        FactChange { inserted, fact: [fact.subject, fact.predicate, fact.object].map(term), graph }
+    })
 }
 
 /// The facts that an entry has inserted, or deleted. `versions` are those of whole facts, one fact after the other.

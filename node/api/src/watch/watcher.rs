@@ -85,7 +85,11 @@ impl<'a> Watcher<'a> {
     }
 
     /// Sends some changes of a version. More follow.
-    pub async fn send_part(&mut self, version: Version, changes: Vec<FactChange>) -> Result<(), CallError> {
+    pub async fn send_part(
+        &mut self,
+        version: Version,
+        changes: impl Iterator<Item = FactChange>,
+    ) -> Result<(), CallError> {
         let changes = self.send_full(version, changes).await?;
         self.reply(WatchReply::Changes { version, last: false, changes }).await
     }

@@ -1,7 +1,7 @@
 //! Looks up facts by patterns.
 
 use super::in_range;
-use crate::{Question, ranges_of};
+use crate::{Question, Topic, ranges_of};
 use beam_remote::view::Asking;
 use beam_wire::fact::Pattern;
 use beam_wire::message::view::{LookupChunk, ViewLookup};
@@ -81,20 +81,13 @@ impl Question for Lookup<'_> {
     type Call = ViewLookup;
     type Found = Fact;
 
-    fn asking(&self) -> Asking {
-        if self.kind == Kind::Scans { Asking::Scan } else { Asking::Keys }
-    }
-
-    fn at(&self) -> Version {
-        self.at
-    }
-
-    fn space(&self) -> Option<Space> {
-        Some(if self.kind == Kind::Objects { Space::Object } else { Space::Subject })
-    }
-
-    fn wanted(&self) -> &[Range] {
-        &self.wanted
+    fn topic(&self) -> Topic<'_> {
+        let (asking, space) = match self.kind {
+            Kind::Subjects => (Asking::Keys, Space::Subject),
+            Kind::Objects => (Asking::Keys, Space::Object),
+            Kind::Scans => (Asking::Scan, Space::Subject),
+        };
+        Topic { asking, at: self.at, space: Some(space), wanted: &self.wanted }
     }
 
     fn limit(&self) -> usize {

@@ -4,7 +4,7 @@ mod facts;
 mod pieces;
 mod scan;
 mod term_cache;
-mod terms;
+pub(crate) mod terms;
 mod traversals;
 
 pub use pieces::{Estimates, HarmlessPieces};
@@ -75,7 +75,7 @@ impl<V: Views> Source for Lookups<'_, V> {
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
         Box::pin(async move {
             let (mut known, unknown) = self.terms.find(ids);
-            let questions = TermsById::split(unknown, self.at);
+            let questions = TermsById::split(&unknown, self.at, None);
             let asked = questions.iter().map(|q| self.fanout.ask(q, self.deadline, &self.tally));
             let found: Vec<(TermId, Term)> = try_join_all(asked).await?.into_iter().flat_map(|a| a.found).collect();
             self.terms.keep(&found);

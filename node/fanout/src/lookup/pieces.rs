@@ -3,7 +3,7 @@
 use super::Lookups;
 use super::traversals::{Neighbours, traverses};
 use crate::exposure::Exposure;
-use crate::{Answer, Question, ranges_of};
+use crate::{Answer, Question, Topic, ranges_of};
 use beam_engine::{BATCH_MAX, Fragments, Subjects};
 use beam_remote::view::{Asking, Views};
 use beam_wire::fact::Pattern;
@@ -176,20 +176,8 @@ impl Question for Rows<'_> {
     type Call = ViewPiece;
     type Found = PieceRows;
 
-    fn asking(&self) -> Asking {
-        Asking::Query
-    }
-
-    fn at(&self) -> Version {
-        self.at
-    }
-
-    fn space(&self) -> Option<Space> {
-        Some(Space::Subject)
-    }
-
-    fn wanted(&self) -> &[Range] {
-        &self.wanted
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Query, at: self.at, space: Some(Space::Subject), wanted: &self.wanted }
     }
 
     fn exposure(&self) -> Option<&Exposure> {
@@ -249,20 +237,8 @@ impl Question for RowsOf<'_> {
     type Call = ViewPieceOf;
     type Found = PieceRows;
 
-    fn asking(&self) -> Asking {
-        self.rows.asking()
-    }
-
-    fn at(&self) -> Version {
-        self.rows.at()
-    }
-
-    fn space(&self) -> Option<Space> {
-        self.rows.space()
-    }
-
-    fn wanted(&self) -> &[Range] {
-        self.rows.wanted()
+    fn topic(&self) -> Topic<'_> {
+        self.rows.topic()
     }
 
     fn exposure(&self) -> Option<&Exposure> {
@@ -295,20 +271,8 @@ impl Question for Statistics<'_> {
     type Call = ViewEstimate;
     type Found = Estimate;
 
-    fn asking(&self) -> Asking {
-        Asking::Count
-    }
-
-    fn at(&self) -> Version {
-        self.at
-    }
-
-    fn space(&self) -> Option<Space> {
-        Some(Space::Subject)
-    }
-
-    fn wanted(&self) -> &[Range] {
-        &[Range::ALL]
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Count, at: self.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
     }
 
     fn request(&self, range: Range) -> ViewEstimate {

@@ -1,7 +1,7 @@
 //! Reads the facts of one pattern page by page. A page is named by its first fact, so any replica can send it.
 
 use super::Lookups;
-use crate::{Question, ranges_of};
+use crate::{Question, Topic, ranges_of};
 use async_fn_stream::try_fn_stream;
 use beam_engine::FactPages;
 use beam_remote::view::{Asking, Views};
@@ -10,7 +10,7 @@ use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::ViewScan;
 use beam_wire::message::view::LookupChunk;
-use beam_wire::{CallError, Code, Fact, Range, Space, Version};
+use beam_wire::{CallError, Code, Fact, Range, Space};
 
 pub fn scan<'a, V: Views>(source: &'a Lookups<'_, V>, pattern: Pattern) -> FactPages<'a> {
     Box::pin(try_fn_stream(move |out| async move {
@@ -39,20 +39,8 @@ impl Question for ViewScan {
     type Call = ViewScan;
     type Found = Fact;
 
-    fn asking(&self) -> Asking {
-        Asking::Scan
-    }
-
-    fn at(&self) -> Version {
-        self.at
-    }
-
-    fn space(&self) -> Option<Space> {
-        Some(self.space)
-    }
-
-    fn wanted(&self) -> &[Range] {
-        std::slice::from_ref(&self.range)
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Scan, at: self.at, space: Some(self.space), wanted: std::slice::from_ref(&self.range) }
     }
 
     fn request(&self, range: Range) -> ViewScan {

@@ -1,6 +1,6 @@
 //! Asks the views that hold some nodes to traverse from them.
 
-use crate::{Question, ranges_of};
+use crate::{Question, Topic, ranges_of};
 use beam_remote::view::{Asking, View};
 use beam_wire::message::query::{AdjacencyLists, Traversal, ViewTraverse};
 use beam_wire::message::view::Served;
@@ -33,20 +33,8 @@ impl Question for Neighbours<'_> {
     type Call = ViewTraverse;
     type Found = AdjacencyLists;
 
-    fn asking(&self) -> Asking {
-        Asking::Keys
-    }
-
-    fn at(&self) -> Version {
-        self.at
-    }
-
-    fn space(&self) -> Option<Space> {
-        Some(Space::Subject)
-    }
-
-    fn wanted(&self) -> &[Range] {
-        &self.wanted
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Keys, at: self.at, space: Some(Space::Subject), wanted: &self.wanted }
     }
 
     fn accepts(&self, view: &View) -> bool {

@@ -6,15 +6,18 @@
 
 pub mod facts;
 mod plan;
-pub mod terms;
+mod terms;
 
 pub use plan::no_views;
 
+use async_fn_stream::try_fn_stream;
 use beam_remote::view::Views;
 use beam_wire::env::{Env, Size};
 use beam_wire::fact::GraphPattern;
 use beam_wire::{CallError, Fact, Term, TermId, Version};
+use facts::Facts;
 use futures::TryFutureExt;
+use futures::stream::{BoxStream, TryStreamExt};
 use std::collections::HashMap;
 use std::time::Duration;
 use terms::Terms;
@@ -55,34 +58,49 @@ pub async fn read<V: Views + Clone>(
     wanted: Wanted,
     report: impl Fn(Progress) + Send + Sync + 'static,
 ) -> Result<(impl Future<Output = Result<(), CallError>>, mpsc::Receiver<Batch>), CallError> {
-    let (copying, mut facts) = facts::copy(env, views.clone(), wanted, report).await?;
-    let terms = Terms::new(env, views, wanted);
+    let (copying, facts) = facts::copy(env, views.clone(), wanted, report).await?;
+    let mut joined = with_terms(env, views, wanted, facts);
     // One batch waits while another is written, and the terms of the next are looked up.
     let (sender, batches) = mpsc::channel(1);
-    let sizes = env.sizes().clone();
     let joining = async move {
+        while let Some(batch) = joined.try_next().await? {
+            // Without a receiver, the writer has failed, and its error is returned.
+            let _ = sender.send(batch).await;
+        }
+        Ok(())
+    };
+    Ok((futures::future::try_join(copying, joining).map_ok(drop), batches))
+}
+
+/// Looks up the terms of facts as they arrive. Batches shrink while their terms are too large, and grow again afterwards.
+pub fn with_terms<V: Views>(
+    env: &Env,
+    views: V,
+    wanted: Wanted,
+    mut facts: Facts,
+) -> BoxStream<'static, Result<Batch, CallError>> {
+    let terms = Terms::new(env, views, wanted);
+    let sizes = env.sizes().clone();
+    Box::pin(try_fn_stream(move |out| async move {
         let mut at_once = sizes.get(Size::ExportFacts);
         while let Some(facts) = facts.next().await {
             let mut left = &facts[..];
             while !left.is_empty() {
                 let (now, later) = left.split_at(at_once.min(left.len()));
-                match terms.of(now).await? {
-                    Some(found) => {
-                        if found.is_small {
-                            at_once = (at_once * 2).min(sizes.get(Size::ExportFacts));
-                        }
-                        if !later.is_empty() {
-                            sizes.note_reached(Size::ExportFacts);
-                        }
-                        left = later;
-                        // Without a receiver, the writer has failed, and its error is returned.
-                        let _ = sender.send(Batch { facts: now.to_vec(), terms: found.terms }).await;
-                    }
-                    None => at_once = now.len() / 2,
+                let Some(found) = terms.of(now).await? else {
+                    at_once = now.len() / 2;
+                    continue;
+                };
+                if found.is_small {
+                    at_once = (at_once * 2).min(sizes.get(Size::ExportFacts));
                 }
+                if now.len() == sizes.get(Size::ExportFacts) && !later.is_empty() {
+                    sizes.note_reached(Size::ExportFacts);
+                }
+                left = later;
+                out.emit(Batch { facts: now.to_vec(), terms: found.terms }).await;
             }
         }
         Ok(())
-    };
-    Ok((futures::future::try_join(copying, joining).map_ok(drop), batches))
+    }))
 }
