@@ -4,8 +4,7 @@
 //! views as a stream, and leaves for the log part by part. Parts change nothing by themselves. If this node fails before the last entry, or
 //! the transaction has a conflict, they expire in the log.
 
-use crate::ApiRole;
-use crate::transact::{Terms, judge, too_large};
+use crate::transact::{Preconditions, Transactions, judge, too_large};
 use crate::version::resolve::reason_by;
 use beam_engine::{FactMap, Large};
 use beam_fanout::snapshot::{Wanted, facts};
@@ -42,14 +41,15 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause before a part is appended again after the node was overloaded.
 const PAUSE: Duration = Duration::from_millis(500);
 
-impl ApiRole {
+impl Transactions {
     /// Whether large transactions can be written: the cluster may still have an older command format in force.
     pub(super) async fn takes_bulks(&self) -> bool {
         if self.bulk_in_force.load(Ordering::Relaxed) {
             return true;
         }
-        for view in self.views.table().iter() {
-            let mut asking = self.views.call(view, Asking::Verdict, ViewRules, self.env.now() + FORMAT_TIMEOUT);
+        for view in self.fanout.views().table().iter() {
+            let mut asking =
+                self.fanout.views().call(view, Asking::Verdict, ViewRules, self.env.now() + FORMAT_TIMEOUT);
             if let Ok(Some(Ok(rules))) = self.env.timeout(FORMAT_TIMEOUT, asking.next()).await
                 && let Some(format) = rules.format
             {
@@ -94,10 +94,10 @@ impl ApiRole {
         let effect = cleared.map(|cleared| Effect { inserted, deleted: deleted + cleared, exact });
         let transact = Builder::new().build(read.epoch, id, read.index, reads);
         // Its verdict also depends on its parts.
-        let terms = Terms { blind: false, ..Terms::of(&transact) };
+        let preconditions = Preconditions { blind: false, ..Preconditions::of(&transact) };
         let bulk = Bulk { transact, clears: planned.clears, parts };
         bulk.check_size().map_err(too_large)?;
-        match self.commit(terms, Command::Bulk(bulk).encode(), true, deadline).await? {
+        match self.commit(preconditions, Command::Bulk(bulk).encode(), true, deadline).await? {
             // What an earlier request has changed is unknown.
             (version, Some(verdict @ Verdict::Duplicate { .. })) => Ok((judge(version, verdict)?, None)),
             (version, Some(verdict)) => Ok((judge(version, verdict)?, effect)),
@@ -106,11 +106,16 @@ impl ApiRole {
     }
 
     /// Appends an entry with a part, or a piece of one. Waits while the cluster is overloaded.
-    async fn append_part(&self, terms: Terms, body: Bytes, deadline: Instant) -> Result<LogIndex, CallError> {
+    async fn append_part(
+        &self,
+        preconditions: Preconditions,
+        body: Bytes,
+        deadline: Instant,
+    ) -> Result<LogIndex, CallError> {
         loop {
             let appended = async {
-                self.hold_back().await?;
-                self.commit(terms, body.clone(), false, deadline).await
+                self.versions.hold_back().await?;
+                self.commit(preconditions, body.clone(), false, deadline).await
             };
             match appended.await {
                 Ok((version, Some(verdict))) => return Ok(judge(version, verdict)?.index),
@@ -147,7 +152,7 @@ impl ApiRole {
     ) -> Result<(), CallError> {
         let wanted =
             Wanted { at, graphs: map.pattern.graph, idle: reason_by(self.env.now(), deadline) - self.env.now() };
-        let (copying, mut facts) = facts::copy(&self.env, self.views.clone(), wanted, drop).await?;
+        let (copying, mut facts) = facts::copy(&self.env, self.fanout.views().clone(), wanted, drop).await?;
         let mapping = async {
             while let Some(batch) = facts.next().await {
                 for fact in batch.iter().filter(|fact| map.pattern.matches(fact) && !gone(fact)) {
@@ -192,7 +197,7 @@ impl Question for CountAll {
 
 /// The parts of a transaction.
 struct Parts<'a> {
-    role: &'a ApiRole,
+    transactions: &'a Transactions,
     id: TransactionId,
     read: Version,
     deadline: Instant,
@@ -204,10 +209,10 @@ struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    fn new(role: &'a ApiRole, id: TransactionId, read: Version, deadline: Instant) -> Parts<'a> {
+    fn new(transactions: &'a Transactions, id: TransactionId, read: Version, deadline: Instant) -> Parts<'a> {
         let (builder, appending) = (PartBuilder::new(), FuturesOrdered::new());
         let effect = Effect { inserted: 0, deleted: 0, exact: false };
-        Parts { role, id, read, deadline, builder, appending, appended: Vec::new(), effect }
+        Parts { transactions, id, read, deadline, builder, appending, appended: Vec::new(), effect }
     }
 
     /// Adds a fact to insert or to delete.
@@ -227,12 +232,13 @@ impl<'a> Parts<'a> {
         let part = std::mem::take(&mut self.builder).build(self.id);
         part.check_size().map_err(too_large)?;
         let bodies = part.into_bodies();
-        let (role, id, read, deadline) = (self.role, self.id, self.read, self.deadline);
+        let (transactions, id, read, deadline) = (self.transactions, self.id, self.read, self.deadline);
         self.appending.push_back(Box::pin(async move {
-            let terms = Terms { epoch: read.epoch, id, read_index: read.index, blind: true, is_part: true };
+            let preconditions =
+                Preconditions { epoch: read.epoch, id, read_index: read.index, blind: true, is_part: true };
             let mut entries = Vec::new();
             for body in bodies {
-                entries.push(role.append_part(terms, body, deadline).await?);
+                entries.push(transactions.append_part(preconditions, body, deadline).await?);
             }
             Ok(entries)
         }));

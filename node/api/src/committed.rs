@@ -4,14 +4,18 @@
 //! verdicts. A retried id is usually a few seconds old, so few entries are read. An id as old as the verdict window costs reading that
 //! whole window, so only a few calls search at once. Older ids are refused.
 
-use crate::ApiRole;
 use crate::admit::Limit;
-use crate::transact::{VerdictAt, still_known};
-use beam_fanout::Tally;
+use crate::transact::{still_known, verdict};
+use crate::version::Versions;
+use beam_fanout::Fanout;
+use beam_remote::log::RemoteLog;
+use beam_remote::view::RemoteViews;
 use beam_wire::command::{Command, Verdict};
+use beam_wire::env::Env;
 use beam_wire::message::api::CommittedReply;
 use beam_wire::message::log::Entry;
 use beam_wire::{CallError, Code, LogIndex, TransactionId, Version};
+use std::sync::Arc;
 use tokio::time::Instant;
 
 /// Concurrent searches of the log. Each holds one frame of entries. After the loss of a leader all writers of a node may search at once.
@@ -25,28 +29,34 @@ pub(super) fn limit() -> Limit {
     Limit::new(SEARCHES_MAX, "calls already search the log for transactions on this node", RETRY_AFTER_MS)
 }
 
-impl ApiRole {
+/// What searches of the log need.
+pub(crate) struct Searches {
+    pub env: Env,
+    pub versions: Arc<Versions>,
+    pub log: RemoteLog,
+    pub fanout: Arc<Fanout<RemoteViews>>,
+    pub limit: Limit,
+}
+
+impl Searches {
     /// Where the transaction was committed, if it was, as of a version that includes everything acknowledged before this call.
     pub(super) async fn committed(&self, id: TransactionId, deadline: Instant) -> Result<CommittedReply, CallError> {
-        let _searching = self.log_searches.enter()?;
-        let at = self.tail(deadline).await?;
+        let _searching = self.limit.enter()?;
+        let at = self.versions.tail(deadline).await?;
         // The window bounds how far back the id may lie.
         let unknown =
             || CallError::later(Code::Unavailable, 500, "no view is connected yet that knows the transaction window");
-        still_known(id, at.index, self.window().ok_or_else(unknown)?)?;
+        still_known(id, at.index, self.versions.window().ok_or_else(unknown)?)?;
         let reading = self.with_id(id, at);
         let timed_out = |_| Err(CallError::later(Code::Deadline, 500, "the log was not searched before the deadline"));
         let found = self.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out)?;
         let mut committed = None;
         for index in found {
-            let question = VerdictAt(Version { index, ..at });
-            let answer = self.fanout.ask(&question, deadline, &Tally::default()).await?;
-            match answer.found.first() {
-                Some(Verdict::Committed) => committed = Some(index),
-                Some(Verdict::Duplicate { of }) => committed = Some(*of),
+            match verdict(&self.fanout, Version { index, ..at }, deadline).await? {
+                Verdict::Committed => committed = Some(index),
+                Verdict::Duplicate { of } => committed = Some(of),
                 // An attempt of another epoch, with a conflict, or with an expired id: it changed nothing.
-                Some(Verdict::Rejected(_) | Verdict::Conflict { .. } | Verdict::Expired) => {}
-                None => return Err(CallError::elsewhere(Code::Internal, "the view returned no verdict")),
+                Verdict::Rejected(_) | Verdict::Conflict { .. } | Verdict::Expired => {}
             }
         }
         Ok(CommittedReply { at, committed })

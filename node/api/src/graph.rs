@@ -1,15 +1,17 @@
 //! Streams all triples of a graph, in bounded memory, as an export reads them.
 
-use crate::ApiRole;
 use crate::admit::Limit;
+use crate::version::Versions;
 use beam_engine::CHUNK_BYTES;
 use beam_fanout::lookup::text_bytes;
-use beam_fanout::snapshot;
-use beam_fanout::snapshot::{Batch, Wanted};
+use beam_fanout::snapshot::{self, Batch, Wanted};
+use beam_remote::view::RemoteViews;
+use beam_wire::env::Env;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::{ApiGraph, QueryReply, Shape};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, Term, TermId};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -22,11 +24,19 @@ pub(super) fn limit() -> Limit {
     Limit::new(GRAPHS_MAX, "graphs are already being read on this node", 100)
 }
 
-impl ApiRole {
+/// What readers of whole graphs need.
+pub(crate) struct Graphs {
+    pub env: Env,
+    pub versions: Arc<Versions>,
+    pub views: RemoteViews,
+    pub limit: Limit,
+}
+
+impl Graphs {
     /// Answers with a head, triples and a summary.
     pub(super) async fn graph(&self, mut call: Handle<ApiGraph>, deadline: Instant) -> Result<(), CallError> {
-        let _admitted = self.graph_readers.enter()?;
-        let version = self.resolve(call.request.position, deadline).await?;
+        let _admitted = self.limit.enter()?;
+        let version = self.versions.resolve(call.request.position, deadline).await?;
         let graphs =
             call.request.graph.as_ref().map_or(GraphPattern::Default, |graph| GraphPattern::Named(TermId::of(graph)));
         let wanted = Wanted { at: version, graphs, idle: IDLE_MAX };

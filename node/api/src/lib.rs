@@ -2,16 +2,18 @@
 //!
 //! An api node holds no data. It learns from DNS which log nodes and views there are, and from the views what they serve and
 //! how far they have applied the log. A query reads one version ([`version`]). A view runs it, or it becomes questions: pieces, facts and terms
-//! ([`lookup`]), and each question is asked of the views that serve its points ([`fanout`]): of another replica when one fails or is slow.
+//! ([`source`]), and each question is asked of the views that serve its points ([`beam_fanout`]): of another replica when one fails or is slow.
 //! A write becomes one entry of the log ([`transact`], [`update`]), or several if it is large ([`bulk`]), and any view can say whether it
 //! was committed ([`committed`]).
 //! [`watch`] streams the changes of each version, [`graph`] a whole graph.
+//!
+//! The way in is [`ApiRole::start`]. It shows which parts each operation gets; [`serve`] hands each call to its operation.
 //!
 //! What it promises:
 //! - an answer is complete and of one version, which it names. When a part fails on all views, the whole query fails;
 //! - a write is acknowledged when it is in the log and every view will commit it, and not before;
 //! - slow views are hidden by hedges, which add 5 % to the requests at most, and the slower request is cancelled at once;
-//! - a request under which two nodes were lost goes to no third ([`exposure`]), and a [quarantined](beam_quarantine) one to none;
+//! - a request under which two nodes were lost goes to no third ([`beam_fanout::exposure`]), and a [quarantined](beam_quarantine) one to none;
 //! - work beyond its capacity is refused at once with `Overloaded` ([`admit`]), and so are writes that the views could not follow
 //!   ([`version`]).
 //!
@@ -20,14 +22,12 @@
 //! What it never does: it needs no disk, it does not decide the order of writes, and it knows of a view's state only what that reports.
 
 mod admit;
-
 mod bulk;
 mod committed;
 mod graph;
-mod health;
-mod metrics;
 mod query;
 mod serve;
+mod source;
 mod status;
 mod transact;
 mod truncate;
@@ -40,19 +40,15 @@ use beam_control::truncation::TruncateOptions;
 use beam_engine::Limits;
 use beam_fanout::Fanout;
 use beam_fanout::exposure::Requests;
-use beam_fanout::lookup::{self, TermCache};
-use beam_quarantine::Guard;
-use beam_remote::log::{Appender, RemoteLog};
+use beam_fanout::lookup::TermCache;
+use beam_quarantine::{Guard, Quarantine};
+use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
 use beam_wire::Name;
 use beam_wire::env::{Env, Task};
+use beam_wire::message::api::ApiLoadReply;
 use beam_wire::quic::{Directory, Peers};
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use tokio::time::Instant;
-use version::latest::Latest;
-use version::progress::Progress;
-use version::resolve::find_tail;
 
 /// Concurrent inquiries about requests: each of them asks up to all views. The loss of a node causes one for each request that it had hedged.
 const INQUIRIES_MAX: usize = 64;
@@ -80,36 +76,22 @@ impl ApiOptions {
     }
 }
 
-/// The api role of a node.
+/// The api role of a node: the context of each operation, and what decides whether a call is admitted.
 pub struct ApiRole {
     env: Env,
-    options: ApiOptions,
-    node: Name,
-    datacenter: Name,
-    peers: Peers,
-    directory: Directory,
-    log: RemoteLog,
-    latest: Latest,
-    watchers: Limit,
-    graph_readers: Limit,
-    log_searches: Limit,
+    queries: query::Queries,
+    updates: update::Updates,
+    transactions: Arc<transact::Transactions>,
+    searches: committed::Searches,
+    graphs: graph::Graphs,
+    watches: watch::Watches,
+    versions: Arc<version::Versions>,
+    status: status::Status,
+    requests: Arc<Requests>,
+    quarantine: Arc<Quarantine>,
+    admission: Arc<Admission>,
     status_calls: Limit,
     inquiries: Limit,
-    metrics: metrics::Collector,
-    appender: Appender,
-    views: RemoteViews,
-    fanout: Fanout<RemoteViews>,
-    terms: TermCache,
-    estimates: lookup::Estimates,
-    harmless: lookup::HarmlessPieces,
-    queries: query::Registry,
-    requests: Arc<Requests>,
-    guard: Guard,
-    admission: Admission,
-    progress: Progress,
-    /// Whether the command format in force has large transactions. It is never undone.
-    bulk_in_force: AtomicBool,
-    started: Instant,
     _truncation: Task,
 }
 
@@ -126,37 +108,90 @@ impl ApiRole {
         log: RemoteLog,
     ) -> Arc<ApiRole> {
         let views = RemoteViews::for_queries(env, peers.clone(), directory.clone(), datacenter.clone());
-        let truncation =
-            truncate::truncate_regularly(env.clone(), log.clone(), views.clone(), options.truncate.clone());
-        Arc::new(ApiRole {
-            _truncation: env.tasks().serve("api.truncate", truncation),
+        let truncating = truncate::truncate_regularly(env.clone(), log.clone(), views.clone(), options.truncate);
+        let truncation = env.tasks().serve("api.truncate", truncating);
+        let quarantine = guard.quarantine.clone();
+        let requests = Requests::new(env, peers.clone(), directory.clone(), guard);
+        let admission = Arc::new(Admission::new(env, options.admit));
+        let fanout = Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
+        let versions =
+            Arc::new(version::Versions::new(env, datacenter.clone(), log.clone(), views.clone(), admission.clone()));
+        let sources = Arc::new(source::Sources {
+            fanout: fanout.clone(),
+            terms: TermCache::new(options.term_cache_bytes),
+            estimates: Default::default(),
+            harmless: Default::default(),
+            limits: options.limits,
+        });
+        let transactions = Arc::new(transact::Transactions {
             env: env.clone(),
-            datacenter,
-            requests: Requests::new(env, peers.clone(), directory.clone(), guard.clone()),
-            guard,
-            peers,
-            directory,
-            graph_readers: graph::limit(),
-            metrics: metrics::Collector::default(),
+            versions: versions.clone(),
             appender: log.appender(),
-            watchers: watch::limit(),
-            log_searches: committed::limit(),
+            fanout: fanout.clone(),
+            bulk_in_force: false.into(),
+        });
+        Arc::new(ApiRole {
+            env: env.clone(),
+            queries: query::Queries {
+                env: env.clone(),
+                versions: versions.clone(),
+                sources: sources.clone(),
+                requests: requests.clone(),
+                registry: query::Registry::new(env),
+            },
+            updates: update::Updates {
+                env: env.clone(),
+                versions: versions.clone(),
+                sources: sources.clone(),
+                requests: requests.clone(),
+                transactions: transactions.clone(),
+            },
+            transactions,
+            searches: committed::Searches {
+                env: env.clone(),
+                versions: versions.clone(),
+                log: log.clone(),
+                fanout: fanout.clone(),
+                limit: committed::limit(),
+            },
+            graphs: graph::Graphs {
+                env: env.clone(),
+                versions: versions.clone(),
+                views: views.clone(),
+                limit: graph::limit(),
+            },
+            watches: watch::Watches {
+                env: env.clone(),
+                versions: versions.clone(),
+                log: log.clone(),
+                sources,
+                limit: watch::limit(),
+            },
+            versions: versions.clone(),
+            status: status::Status {
+                env: env.clone(),
+                node,
+                datacenter,
+                peers,
+                directory,
+                log,
+                views,
+                versions,
+                fanout,
+                admission: admission.clone(),
+                silent: Default::default(),
+            },
+            requests,
+            quarantine,
+            admission,
             status_calls: status::limit(),
             inquiries: Limit::new(INQUIRIES_MAX, "inquiries about requests already run on this node", 250),
-            latest: Latest::new(env, find_tail(env.clone(), log.clone())),
-            log,
-            fanout: Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()),
-            node,
-            views,
-            terms: TermCache::new(options.term_cache_bytes),
-            estimates: lookup::Estimates::default(),
-            harmless: lookup::HarmlessPieces::default(),
-            queries: query::Registry::new(env),
-            admission: Admission::new(env, options.admit.clone()),
-            progress: Progress::default(),
-            bulk_in_force: AtomicBool::new(false),
-            started: env.now(),
-            options,
+            _truncation: truncation,
         })
+    }
+
+    /// The load of this node alone.
+    pub fn own_load(&self) -> ApiLoadReply {
+        self.status.own_load()
     }
 }

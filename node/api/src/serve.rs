@@ -19,6 +19,8 @@ use beam_wire::{CallError, ClientRole, Code, Identity};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::SemaphorePermit;
+use tokio::time::Instant;
 
 /// The deadline of calls that set none: longer than interactive users wait, and short enough to free resources.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
@@ -33,68 +35,48 @@ impl ApiRole {
         let trace = call.trace.trace;
         let env = api.env.clone();
         let answering = Box::pin(async move {
+            // A refusal must cost next to nothing. The future of the call itself is large, and is boxed after it.
+            let _admitted = api.admit(call.kind, deadline)?;
             match call.kind {
-                // Overload is checked first, because a refusal must cost next to nothing: the future of the call itself is large, and is
-                // boxed after it. The slot is taken once the version is known.
-                Kind::ApiQuery => {
-                    api.admission.check(deadline)?;
-                    Box::pin(api.query(call.open::<ApiQuery>()?, origin)).await
-                }
-                Kind::ApiRead => {
-                    api.admission.check(deadline)?;
-                    Box::pin(api.query(call.open::<ApiRead>()?, origin)).await
-                }
-                Kind::ApiQueryScoped => {
-                    api.admission.check(deadline)?;
-                    Box::pin(api.query(call.open::<ApiQueryScoped>()?, origin)).await
-                }
-                Kind::ApiExplain => {
-                    api.admission.check(deadline)?;
-                    Box::pin(api.explain(call.open()?, origin)).await
-                }
-                Kind::ApiQueries => Box::pin(api.list_queries(call.open()?)).await,
-                Kind::ApiGraph => Box::pin(api.graph(call.open()?, deadline)).await,
-                Kind::ApiWatch => Box::pin(api.watch(WatchCall::Plain(call.open()?))).await,
-                Kind::ApiWatchFrom => Box::pin(api.watch(WatchCall::Proving(call.open()?))).await,
+                Kind::ApiQuery => Box::pin(api.queries.query(call.open::<ApiQuery>()?, origin)).await,
+                Kind::ApiRead => Box::pin(api.queries.query(call.open::<ApiRead>()?, origin)).await,
+                Kind::ApiQueryScoped => Box::pin(api.queries.query(call.open::<ApiQueryScoped>()?, origin)).await,
+                Kind::ApiExplain => Box::pin(api.queries.explain(call.open()?, origin)).await,
+                Kind::ApiQueries => Box::pin(api.queries.list_queries(call.open()?)).await,
+                Kind::ApiGraph => Box::pin(api.graphs.graph(call.open()?, deadline)).await,
+                Kind::ApiWatch => Box::pin(api.watches.watch(WatchCall::Plain(call.open()?))).await,
+                Kind::ApiWatchFrom => Box::pin(api.watches.watch(WatchCall::Proving(call.open()?))).await,
                 Kind::ApiPlace => {
-                    let _waiting = api.admission.version()?;
                     let mut call = call.open::<ApiPlace>()?;
-                    let place = Box::pin(api.complete(call.request.place)).await?;
+                    let place = Box::pin(api.versions.complete(call.request.place)).await?;
                     call.reply(&place).await
                 }
                 Kind::ApiCommitted => {
-                    let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiCommitted>()?;
-                    let reply = Box::pin(api.committed(call.request.id, deadline)).await?;
+                    let reply = Box::pin(api.searches.committed(call.request.id, deadline)).await?;
                     call.reply(&reply).await
                 }
                 Kind::ApiUpdate => {
-                    api.admission.check(deadline)?;
-                    let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiUpdate>()?;
                     let CountedOutcome { outcome, .. } =
-                        Box::pin(api.update(&call.request, &UNRESTRICTED, false, origin)).await?;
+                        Box::pin(api.updates.update(&call.request, &UNRESTRICTED, false, origin)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiUpdateCounted => {
-                    api.admission.check(deadline)?;
-                    let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiUpdateCounted>()?;
-                    let outcome = Box::pin(api.update(&call.request.update, &UNRESTRICTED, true, origin)).await?;
+                    let outcome =
+                        Box::pin(api.updates.update(&call.request.update, &UNRESTRICTED, true, origin)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiUpdateScoped => {
-                    api.admission.check(deadline)?;
-                    let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiUpdateScoped>()?;
                     let ApiUpdateScoped { update, counted, scope } = &call.request;
-                    let outcome = Box::pin(api.update(update, scope, *counted, origin)).await?;
+                    let outcome = Box::pin(api.updates.update(update, scope, *counted, origin)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiTransact => {
-                    let _admitted = api.admission.write()?;
                     let mut call = call.open::<ApiTransact>()?;
-                    let reply = Box::pin(api.transact(call.request.clone(), deadline)).await?;
+                    let reply = Box::pin(api.transactions.transact(call.request.clone(), deadline)).await?;
                     call.reply(&reply).await
                 }
                 Kind::ApiRetry => {
@@ -105,42 +87,58 @@ impl ApiRole {
                     call.reply(&reply).await
                 }
                 Kind::ApiProgress => {
-                    let _admitted = api.inquiries.enter()?;
                     let mut call = call.open::<ApiProgress>()?;
-                    let is_evaluating = Box::pin(api.requests.is_evaluating(&api.views, trace, deadline)).await;
+                    let is_evaluating = Box::pin(api.requests.is_evaluating(&api.status.views, trace, deadline)).await;
                     call.reply(&ApiProgressReply { is_evaluating }).await
                 }
                 Kind::ApiQuarantine => {
                     let mut call = call.open::<ApiQuarantine>()?;
-                    let mut suspects = api.guard.quarantine.quarantined();
+                    let mut suspects = api.quarantine.quarantined();
                     if !matches!(call.peer.identity, Identity::Client { role: ClientRole::Admin, .. }) {
                         suspects.iter_mut().for_each(|suspect| suspect.query.beginning.clear());
                     }
                     call.reply(&NodeSuspects { suspects }).await
                 }
                 Kind::ApiLoad => {
-                    let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiLoad>()?;
-                    call.reply(&Box::pin(api.load()).await).await
+                    call.reply(&Box::pin(api.status.load()).await).await
                 }
                 Kind::ApiStatus => {
-                    let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiStatus>()?;
-                    call.reply(&Box::pin(api.status()).await).await
+                    call.reply(&Box::pin(api.status.status()).await).await
                 }
                 Kind::ApiHealth => {
-                    let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiHealth>()?;
-                    call.reply(&Box::pin(api.health()).await).await
+                    call.reply(&Box::pin(api.status.health()).await).await
                 }
                 Kind::ApiMetrics => {
-                    let _admitted = api.status_calls.enter()?;
                     let mut call = call.open::<ApiMetrics>()?;
-                    call.reply(&Box::pin(api.metrics.collect(&api.env, &api.peers, &api.directory)).await).await
+                    call.reply(&Box::pin(api.status.metrics()).await).await
                 }
                 other => Err(CallError::never(Code::UnknownKind, format!("api nodes do not serve {other:?}"))),
             }
         });
         Box::pin(async move { control.supervise(&env, answering).await })
+    }
+
+    /// Refuses a call at once if the node has too many of its kind. The call holds the permit, if there is one, until it ends.
+    fn admit(&self, kind: Kind, deadline: Instant) -> Result<Option<SemaphorePermit<'_>>, CallError> {
+        use Kind::*;
+        // Queries and updates take their slot later, once their version is known.
+        if matches!(
+            kind,
+            ApiQuery | ApiRead | ApiQueryScoped | ApiExplain | ApiUpdate | ApiUpdateCounted | ApiUpdateScoped
+        ) {
+            self.admission.check(deadline)?;
+        }
+        match kind {
+            ApiTransact | ApiCommitted | ApiUpdate | ApiUpdateCounted | ApiUpdateScoped => {
+                self.admission.write().map(Some)
+            }
+            ApiPlace => self.admission.version().map(Some),
+            ApiProgress => self.inquiries.enter().map(Some),
+            ApiQueries | ApiLoad | ApiStatus | ApiHealth | ApiMetrics => self.status_calls.enter().map(Some),
+            _ => Ok(None),
+        }
     }
 }

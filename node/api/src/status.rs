@@ -1,15 +1,23 @@
-//! The state of the cluster, as this node sees it.
+//! The state of the cluster, as this node sees it: what each node reports, which nodes do not follow the log ([`health`]), and the
+//! [`metrics`] of all.
 
-use crate::ApiRole;
-use crate::admit::Limit;
+mod health;
+mod metrics;
+
+use crate::admit::{Admission, Limit};
+use crate::version::Versions;
+use beam_fanout::Fanout;
+use beam_remote::log::RemoteLog;
+use beam_remote::view::RemoteViews;
+use beam_wire::env::Env;
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, NodeStatus};
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::view::ViewStatusReply;
-use beam_wire::quic::NodeAddress;
+use beam_wire::quic::{Directory, NodeAddress, Peers};
 use beam_wire::{CallError, Code, Name, Role};
 use futures::future::{join, join_all};
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -23,7 +31,23 @@ pub(super) fn limit() -> Limit {
     Limit::new(STATUS_CALLS_MAX, "status calls already run on this node", 500)
 }
 
-impl ApiRole {
+/// What reports on the cluster need: a way to each node, and the counters of this one.
+pub(crate) struct Status {
+    pub env: Env,
+    pub node: Name,
+    pub datacenter: Name,
+    pub peers: Peers,
+    pub directory: Directory,
+    pub log: RemoteLog,
+    pub views: RemoteViews,
+    pub versions: Arc<Versions>,
+    pub fanout: Arc<Fanout<RemoteViews>>,
+    pub admission: Arc<Admission>,
+    /// The nodes that did not answer when metrics were last collected.
+    pub silent: Mutex<BTreeSet<Name>>,
+}
+
+impl Status {
     /// Asks every log node and every view that DNS names for its state. What a view reported last counts only if it responds or
     /// reports again.
     pub(super) async fn status(&self) -> ApiStatusReply {
@@ -32,7 +56,7 @@ impl ApiRole {
         ApiStatusReply {
             node: self.node.clone(),
             datacenter: self.datacenter.clone(),
-            recent: self.recent_now().ok(),
+            recent: self.versions.recent_now().ok(),
             log,
             views,
             hedges: self.fanout.total.hedges(),
@@ -90,7 +114,7 @@ impl ApiRole {
         views
     }
 
-    pub(super) async fn within<T>(
+    async fn within<T>(
         &self,
         deadline: Instant,
         asked: impl Future<Output = Result<T, CallError>>,

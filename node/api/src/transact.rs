@@ -1,16 +1,20 @@
 //! Everything that a transaction does: check it, append it, and get its verdict.
 
-use crate::ApiRole;
+use crate::version::Versions;
 use crate::version::resolve::reason_by;
-use beam_fanout::{Question, Tally, Topic};
-use beam_remote::view::Asking;
+use beam_fanout::{Fanout, Question, Tally, Topic};
+use beam_remote::log::Appender;
+use beam_remote::view::{Asking, RemoteViews};
 use beam_wire::command::{Command, Rejection, TRIPLE_TERMS_MAX, TooLarge, Transact, Verdict};
+use beam_wire::env::Env;
 use beam_wire::error::Retry;
 use beam_wire::message::api::{ApiTransact, TransactReply};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::view::ViewVerdict;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Range, TransactionId, Version};
 use bytes::Bytes;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -19,7 +23,7 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// What the outcome of a transaction depends on, besides the log.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Terms {
+pub(super) struct Preconditions {
     pub epoch: Epoch,
     pub id: TransactionId,
     pub read_index: LogIndex,
@@ -29,37 +33,49 @@ pub(super) struct Terms {
     pub is_part: bool,
 }
 
-impl Terms {
-    pub(super) fn of(transact: &Transact) -> Terms {
+impl Preconditions {
+    pub(super) fn of(transact: &Transact) -> Preconditions {
         let Transact { epoch, id, read_index, reads, .. } = transact;
-        Terms { epoch: *epoch, id: *id, read_index: *read_index, blind: reads.is_empty(), is_part: false }
+        Preconditions { epoch: *epoch, id: *id, read_index: *read_index, blind: reads.is_empty(), is_part: false }
     }
 }
 
-impl ApiRole {
+/// What writes need: the log to append to, and views for verdicts.
+pub(crate) struct Transactions {
+    pub env: Env,
+    pub versions: Arc<Versions>,
+    pub appender: Appender,
+    pub fanout: Arc<Fanout<RemoteViews>>,
+    /// Whether the command format in force has large transactions. It is never undone.
+    pub bulk_in_force: AtomicBool,
+}
+
+impl Transactions {
     /// Commits a transaction that the caller has encoded.
     pub(super) async fn transact(&self, request: ApiTransact, deadline: Instant) -> Result<TransactReply, CallError> {
         let checked = check(&request.command)?;
-        self.hold_back().await?;
-        let recent = self.recent(deadline).await?;
-        let terms = match checked {
-            Checked::Whole(terms) => terms,
+        self.versions.hold_back().await?;
+        let recent = self.versions.recent(deadline).await?;
+        let preconditions = match checked {
+            Checked::Whole(preconditions) => preconditions,
             Checked::Bulk(_) | Checked::Part(_) if !self.takes_bulks().await => {
                 let message =
                     "a transaction of this size needs command format 2: run `beam log upgrade 2`, or split it";
                 return Err(CallError::never(Code::TooLarge, message));
             }
             // Its verdict also depends on its parts.
-            Checked::Bulk(terms) => Terms { blind: false, ..terms },
-            Checked::Part(id) => Terms { epoch: recent.epoch, id, read_index: id.born, blind: true, is_part: true },
+            Checked::Bulk(preconditions) => Preconditions { blind: false, ..preconditions },
+            Checked::Part(id) => {
+                Preconditions { epoch: recent.epoch, id, read_index: id.born, blind: true, is_part: true }
+            }
         };
-        if terms.epoch < recent.epoch {
-            return Err(wrong_epoch(terms.epoch, recent));
+        if preconditions.epoch < recent.epoch {
+            return Err(wrong_epoch(preconditions.epoch, recent));
         }
-        if let Some(window) = self.window() {
-            still_known(terms.id, recent.index, window)?;
+        if let Some(window) = self.versions.window() {
+            still_known(preconditions.id, recent.index, window)?;
         }
-        let (version, verdict) = self.commit(terms, request.command, request.wait, deadline).await?;
+        let (version, verdict) = self.commit(preconditions, request.command, request.wait, deadline).await?;
         match verdict {
             Some(verdict) => Ok(TransactReply { version: judge(version, verdict)?, verdict: Some(verdict) }),
             None => Ok(TransactReply { version, verdict: None }),
@@ -69,7 +85,7 @@ impl ApiRole {
     /// Appends the transaction, and asks for its verdict unless that is certain.
     pub(super) async fn commit(
         &self,
-        terms: Terms,
+        preconditions: Preconditions,
         body: Bytes,
         wait: bool,
         deadline: Instant,
@@ -85,22 +101,23 @@ impl ApiRole {
         let until = reason_by(now, deadline).min(now + APPEND_TIMEOUT);
         let receipt = self.appender.append_with_receipt(body, until).await?;
         let version = receipt.version;
-        self.saw_in_log(version);
-        if version.epoch != terms.epoch {
+        self.versions.saw_in_log(version);
+        if version.epoch != preconditions.epoch {
             // Every view rejects a transaction of an older epoch.
-            return Err(wrong_epoch(terms.epoch, version));
+            return Err(wrong_epoch(preconditions.epoch, version));
         }
         // If a recovery has left these log nodes behind, the entry is lost. But earlier attempts with the same id may be in the log of the
         // new epoch, so the outcome is unknown.
-        self.check_epoch(version).map_err(|error| CallError { code: Code::OutcomeUnknown, ..error })?;
+        self.versions.check_epoch(version).map_err(|error| CallError { code: Code::OutcomeUnknown, ..error })?;
         // A transaction takes effect at its first copy, and only the verdict names that.
-        let may_be_duplicate = receipt.is_resent && !terms.is_part;
-        let may_be_forgotten = !self.progress.is_known_from(version.epoch, terms.id.born);
+        let may_be_duplicate = receipt.is_resent && !preconditions.is_part;
+        let may_be_forgotten = !self.versions.progress.is_known_from(version.epoch, preconditions.id.born);
         let needs_verdict = wait || may_be_duplicate || may_be_forgotten;
-        if !needs_verdict && self.window().is_some_and(|window| certain(terms, version.index, window)) {
+        if !needs_verdict && self.versions.window().is_some_and(|window| certain(preconditions, version.index, window))
+        {
             return Ok((version, None));
         }
-        let verdict = self.verdict(version, deadline).await.map_err(|error| {
+        let verdict = verdict(&self.fanout, version, deadline).await.map_err(|error| {
             // A retry with the same id finds this entry.
             let message =
                 format!("the transaction is in the log at {version}, but no view returned its verdict: {error}");
@@ -108,26 +125,31 @@ impl ApiRole {
         })?;
         Ok((version, Some(verdict)))
     }
+}
 
-    async fn verdict(&self, at: Version, deadline: Instant) -> Result<Verdict, CallError> {
-        let answer = self.fanout.ask(&VerdictAt(at), deadline, &Tally::default()).await?;
-        let nothing = || CallError::elsewhere(Code::Internal, "the view returned no verdict");
-        answer.found.first().copied().ok_or_else(nothing)
-    }
+/// The verdict on the entry at a version.
+pub(super) async fn verdict(
+    fanout: &Fanout<RemoteViews>,
+    at: Version,
+    deadline: Instant,
+) -> Result<Verdict, CallError> {
+    let answer = fanout.ask(&VerdictAt(at), deadline, &Tally::default()).await?;
+    let nothing = || CallError::elsewhere(Code::Internal, "the view returned no verdict");
+    answer.found.first().copied().ok_or_else(nothing)
 }
 
 /// A valid command of a client.
 #[derive(Clone, Copy, Debug)]
 enum Checked {
     /// A transaction of one entry.
-    Whole(Terms),
+    Whole(Preconditions),
     /// The last entry of a large transaction.
-    Bulk(Terms),
+    Bulk(Preconditions),
     /// A part of the transaction with this id.
     Part(TransactionId),
 }
 
-/// Decodes a transaction, and keeps only its [`Terms`] while it waits for the log. Decoded, a transaction may take sixteen times the memory
+/// Decodes a transaction, and keeps only its [`Preconditions`] while it waits for the log. Decoded, a transaction may take sixteen times the memory
 /// of its entry, and many wait at once.
 fn check(body: &[u8]) -> Result<Checked, CallError> {
     if Command::has_too_many_triple_terms(body) {
@@ -137,11 +159,11 @@ fn check(body: &[u8]) -> Result<Checked, CallError> {
     match Command::decode(body) {
         Ok(Command::Transact(transact)) => {
             transact.check_size().map_err(too_large)?;
-            Ok(Checked::Whole(Terms::of(&transact)))
+            Ok(Checked::Whole(Preconditions::of(&transact)))
         }
         Ok(Command::Bulk(bulk)) => {
             bulk.check_size().map_err(too_large)?;
-            Ok(Checked::Bulk(Terms::of(&bulk.transact)))
+            Ok(Checked::Bulk(Preconditions::of(&bulk.transact)))
         }
         Ok(Command::Part(part)) => {
             part.check_size().map_err(too_large)?;
@@ -173,8 +195,8 @@ fn wrong_epoch(of: Epoch, at: Version) -> CallError {
 
 /// Whether a transaction at `index` is certainly committed, without asking a view: it has read nothing, and its id is within the window.
 /// (If it is a duplicate, the first copy was committed. A client that sends it again must ask for the verdict to learn where.)
-fn certain(terms: Terms, index: LogIndex, window: u64) -> bool {
-    let Terms { id, read_index, blind, .. } = terms;
+fn certain(preconditions: Preconditions, index: LogIndex, window: u64) -> bool {
+    let Preconditions { id, read_index, blind, .. } = preconditions;
     blind && id.born < index && read_index < index && index.0 - id.born.0 <= window
 }
 
@@ -226,7 +248,7 @@ pub(super) fn judge(at: Version, verdict: Verdict) -> Result<Version, CallError>
 }
 
 /// Asks for the verdict on the entry at a version. Any view knows it.
-pub(super) struct VerdictAt(pub Version);
+struct VerdictAt(Version);
 
 impl Question for VerdictAt {
     type Call = ViewVerdict;
@@ -279,10 +301,13 @@ mod tests {
         }
         let id = TransactionId::new(LogIndex(7), 1);
         let blind = Command::Transact(Builder::new().build(Epoch(2), id, LogIndex(8), vec![]));
-        let Ok(Checked::Whole(terms)) = copied(check(&blind.encode())) else { panic!("it is a transaction") };
-        assert_eq!((terms.epoch, terms.id, terms.read_index, terms.blind), (Epoch(2), id, LogIndex(8), true));
+        let Ok(Checked::Whole(preconditions)) = copied(check(&blind.encode())) else { panic!("it is a transaction") };
+        assert_eq!(
+            (preconditions.epoch, preconditions.id, preconditions.read_index, preconditions.blind),
+            (Epoch(2), id, LogIndex(8), true)
+        );
         let reads = Command::Transact(Builder::new().build(Epoch(2), id, LogIndex(8), vec![3]));
-        assert!(matches!(copied(check(&reads.encode())), Ok(Checked::Whole(terms)) if !terms.blind));
+        assert!(matches!(copied(check(&reads.encode())), Ok(Checked::Whole(preconditions)) if !preconditions.blind));
         let part = Command::Part(PartBuilder::new().build(id));
         assert!(matches!(copied(check(&part.encode())), Ok(Checked::Part(of)) if of == id));
         assert_eq!(copied(check(&Command::Upgrade(1).encode())).err(), Some(Code::Denied));
@@ -297,7 +322,7 @@ mod tests {
 
     #[test]
     fn only_blind_writes_with_a_known_id_are_certain() {
-        let terms = |born, read_index, blind| Terms {
+        let preconditions = |born, read_index, blind| Preconditions {
             epoch: Epoch(1),
             id: TransactionId::new(LogIndex(born), 1),
             read_index: LogIndex(read_index),
@@ -306,15 +331,15 @@ mod tests {
         };
         // The window is 10.
         let cases = [
-            (terms(90, 90, true), 100, true),
-            (terms(89, 89, true), 100, false),
-            (terms(99, 99, true), 100, true),
-            (terms(100, 50, true), 100, false),
-            (terms(99, 100, true), 100, false),
-            (terms(99, 99, false), 100, false),
+            (preconditions(90, 90, true), 100, true),
+            (preconditions(89, 89, true), 100, false),
+            (preconditions(99, 99, true), 100, true),
+            (preconditions(100, 50, true), 100, false),
+            (preconditions(99, 100, true), 100, false),
+            (preconditions(99, 99, false), 100, false),
         ];
-        for (terms, index, expected) in cases {
-            assert_eq!(certain(terms, LogIndex(index), 10), expected, "{terms:?} at {index}");
+        for (preconditions, index, expected) in cases {
+            assert_eq!(certain(preconditions, LogIndex(index), 10), expected, "{preconditions:?} at {index}");
         }
     }
 

@@ -6,14 +6,16 @@
 //! An update that has nothing to change appends no entry, and its id stays unused. Another api node may have received the same update and
 //! still commit it. So the answer says that nothing was appended, and callers that must rule this out can use up the id.
 
-use crate::ApiRole;
 use crate::bulk::ENTRY_FACTS_MAX;
-use crate::transact::{Terms, judge, too_large};
+use crate::source::Sources;
+use crate::transact::{Preconditions, Transactions, judge, too_large};
+use crate::version::Versions;
 use beam_engine::{Large, Limits, QueryError, Text, Update, effect_of, plan_update};
-use beam_fanout::exposure::{Exposure, Origin};
+use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
 use beam_wire::command::{Builder, Verdict};
+use beam_wire::env::Env;
 use beam_wire::message::api::{ApiUpdate, CountedOutcome, Effect, Outcome};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::scope::Scope;
@@ -21,6 +23,7 @@ use beam_wire::resilience::Backoff;
 use beam_wire::term::TermError;
 use beam_wire::{CallError, Code, LogIndex, Position, Version};
 use bytes::Bytes;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -39,7 +42,16 @@ struct Asked<'a> {
     deadline: Instant,
 }
 
-impl ApiRole {
+/// What updates need: that of a query to read, and that of a transaction to write.
+pub(crate) struct Updates {
+    pub env: Env,
+    pub versions: Arc<Versions>,
+    pub sources: Arc<Sources>,
+    pub requests: Arc<Requests>,
+    pub transactions: Arc<Transactions>,
+}
+
+impl Updates {
     /// Makes the change, if there is anything to change.
     /// With `counted`, it also finds out how many facts that changes, which takes a few look-ups.
     pub(super) async fn update(
@@ -66,9 +78,9 @@ impl ApiRole {
         let Asked { request, scope, counted, exposure, deadline } = asked;
         exposure.set_evaluating(true);
         let text = Text { sparql: &request.sparql, base: request.base_iri.as_deref(), dataset: scope.dataset.as_ref() };
-        let update = text.update(&self.limits(scope, exposure, deadline)?, &self.env).await?;
+        let update = text.update(&self.sources.limits_of(scope, exposure, deadline)?, &self.env).await?;
         exposure.set_evaluating(false);
-        self.hold_back().await?;
+        self.versions.hold_back().await?;
         let mut pause = AFTER_CONFLICT;
         for attempts in 1.. {
             let read = self.readable(&update, counted, request.at_least, deadline).await?;
@@ -110,9 +122,9 @@ impl ApiRole {
         deadline: Instant,
     ) -> Result<Version, CallError> {
         let position = if counted || update.needs_read() { Position::Latest } else { Position::Recent };
-        let version = self.resolve(position, deadline).await?;
+        let version = self.versions.resolve(position, deadline).await?;
         if let Some(least) = least {
-            self.current(least, deadline).await?;
+            self.versions.current(least, deadline).await?;
         }
         Ok(version)
     }
@@ -130,17 +142,19 @@ impl ApiRole {
         match planned {
             Planned::Nothing => Ok(None),
             // The counts are wrong for a duplicate that has read its own first copy, so they wait for the verdict.
-            Planned::Entry(terms, body, effect) => match self.commit(terms, body, counted, deadline).await? {
-                (version, Some(verdict @ Verdict::Duplicate { .. })) => {
-                    let first = judge(version, verdict)?;
-                    let effect = if counted { Box::pin(self.effect_at(update, asked, first)).await } else { None };
-                    Ok(Some((first, effect)))
+            Planned::Entry(preconditions, body, effect) => {
+                match self.transactions.commit(preconditions, body, counted, deadline).await? {
+                    (version, Some(verdict @ Verdict::Duplicate { .. })) => {
+                        let first = judge(version, verdict)?;
+                        let effect = if counted { Box::pin(self.effect_at(update, asked, first)).await } else { None };
+                        Ok(Some((first, effect)))
+                    }
+                    (version, Some(verdict)) => Ok(Some((judge(version, verdict)?, effect))),
+                    (version, None) => Ok(Some((version, effect))),
                 }
-                (version, Some(verdict)) => Ok(Some((judge(version, verdict)?, effect))),
-                (version, None) => Ok(Some((version, effect))),
-            },
+            }
             Planned::Large(large, reads) => {
-                self.commit_large(request.id, read, *large, reads, counted, deadline).await.map(Some)
+                self.transactions.commit_large(request.id, read, *large, reads, counted, deadline).await.map(Some)
             }
         }
     }
@@ -163,12 +177,12 @@ impl ApiRole {
     /// What makes the update's changes at a version. The update holds a slot only here, and not while it waits for the log.
     async fn plan(&self, update: &Update, asked: Asked<'_>, read: Version) -> Result<Planned, CallError> {
         let Asked { request, scope, counted, exposure, deadline } = asked;
-        let entry_facts_max = self.takes_bulks().await.then_some(ENTRY_FACTS_MAX);
-        let _admitted = self.admit(read, deadline).await?;
+        let entry_facts_max = self.transactions.takes_bulks().await.then_some(ENTRY_FACTS_MAX);
+        let _admitted = self.versions.admit(read, deadline).await?;
         exposure.set_evaluating(true);
-        let limits = Limits { entry_facts_max, ..self.limits(scope, exposure, deadline)? };
+        let limits = Limits { entry_facts_max, ..self.sources.limits_of(scope, exposure, deadline)? };
         let memory_bytes_max = limits.memory_bytes_max;
-        let source = Lookups { memory_bytes_max, exposure: Some(exposure), ..self.source(read, deadline) };
+        let source = Lookups { memory_bytes_max, exposure: Some(exposure), ..self.sources.at(read, deadline) };
         let changes = plan_update(update, &source, limits, &self.env).await.map_err(|error| match error {
             // A term that no fact can hold has the same code whether it is computed or written.
             QueryError::Limit(what) => CallError::never(Code::TooLarge, format!("the update is too large: {what}")),
@@ -192,9 +206,9 @@ impl ApiRole {
         // Long terms may need several entries, too.
         let may_be_large = entry_facts_max.is_some() && builder.bytes() > BODY_BYTES_MAX;
         let transact = builder.build(read.epoch, request.id, read.index, changes.reads);
-        let (terms, whole) = (Terms::of(&transact), may_be_large.then(|| transact.clone()));
+        let (preconditions, whole) = (Preconditions::of(&transact), may_be_large.then(|| transact.clone()));
         match (transact.into_body(), whole) {
-            (Ok(body), _) => Ok(Planned::Entry(terms, body, effect)),
+            (Ok(body), _) => Ok(Planned::Entry(preconditions, body, effect)),
             (Err(error), Some(whole)) if error.can_be_split() => {
                 Ok(Planned::Large(Box::new(Large::of(&whole)), whole.reads))
             }
@@ -207,7 +221,7 @@ impl ApiRole {
 enum Planned {
     Nothing,
     /// One entry of the log; and how many facts it changes, if that is counted.
-    Entry(Terms, Bytes, Option<Effect>),
+    Entry(Preconditions, Bytes, Option<Effect>),
     /// Several entries; and the read set.
     Large(Box<Large>, Vec<u64>),
 }

@@ -12,12 +12,15 @@ mod watcher;
 
 pub(super) use watcher::WatchCall;
 
-use crate::ApiRole;
 use crate::admit::Limit;
+use crate::source::Sources;
+use crate::version::Versions;
 use beam_engine::{BATCH_MAX, Source};
 use beam_fanout::{Question, Tally, Topic};
+use beam_remote::log::RemoteLog;
 use beam_remote::view::Asking;
 use beam_wire::command::{Command, FactRef, Transact, Verdict};
+use beam_wire::env::Env;
 use beam_wire::error::Retry;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::api::FactChange;
@@ -26,6 +29,7 @@ use beam_wire::message::view::{VERDICTS_MAX, VerdictsChunk, ViewVerdicts};
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Range, Term, TermId, Version};
 use futures::stream::{StreamExt, TryStreamExt};
 use std::collections::{BTreeMap, HashSet};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 use watcher::Watcher;
@@ -44,14 +48,23 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 const RUN_FACTS: usize = 4 * BATCH_MAX;
 const LOOKUPS_IN_FLIGHT: usize = 4;
 
-impl ApiRole {
+/// What watchers need: entries from the log, and verdicts and facts from views.
+pub(crate) struct Watches {
+    pub env: Env,
+    pub versions: Arc<Versions>,
+    pub log: RemoteLog,
+    pub sources: Arc<Sources>,
+    pub limit: Limit,
+}
+
+impl Watches {
     /// Streams changes until the watcher closes the call.
     pub(super) async fn watch(&self, call: WatchCall) -> Result<(), CallError> {
-        let _admitted = self.watchers.enter()?;
+        let _admitted = self.limit.enter()?;
         let deadline = self.env.now() + STEP_TIMEOUT;
-        let place = self.in_this_log(call.place()).await?;
-        let after = self.current(place.version, deadline).await?;
-        let after = self.existing(after, deadline).await?;
+        let place = self.versions.in_this_log(call.place()).await?;
+        let after = self.versions.current(place.version, deadline).await?;
+        let after = self.versions.existing(after, deadline).await?;
         let place = Place { version: after, ..place };
         let mut reader = self.log.resume(place, after.index.next(), true);
         let mut watcher = Watcher::new(&self.env, call, place);
@@ -90,7 +103,7 @@ impl ApiRole {
         let Some(last) = run.last() else { return Ok(Vec::new()) };
         let at = Version { epoch, index: last };
         let question = Verdicts { after: LogIndex(run.first.0 - 1), at };
-        let verdicts = self.fanout.ask(&question, deadline, &Tally::default()).await?.found;
+        let verdicts = self.sources.fanout.ask(&question, deadline, &Tally::default()).await?.found;
         let committed: HashSet<LogIndex> =
             verdicts.iter().filter(|(_, verdict)| *verdict == Verdict::Committed).map(|(index, _)| *index).collect();
         if let Some(index) = run.unread.iter().find(|index| committed.contains(index)) {
@@ -110,7 +123,7 @@ impl ApiRole {
         let mut touched: Vec<Fact> = written.iter().flat_map(|w| w.facts().map(|(fact, _)| fact)).collect();
         touched.sort_unstable();
         touched.dedup();
-        let source = self.source(at, deadline);
+        let source = self.sources.at(at, deadline);
         let lookups: Vec<Vec<Pattern>> =
             touched.chunks(BATCH_MAX).map(|facts| facts.iter().map(only).collect()).collect();
         let found = futures::stream::iter(lookups)

@@ -3,15 +3,16 @@
 //! The first page is hedged like a look-up. If a later one fails, the query starts again on any replica, and what was already
 //! returned is [skipped](super::resume).
 
+use super::Queries;
 use super::resume::Returned;
-use crate::ApiRole;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{Event, Memory, Summary};
 use beam_fanout::exposure::{Exposure, Pass};
-use beam_fanout::{Question, Tally, Topic, is_final};
-use beam_remote::view::{Asking, View, Views};
+use beam_fanout::{Fanout, Question, Tally, Topic, is_final};
+use beam_remote::view::{Asking, RemoteViews, View, Views};
+use beam_wire::env::Env;
 use beam_wire::message::query::{ResultChunk, ViewNext, ViewQuery};
-use beam_wire::{CallError, Code, Name, Range, Space, Version};
+use beam_wire::{CallError, Code, Name, Range, Space};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,10 +27,10 @@ fn runs_whole_queries(view: &View) -> bool {
     view.record.runs_queries() && Space::ALL.into_iter().all(holds)
 }
 
-impl ApiRole {
+impl Queries {
     /// Whether there is one partition. While that changes, queries run in pieces.
     pub(super) fn has_whole_views(&self) -> bool {
-        let table = self.views.table();
+        let table = self.sources.fanout.views().table();
         !table.is_empty() && table.iter().all(runs_whole_queries)
     }
 
@@ -41,7 +42,7 @@ impl ApiRole {
         tally: &'a Tally,
     ) -> BoxStream<'a, Result<Event, CallError>> {
         Box::pin(try_fn_stream(move |out| async move {
-            let memory = Memory::new(self.options.limits.memory_bytes_max, self.options.limits.pool.clone());
+            let memory = Memory::new(self.sources.limits.memory_bytes_max, self.sources.limits.pool.clone());
             let (query, mut returned, mut has_head, mut restarts) =
                 (Whole { query, exposure }, Returned::new(memory), false, 0);
             loop {
@@ -86,16 +87,18 @@ impl ApiRole {
         deadline: Instant,
         tally: &'a Tally,
     ) -> Result<Chunks<'a>, CallError> {
-        let (views, page): (Vec<_>, Vec<_>) = self.fanout.ask(query, deadline, tally).await?.found.into_iter().unzip();
-        let view = views.into_iter().flatten().next().and_then(|node| self.views.find(&node));
+        let fanout = &*self.sources.fanout;
+        let (views, page): (Vec<_>, Vec<_>) = fanout.ask(query, deadline, tally).await?.found.into_iter().unzip();
+        let view = views.into_iter().flatten().next().and_then(|node| fanout.views().find(&node));
         let pass = view.as_ref().map(|view| query.exposure.resume(&view.node));
-        Ok(Chunks { api: self, view, pass, page: page.into_iter(), deadline, tally })
+        Ok(Chunks { env: &self.env, fanout, view, pass, page: page.into_iter(), deadline, tally })
     }
 }
 
 /// The result of one view. Dropping it ends the query there.
 struct Chunks<'a> {
-    api: &'a ApiRole,
+    env: &'a Env,
+    fanout: &'a Fanout<RemoteViews>,
     view: Option<View>,
     /// The place of that view, which has the query between pages, too.
     pass: Option<Pass<'a>>,
@@ -111,9 +114,10 @@ impl Chunks<'_> {
         let chunk = self.page.next().ok_or_else(lost)?;
         if let ResultChunk::More { cursor } = chunk {
             let (view, mut page) = (self.view.as_ref().ok_or_else(lost)?, Vec::new());
-            let mut replies = self.api.views.call(view, Asking::Page, ViewNext { cursor, close: false }, self.deadline);
-            [self.tally, &self.api.fanout.total].iter().for_each(|tally| tally.add(1, false));
-            while let Some(reply) = self.api.env.timeout(SILENCE_MAX, replies.try_next()).await.map_err(silent)?? {
+            let mut replies =
+                self.fanout.views().call(view, Asking::Page, ViewNext { cursor, close: false }, self.deadline);
+            [self.tally, &self.fanout.total].iter().for_each(|tally| tally.add(1, false));
+            while let Some(reply) = self.env.timeout(SILENCE_MAX, replies.try_next()).await.map_err(silent)?? {
                 page.push(reply);
             }
             self.page = page.into_iter();
@@ -125,10 +129,10 @@ impl Chunks<'_> {
 impl Drop for Chunks<'_> {
     fn drop(&mut self) {
         if let (Some(view), Some(ResultChunk::More { cursor })) = (&self.view, self.page.next_back()) {
-            let ApiRole { env, views, .. } = self.api;
-            let closing = views.call(view, Asking::Page, ViewNext { cursor, close: true }, env.now() + SILENCE_MAX);
+            let deadline = self.env.now() + SILENCE_MAX;
+            let closing = self.fanout.views().call(view, Asking::Page, ViewNext { cursor, close: true }, deadline);
             // If this fails, the cursor expires.
-            env.tasks().serve("api.close", closing.for_each(|_| async {})).detach();
+            self.env.tasks().serve("api.close", closing.for_each(|_| async {})).detach();
         }
     }
 }

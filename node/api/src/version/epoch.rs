@@ -1,14 +1,14 @@
 //! Versions of older epochs: a recovery or a restore starts a new epoch, which shares the beginning of the old one.
 
+use super::Versions;
 use super::resolve::TAIL_TIMEOUT;
-use crate::ApiRole;
 use beam_fanout::position;
 use beam_remote::view::Views;
 use beam_wire::message::log::{EpochStart, shared_up_to};
 use beam_wire::{CallError, Code, Epoch, Version};
 use tokio::time::Instant;
 
-impl ApiRole {
+impl Versions {
     /// The same version in the newest epoch that the views know. Refused if it was lost when that epoch began.
     pub(crate) async fn current(&self, version: Version, deadline: Instant) -> Result<Version, CallError> {
         match position::epoch(self.views.table().iter()) {

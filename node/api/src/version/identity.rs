@@ -1,6 +1,6 @@
 //! The log whose versions this node answers with. Sessions and watchers compare it with the one that they have read before.
 
-use crate::ApiRole;
+use super::Versions;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::message::log::{LogIdentity, Place};
 use beam_wire::message::view::ViewPlaces;
@@ -11,7 +11,7 @@ use std::time::Duration;
 /// How long a view may take to name its log.
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 
-impl ApiRole {
+impl Versions {
     /// Proves the place of a session, and returns it with the parts that it lacks.
     pub(crate) async fn complete(&self, place: Place) -> Result<Place, CallError> {
         self.log.complete(self.in_this_log(place).await?).await

@@ -8,8 +8,43 @@
 mod epoch;
 mod identity;
 mod lag;
-pub(super) mod latest;
+mod latest;
 mod pressure;
-pub(super) mod progress;
+mod progress;
 pub(super) mod resolve;
 mod wait;
+
+use crate::admit::Admission;
+use beam_remote::log::RemoteLog;
+use beam_remote::view::RemoteViews;
+use beam_wire::Name;
+use beam_wire::env::Env;
+use latest::Latest;
+use progress::Progress;
+use std::sync::Arc;
+use tokio::time::Instant;
+
+/// What this node knows of the versions in the log and in the views.
+pub(crate) struct Versions {
+    env: Env,
+    datacenter: Name,
+    log: RemoteLog,
+    views: RemoteViews,
+    admission: Arc<Admission>,
+    latest: Latest,
+    pub progress: Progress,
+    started: Instant,
+}
+
+impl Versions {
+    pub fn new(env: &Env, datacenter: Name, log: RemoteLog, views: RemoteViews, admission: Arc<Admission>) -> Versions {
+        let (clock, asked) = (env.clone(), log.clone());
+        // The answer is linearizable: a quorum confirms each time that the leader still leads.
+        let latest = Latest::new(env, move || {
+            let (log, deadline) = (asked.clone(), clock.now() + resolve::TAIL_TIMEOUT);
+            Box::pin(async move { log.tail(true, deadline).await })
+        });
+        let progress = Progress::default();
+        Versions { env: env.clone(), datacenter, log, views, admission, latest, progress, started: env.now() }
+    }
+}

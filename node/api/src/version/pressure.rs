@@ -1,7 +1,7 @@
 //! Backpressure: writes are slowed, and then refused, when the views of the datacenter fall behind the log.
 
+use super::Versions;
 use super::lag::{AGE_MAX, Behind};
-use crate::ApiRole;
 use beam_remote::view::Views;
 use beam_wire::{CallError, Code, Name};
 use std::time::Duration;
@@ -26,7 +26,7 @@ const AGE_SLOWED: Duration = Duration::from_secs(1);
 /// When a refused writer may retry. In less time the views hardly catch up.
 const RETRY_AFTER_MS: u32 = 1000;
 
-impl ApiRole {
+impl Versions {
     /// Slows or refuses a write when the views of our datacenter have fallen behind.
     pub(crate) async fn hold_back(&self) -> Result<(), CallError> {
         let Some(window) = self.window() else { return Ok(()) };

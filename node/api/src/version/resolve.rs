@@ -1,13 +1,10 @@
 //! Which version a position means now.
 
-use crate::ApiRole;
+use super::Versions;
 use beam_fanout::position;
 use beam_fanout::position::Uncovered;
-use beam_remote::log::RemoteLog;
 use beam_remote::view::Views;
-use beam_wire::env::Env;
 use beam_wire::{CallError, Code, Position, Version};
-use futures::future::BoxFuture;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -26,24 +23,13 @@ const REASON_BEFORE: Duration = Duration::from_millis(100);
 /// write a round trip to the leader: the views are about to learn of it.
 const HEARD_WITHIN: Duration = Duration::from_millis(200);
 
-/// Asks the log where it ends. The answer is linearizable: a quorum confirms each time that the leader still leads.
-pub(crate) fn find_tail(
-    env: Env,
-    log: RemoteLog,
-) -> impl Fn() -> BoxFuture<'static, Result<Version, CallError>> + Send + Sync + 'static {
-    move || {
-        let (log, deadline) = (log.clone(), env.now() + TAIL_TIMEOUT);
-        Box::pin(async move { log.tail(true, deadline).await })
-    }
-}
-
 /// When a call that waits for the log gives up, so that its caller still receives the reason.
 pub(crate) fn reason_by(now: Instant, deadline: Instant) -> Instant {
     let left = deadline.saturating_duration_since(now);
     now + (left - REASON_BEFORE.min(left / 10))
 }
 
-impl ApiRole {
+impl Versions {
     /// The version to read. The number of calls that wait for it is bounded.
     pub(crate) async fn resolve(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
         if let Some(version) = self.resolve_now(position) {
@@ -122,7 +108,7 @@ impl ApiRole {
         Err(CallError::later(Code::Unavailable, 500, message))
     }
 
-    /// As [`ApiRole::recent`], without waiting.
+    /// As [`Versions::recent`], without waiting.
     pub(crate) fn recent_now(&self) -> Result<Version, Uncovered> {
         self.progress.recent(self.views.table(), self.uptime())
     }

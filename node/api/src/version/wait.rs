@@ -1,7 +1,7 @@
 //! Queries of a version that the views have yet to apply wait for it, without blocking other queries.
 
+use super::Versions;
 use super::lag::AGE_MAX;
-use crate::ApiRole;
 use crate::admit::{Admitted, Ahead};
 use beam_remote::view::Views;
 use beam_wire::{CallError, Code, Version};
@@ -14,7 +14,7 @@ const SOON: Duration = Duration::from_millis(100);
 /// The time between two checks of the views' progress.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-impl ApiRole {
+impl Versions {
     /// Waits for a slot to read a version. Queries of a version that the views have yet to apply could take all slots, and block those that
     /// can run at once. So they get half of the slots at most, and only when the views are about to have the version.
     pub(crate) async fn admit(&self, version: Version, deadline: Instant) -> Result<Admitted<'_>, CallError> {

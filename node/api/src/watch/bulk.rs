@@ -4,10 +4,8 @@
 //! are copied as a stream, once for the deletes and once for the inserts, and only those of the entry are sent. That reads all facts of the
 //! database, which is rare enough.
 
-use super::{STEP_TIMEOUT, Watcher};
-use crate::ApiRole;
-use crate::transact::VerdictAt;
-use beam_fanout::Tally;
+use super::{STEP_TIMEOUT, Watcher, Watches};
+use crate::transact::verdict;
 use beam_fanout::snapshot::facts::{FactVersion, copy_versions};
 use beam_fanout::snapshot::{Batch, Wanted, with_terms};
 use beam_wire::command::Verdict;
@@ -16,12 +14,11 @@ use beam_wire::message::api::FactChange;
 use beam_wire::{CallError, Code, Fact, LogIndex, TermId, Version};
 use futures::{FutureExt, TryStreamExt};
 
-impl ApiRole {
+impl Watches {
     /// Sends what the transaction at a version has changed, if it was committed.
     pub(super) async fn watch_bulk(&self, watcher: &mut Watcher<'_>, at: Version) -> Result<(), CallError> {
         let deadline = self.env.now() + STEP_TIMEOUT;
-        let asked = watcher.meanwhile(self.fanout.ask(&VerdictAt(at), deadline, &Tally::default())).await??;
-        if asked.found.first() != Some(&Verdict::Committed) {
+        if watcher.meanwhile(verdict(&self.sources.fanout, at, deadline)).await?? != Verdict::Committed {
             return Ok(());
         }
         let has_deleted = self.send_changed(watcher, at, false).await?;
@@ -31,11 +28,12 @@ impl ApiRole {
 
     /// Sends all facts that an entry has inserted, or deleted. Returns whether there were any.
     async fn send_changed(&self, watcher: &mut Watcher<'_>, at: Version, inserted: bool) -> Result<bool, CallError> {
+        let views = self.sources.fanout.views();
         let wanted = Wanted { at, graphs: GraphPattern::Any, idle: STEP_TIMEOUT };
         let select = move |versions: &[FactVersion]| changed(versions, at.index, inserted);
-        let beginning = copy_versions(&self.env, self.views.clone(), wanted, select, drop);
+        let beginning = copy_versions(&self.env, views.clone(), wanted, select, drop);
         let (copying, facts) = watcher.meanwhile(beginning).await??;
-        let mut batches = with_terms(&self.env, self.views.clone(), wanted, facts);
+        let mut batches = with_terms(&self.env, views.clone(), wanted, facts);
         let sending = async {
             let mut has_sent = false;
             while let Some(batch) = watcher.meanwhile(batches.try_next()).await?? {

@@ -1,13 +1,13 @@
 //! Collects the metrics of all nodes, for clients that may only reach api nodes.
 
-use beam_wire::env::Env;
+use super::Status;
 use beam_wire::message::api::NodeStatus;
 use beam_wire::message::metrics::{ApiMetricsReply, NodeMetrics};
-use beam_wire::quic::{Directory, Lane, NodeAddress, Peers};
+use beam_wire::quic::{Lane, NodeAddress};
 use beam_wire::{Name, Role};
 use futures::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// A node that takes longer is reported as down. A connection around the world and a call fit into it.
@@ -16,15 +16,10 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// How long to wait for a connection to a node that did not answer last time. Connecting goes on afterwards.
 const RECONNECT_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Collects metrics. A node that stays down does not delay those of the others.
-#[derive(Default)]
-pub(super) struct Collector {
-    silent: Mutex<BTreeSet<Name>>,
-}
-
-impl Collector {
-    /// Asks every node that DNS names.
-    pub async fn collect(&self, env: &Env, peers: &Peers, directory: &Directory) -> ApiMetricsReply {
+impl Status {
+    /// Asks every node that DNS names. A node that stays down does not delay the metrics of the others.
+    pub(crate) async fn metrics(&self) -> ApiMetricsReply {
+        let Status { env, peers, directory, .. } = self;
         let began = env.now();
         let nodes = [Role::Log, Role::View, Role::Api].into_iter().flat_map(|role| directory.nodes_everywhere(role));
         let nodes: BTreeMap<Name, NodeAddress> = nodes.map(|address| (address.node.clone(), address)).collect();

@@ -4,7 +4,7 @@
 //! may lack a single entry. So this takes the newest version of the log as a goal, and watches the nodes until they have reached it.
 //! In a healthy cluster that takes a round trip.
 
-use crate::ApiRole;
+use super::Status;
 use beam_wire::message::Call;
 use beam_wire::message::api::NodeStatus;
 use beam_wire::message::health::{ApiHealthReply, Pace};
@@ -31,9 +31,9 @@ struct Seen<T> {
 
 type Views = Vec<(Name, Arc<ViewStatusReply>)>;
 
-impl ApiRole {
+impl Status {
     /// See the top of this file. It takes up to twice [`PATIENCE`].
-    pub(super) async fn health(&self) -> ApiHealthReply {
+    pub(crate) async fn health(&self) -> ApiHealthReply {
         let deadline = self.env.now() + PATIENCE;
         // Before the goal is taken, so that a view that follows this log cannot be beyond it.
         let views_before = self.answering_views();
