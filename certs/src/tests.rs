@@ -3,7 +3,8 @@
 use super::*;
 use crate::authority::{leaf_params, new_key, uri};
 use crate::files::{CA_KEY, CA_PEM};
-use beam_wire::env::{Dns, DnsError, Env, SrvAnswer};
+use beam_wire::env::Env;
+use beam_wire::env::sim::SimDns;
 use beam_wire::quic::Tls;
 use beam_wire::{ClientRole, Identity, Name, Role};
 use rcgen::CertificateParams;
@@ -14,19 +15,8 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-struct NoDns;
-
-impl Dns for NoDns {
-    fn srv<'a>(
-        &'a self,
-        name: &'a str,
-    ) -> std::pin::Pin<Box<dyn Future<Output = Result<SrvAnswer, DnsError>> + Send + 'a>> {
-        Box::pin(async { Err(DnsError::NoSuchName(name.into())) })
-    }
-}
-
 fn env() -> Env {
-    Env::real(Arc::new(NoDns))
+    Env::real(Arc::new(SimDns::default()))
 }
 
 fn name(text: &str) -> Name {

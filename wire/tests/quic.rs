@@ -4,6 +4,7 @@ mod common;
 
 use beam_certs::{Authority, days};
 use beam_wire::env::Env;
+use beam_wire::env::sim::SimDns;
 use beam_wire::ids::LogIndex;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiQuery, ApiRead, ApiStatus};
@@ -13,7 +14,7 @@ use beam_wire::message::view::{ViewStatus, ViewVerdict};
 use beam_wire::quic::{CallOptions, FRAME_BYTES_MAX, Lane, Target, TraceContext};
 use beam_wire::text::TEXT_BYTES_MAX;
 use beam_wire::{CallError, Code, Position, Retry, Role, codec};
-use common::{Cluster, NoDns, Node, identity, name, version};
+use common::{Cluster, Node, identity, name, version};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,7 +28,7 @@ const ADMIN: &str = "spiffe://beam/client/root/role/admin";
 const ANY: &str = "127.0.0.1:0";
 
 fn env() -> Env {
-    Env::real(Arc::new(NoDns))
+    Env::real(Arc::new(SimDns::default()))
 }
 
 fn pair() -> (Node, Node) {

@@ -3,9 +3,10 @@
 mod common;
 
 use beam_wire::env::Env;
+use beam_wire::env::sim::SimDns;
 use beam_wire::env::wan::{EmulatedWan, Link};
 use beam_wire::message::log::LogTail;
-use common::{Cluster, NoDns, Node, version};
+use common::{Cluster, Node, version};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,10 +17,10 @@ const API_IE: &str = "spiffe://beam/dc/ie/node/api-ie/role/api";
 fn far_apart(one_way: Duration) -> (EmulatedWan<&'static str>, Env, Node, Node) {
     let link = Link { one_way, ..Link::default() };
     let wan = EmulatedWan::start(move |a: &&str, b: &&str| (a != b).then_some(link)).unwrap();
-    let env = Env::with_sockets(Arc::new(NoDns), wan.sockets("va"));
+    let env = Env::with_sockets(Arc::new(SimDns::default()), wan.sockets("va"));
     let cluster = Cluster::new(&env);
     let node = |place: &'static str, name: &str, uri: &str| {
-        let env = Env::with_sockets(Arc::new(NoDns), wan.sockets(place));
+        let env = Env::with_sockets(Arc::new(SimDns::default()), wan.sockets(place));
         cluster.node_with(&env.child(name), "127.0.0.1:0", uri, beam_certs::days(1), |options| {
             options.keep_alive = Duration::from_millis(200);
             options.idle_timeout = Duration::from_millis(1000);

@@ -66,7 +66,8 @@ pub async fn fill(
         return Err(FillError::OtherCluster { found: base.cluster, wanted: cluster.clone() });
     }
     let (of, at, wanted) = (directory.to_owned(), cluster.clone(), serves.to_vec());
-    let store = env.blocking(move || Store::open(&of, &at, &wanted, &StoreOptions::default())).await?;
+    let options = StoreOptions { sizes: env.sizes().clone(), ..StoreOptions::default() };
+    let store = env.blocking(move || Store::open(&of, &at, &wanted, &options)).await?;
     let all = base.pieces.iter().map(|piece| piece.bytes).sum();
     let (mut done, mut facts) = (0, 0);
     for record in base.pieces {

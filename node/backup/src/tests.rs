@@ -22,7 +22,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 fn env() -> Env {
-    Env::real(Arc::new(Resolver::new(&[]).unwrap()))
+    Env::with_sizes(Arc::new(Resolver::new(&[]).unwrap()), Arc::new(UdpSockets), Sizes::tiny())
 }
 
 fn name(text: &str) -> Name {

@@ -104,12 +104,14 @@ fn expected_us(candidate: &Candidate) -> u128 {
 }
 
 #[cfg(test)]
-impl Candidate {
-    /// A healthy view of our own datacenter.
-    pub fn plain(view: Name) -> Candidate {
-        let (latency, hedge_delay) = (Duration::from_millis(1), Duration::from_millis(20));
-        Candidate {
-            view,
+pub(crate) mod tests {
+    use super::*;
+    use rand::{Rng, SeedableRng};
+
+    /// A healthy view of our own datacenter, after a change.
+    pub fn candidate(name: &str, change: impl FnOnce(&mut Candidate)) -> Candidate {
+        let mut candidate = Candidate {
+            view: Name::new(name).unwrap(),
             home: true,
             priority: 0,
             weight: 10,
@@ -117,19 +119,9 @@ impl Candidate {
             draining: false,
             ejected: false,
             in_flight: 0,
-            latency,
-            hedge_delay,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use rand::{Rng, SeedableRng};
-
-    fn candidate(name: &str, change: impl FnOnce(&mut Candidate)) -> Candidate {
-        let mut candidate = Candidate::plain(Name::new(name).unwrap());
+            latency: Duration::from_millis(1),
+            hedge_delay: Duration::from_millis(20),
+        };
         change(&mut candidate);
         candidate
     }

@@ -107,7 +107,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn offer(view: usize, first: u64, last: u64) -> Offer {
-        let candidate = Candidate::plain(Name::new(format!("v{view}")).unwrap());
+        let candidate = crate::choose::tests::candidate(&format!("v{view}"), |_| {});
         Offer { candidate, range: Range { first: Point(first), last: Point(last) } }
     }
 

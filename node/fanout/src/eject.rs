@@ -50,7 +50,7 @@ mod tests {
 
     #[test]
     fn stories() {
-        stories::run("src/eject", 8, || Stage(Ejector::new(HEALTH)));
+        stories::run("src/eject/stories", 8, || Stage(Ejector::new(HEALTH)));
     }
 
     /// Two replicas, `sick` and `healthy`. Times are milliseconds.

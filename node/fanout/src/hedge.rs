@@ -244,7 +244,7 @@ mod tests {
 
     #[test]
     fn stories() {
-        stories::run("src/hedge", 11, || Stage {
+        stories::run("src/hedge/stories", 11, || Stage {
             views: Vec::new(),
             hedge: Hedge::new(ms(10_000)),
             budget: Budget::new(BUDGET),

@@ -6,7 +6,7 @@ use beam_engine::Source;
 use beam_remote::testing::view;
 use beam_remote::view::{Record, View, Waiting};
 use beam_wire::env::UdpSockets;
-use beam_wire::env::{Dns, DnsError, SrvAnswer};
+use beam_wire::env::sim::SimDns;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::Kind;
 use beam_wire::message::view::{LookupChunk, TermsChunk, ViewLookup, ViewTerms};
@@ -44,20 +44,12 @@ struct Shared {
     dropped: Mutex<Vec<Name>>,
 }
 
-struct NoDns;
-
-impl Dns for NoDns {
-    fn srv<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<SrvAnswer, DnsError>> {
-        Box::pin(async move { Err(DnsError::NoSuchName(name.to_owned())) })
-    }
-}
-
 impl FakeViews {
     fn new(facts: Vec<Fact>, terms: BTreeMap<TermId, Term>) -> FakeViews {
         let (fakes, asked, dropped) = (Mutex::default(), Mutex::default(), Mutex::default());
         let shared = Shared { fakes, facts, terms, asked, dropped };
         FakeViews {
-            env: Env::with_sizes(Arc::new(NoDns), Arc::new(UdpSockets), Sizes::tiny()),
+            env: Env::with_sizes(Arc::new(SimDns::default()), Arc::new(UdpSockets), Sizes::tiny()),
             shared: Arc::new(shared),
         }
     }

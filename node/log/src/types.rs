@@ -74,15 +74,6 @@ pub struct LogNode {
     pub datacenter: Name,
 }
 
-/// openraft's storage test suite needs default nodes.
-#[cfg(test)]
-impl Default for LogNode {
-    fn default() -> Self {
-        let name: Name = "made-up".parse().expect("this is a name");
-        Self { node: name.clone(), datacenter: name }
-    }
-}
-
 impl fmt::Display for LogNode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} in {}", self.node, self.datacenter)

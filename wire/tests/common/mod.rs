@@ -3,7 +3,7 @@
 #![allow(dead_code, reason = "each test file uses a part of this module")]
 
 use beam_certs::{Authority, days};
-use beam_wire::env::{Dns, DnsError, Env, SrvAnswer};
+use beam_wire::env::Env;
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::Kind;
 use beam_wire::message::hello::Hello;
@@ -23,14 +23,6 @@ pub fn name(text: &str) -> Name {
 
 pub fn identity(uri: &str) -> Identity {
     uri.parse().unwrap()
-}
-
-pub struct NoDns;
-
-impl Dns for NoDns {
-    fn srv<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<SrvAnswer, DnsError>> {
-        Box::pin(async move { Err(DnsError::NoSuchName(name.into())) })
-    }
 }
 
 /// Counters of the handlers of one peer.

@@ -1,7 +1,7 @@
 //! How stories in tests write nodes, ranges and views.
 
 use beam_wire::message::view::{Served, ViewState, ViewStatusReply};
-use beam_wire::{Epoch, LogIndex, Name, Range, Space};
+use beam_wire::{Name, Range, Space};
 use std::error::Error;
 use std::str::FromStr;
 
@@ -24,20 +24,7 @@ pub(crate) fn serves(partitions: &str, spaces: Option<&str>) -> Result<Vec<Serve
 
 /// A view in this state that has applied nothing.
 pub(crate) fn status(state: ViewState, serves: Vec<Served>) -> ViewStatusReply {
-    let zero = LogIndex(0);
-    ViewStatusReply {
-        epoch: Some(Epoch(1)),
-        serves,
-        state,
-        oldest: zero,
-        applied: zero,
-        durable: zero,
-        checkpoint: zero,
-        committed: zero,
-        facts: 0,
-        window: 1,
-        calls: 0,
-    }
+    ViewStatusReply { state, window: 1, ..beam_remote::testing::status(serves, 0) }
 }
 
 /// The state of a view in a story: one of [`ViewState`], or `down`. `serving` if nothing is said.
@@ -63,28 +50,4 @@ impl FromStr for State {
             _ => return Err(format!("a view is not {text:?}")),
         }))
     }
-}
-
-/// Runs every story in a directory, which is named from `src`. If some end differently than they say, prints these as they end now;
-/// with `UPDATE_GOLDENFILES=1`, writes them instead.
-pub(crate) fn run_stories<R: goldenscript::Runner>(directory: &str, runner: impl Fn() -> R) {
-    let directory = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(directory);
-    let mut stories: Vec<_> = std::fs::read_dir(&directory).unwrap().map(|entry| entry.unwrap().path()).collect();
-    stories.sort();
-    assert!(!stories.is_empty(), "{} has no stories", directory.display());
-    let mut changed = Vec::new();
-    for story in stories {
-        let expected = std::fs::read_to_string(&story).unwrap();
-        let actual = goldenscript::generate(&mut runner(), &expected).unwrap();
-        if actual == expected {
-            continue;
-        }
-        if std::env::var("UPDATE_GOLDENFILES").is_ok_and(|update| update == "1") {
-            std::fs::write(&story, actual).unwrap();
-        } else {
-            println!("===== {}\n{actual}=====", story.display());
-            changed.push(story);
-        }
-    }
-    assert!(changed.is_empty(), "these stories end differently: {changed:?}");
 }

@@ -1,7 +1,8 @@
 //! Stories of clusters, and the gaps that follow.
 
-use super::testing::{State, name, run_stories, serves, status};
+use super::testing::{State, name, serves, status};
 use super::{PlannedView, ViewReport, gaps, planned, replicas};
+use beam_remote::testing::stories;
 use beam_wire::message::view::ViewStatusReply;
 use beam_wire::topology::Topology;
 use beam_wire::{LogIndex, Name};
@@ -118,7 +119,7 @@ impl Cluster {
 
 #[test]
 fn stories() {
-    run_stories("coverage/stories", Cluster::default);
+    stories::run("src/coverage/stories", 6, Cluster::default);
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Stories of whole clusters, and what `beam status` shows for them.
 
 use super::{Reports, Severity, diagnose};
-use crate::coverage::testing::{State, name, run_stories, serves, status};
+use crate::coverage::testing::{State, name, serves, status};
 use crate::expiry::Expiring;
+use beam_remote::testing::stories;
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, NodeStatus};
 use beam_wire::message::contain::{Incident, QueryText, Suspect};
 use beam_wire::message::health::{ApiHealthReply, Pace};
@@ -351,7 +352,7 @@ impl goldenscript::Runner for Cluster {
 
 #[test]
 fn stories() {
-    run_stories("health/stories", Cluster::new);
+    stories::run("src/health/stories", 12, Cluster::new);
 }
 
 #[test]

@@ -5,8 +5,9 @@ use super::plan::{Layout, Plan, Target, plan, ranges_of};
 use super::progress::{Step, next};
 use super::report::{NodeReport, missing_replicas};
 use crate::coverage::RangeReplicas;
-use crate::coverage::testing::{State, name, run_stories, serves, status};
+use crate::coverage::testing::{State, name, serves, status};
 use crate::partitions::describe;
+use beam_remote::testing::stories;
 use beam_wire::message::view::{Instance, Served, ViewInstancesReply, ViewState, ViewStatusReply};
 use beam_wire::{Epoch, LogIndex, Name, Space};
 use rand::rngs::StdRng;
@@ -265,7 +266,7 @@ fn show(plan: &Plan) -> Result<String, Box<dyn Error>> {
 
 #[test]
 fn stories() {
-    run_stories("repartition/stories", Story::default);
+    stories::run("src/repartition/stories", 5, Story::default);
 }
 
 /// A view that receives nothing has applied all that it knows of.

@@ -1,7 +1,8 @@
 //! Stories of logs and views, and what is truncated.
 
 use super::*;
-use crate::coverage::testing::{State, name, run_stories, serves, status};
+use crate::coverage::testing::{State, name, serves, status};
+use beam_remote::testing::stories;
 use beam_wire::Epoch;
 use beam_wire::message::log::Member;
 use std::error::Error;
@@ -134,7 +135,7 @@ impl Cluster {
 
 #[test]
 fn stories() {
-    run_stories("truncation/stories", Cluster::default);
+    stories::run("src/truncation/stories", 5, Cluster::default);
 }
 
 #[test]

@@ -264,13 +264,10 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::name;
     use beam_wire::error::{CallError, Code, Retry};
     use bytes::Bytes;
     use std::time::Duration;
-
-    fn name(text: &str) -> Name {
-        Name::new(text).unwrap()
-    }
 
     /// A queue, and a function that pushes a body of the given size into it, from a client or forwarded.
     fn queue(bytes_max: usize) -> (Queue, impl Fn(&Queue, usize, bool) -> Result<PendingAnswer, LogCallError>) {

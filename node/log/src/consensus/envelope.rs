@@ -81,26 +81,12 @@ pub(super) fn check(envelope: &Envelope, certified: &Identity, me: &Receiver<'_>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{LogNode, Membership};
+    use crate::tests::{name, two_voters};
     use beam_wire::identity::Role;
-    use std::collections::BTreeMap;
-
-    fn name(text: &str) -> Name {
-        Name::new(text).unwrap()
-    }
-
-    fn node(node: &str) -> LogNode {
-        LogNode { node: name(node), datacenter: name("va") }
-    }
 
     fn certified(node: &str) -> Identity {
         let (cluster, datacenter) = (name("beam"), name("va"));
         Identity::Node { cluster, datacenter, node: name(node), roles: vec![Role::Log] }
-    }
-
-    fn membership() -> Membership {
-        let nodes = BTreeMap::from([(1, node("a")), (2, node("b"))]);
-        Membership::new(vec![[1, 2].into()], nodes).unwrap()
     }
 
     /// How node `a` judges a valid message of `b` after `change`.
@@ -119,7 +105,7 @@ mod tests {
             node: &name("a"),
             raft_id: 1,
             epoch: epoch.map(Epoch),
-            membership: &StoredMembership::new(None, membership()),
+            membership: &StoredMembership::new(None, two_voters()),
         };
         check(&envelope, certified, &me).map_err(|e| e.to_string())
     }

@@ -158,12 +158,9 @@ pub(crate) fn abstains(group: &Group, store: &LogStore, leadership: &Leadership)
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::name;
+    use beam_remote::testing::stories;
     use std::error::Error;
-    use std::path::Path;
-
-    fn name(text: &str) -> Name {
-        Name::new(text).unwrap()
-    }
 
     /// `va1+ or2-`: voters with their datacenters and ids, healthy or not.
     fn voters(text: &str) -> Vec<Voter> {
@@ -232,18 +229,19 @@ mod tests {
         }
     }
 
-    /// Runs the stories in `leader_placement/`.
     #[test]
     #[allow(clippy::disallowed_methods, reason = "any instant will do to count from")]
     fn stories() {
-        let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/consensus/leader_placement");
-        let mut files: Vec<_> = std::fs::read_dir(dir).unwrap().map(|file| file.unwrap().path()).collect();
-        files.sort();
-        assert_eq!(files.len(), 3);
-        for file in files {
+        stories::run("src/consensus/leader_placement/stories", 3, || {
             let (began, here) = (Instant::now(), name("va"));
-            let (preferred, drained, full, placement) = (None, BTreeSet::new(), false, Placement::default());
-            goldenscript::run(&mut Story { began, here, preferred, drained, full, placement }, file).unwrap();
-        }
+            Story {
+                began,
+                here,
+                preferred: None,
+                drained: BTreeSet::new(),
+                full: false,
+                placement: Placement::default(),
+            }
+        });
     }
 }

@@ -540,22 +540,10 @@ fn encode<M: Serialize>(message: &M) -> RaftBytes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::{Entry, LogCommand, LogId, Membership};
+    use crate::tests::{name, two_voters};
+    use crate::types::{Entry, LogCommand, LogId};
     use beam_wire::ids::Origin;
     use openraft::EntryPayload;
-
-    fn name(text: &str) -> Name {
-        Name::new(text).unwrap()
-    }
-
-    fn node(node: &str) -> LogNode {
-        LogNode { node: name(node), datacenter: name("va") }
-    }
-
-    fn membership() -> Membership {
-        let nodes = BTreeMap::from([(1, node("a")), (2, node("b"))]);
-        Membership::new(vec![[1, 2].into()], nodes).unwrap()
-    }
 
     fn hex(message: &impl Serialize) -> String {
         codec::encode(message).iter().map(|b| format!("{b:02x}")).collect()
@@ -571,7 +559,7 @@ mod tests {
             EntryPayload::Blank,
             EntryPayload::Normal(LogCommand::Data { origin, body: "xyz".into() }),
             EntryPayload::Normal(LogCommand::Discard { before: 300 }),
-            EntryPayload::Membership(membership()),
+            EntryPayload::Membership(two_voters()),
         ];
         let entries: Vec<Entry> = (5..).zip(payloads).map(|(i, payload)| Entry { log_id: id(i), payload }).collect();
         let append: AppendEntriesRequest<LogTypes> =

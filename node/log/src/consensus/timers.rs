@@ -177,13 +177,10 @@ fn whole(duration: Duration) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::name;
 
     fn ms(ms: u64) -> Duration {
         Duration::from_millis(ms)
-    }
-
-    fn name(text: &str) -> Name {
-        Name::new(text).unwrap()
     }
 
     fn timers(heartbeat: u64, keepalive: u64, election_min: u64, election_max: u64) -> Timers {

@@ -2,6 +2,7 @@
 
 use super::logs::LEADER_SILENT_MS;
 use super::plan::{NoRecovery, Plan, Source, Warning};
+use crate::consensus::group::names;
 use beam_wire::ids::{Name, Version};
 use beam_wire::message::log::{RecoverOrder, RecoverPart};
 use std::fmt::{self, Display, Formatter};
@@ -220,8 +221,4 @@ pub fn next_steps(plan: &Plan) -> String {
         );
     }
     text
-}
-
-fn names<'a>(nodes: impl IntoIterator<Item = &'a Name>) -> String {
-    nodes.into_iter().map(Name::as_str).collect::<Vec<_>>().join(", ")
 }

@@ -17,10 +17,6 @@ fn run_paused<T>(test: impl Future<Output = T>) -> T {
     })
 }
 
-fn disk() -> SimDisk {
-    SimDisk::new(&Env::current(), SimDiskOptions::default())
-}
-
 async fn with_reserve(disk: &SimDisk, reserve_bytes: u64) -> LogStore {
     let options = StoreOptions { reserve_bytes, segment_bytes: 1 << 20, ..options() };
     LogStore::open(&Env::current(), Arc::new(disk.clone()), options).await.unwrap()

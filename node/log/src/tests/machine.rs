@@ -6,10 +6,6 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::storage::{RaftSnapshotBuilder, RaftStateMachine};
 use std::sync::Mutex;
 
-fn disk() -> SimDisk {
-    SimDisk::new(&Env::current(), SimDiskOptions::default())
-}
-
 fn truncation(term: u64, index: u64, before: u64) -> Entry {
     Entry { log_id: id(term, index), payload: EntryPayload::Normal(LogCommand::Discard { before }) }
 }

@@ -1,25 +1,22 @@
-//! Plans of changes, as stories in `membership/members/`.
+//! Plans of changes, as stories in `membership/members/stories/`.
 //!
 //! `cluster "va1 va2 or3 !or4 ie5? ie6<100"` describes a cluster: voters by datacenter and Raft id. `!` does not
 //! respond, `?` is a learner, `<100` has the entries up to 99. Nodes are named after their datacenter and id; `va1=va9`
 //! is the node `va9` under the Raft id 1. The leader is the first, and its log ends at entry 9999. Settings of the
 //! other commands apply until the next `cluster`. Run with `UPDATE_GOLDENFILES=1` to write the current plans.
 
+use super::name;
 use crate::membership::members::{Candidate, Decision, Health, Known, Step, Unanswered, decide, finish};
 use crate::types::{LogNode, Membership};
+use beam_remote::testing::stories;
 use beam_wire::ids::{Epoch, LogIndex, Name};
 use beam_wire::message::log::{Change, Member, MemberName, Plan};
 use goldenscript::Context;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::fmt::Write;
-use std::path::Path;
 
 const LAST: u64 = 9999;
-
-fn name(text: &str) -> Name {
-    Name::new(text).unwrap()
-}
 
 fn names<T: FromIterator<Name>>(texts: &[String]) -> T {
     texts.iter().map(|text| name(text)).collect()
@@ -212,11 +209,5 @@ fn rendered(Decision { plan, step }: Decision) -> String {
 
 #[test]
 fn stories() {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/membership/members");
-    let mut files: Vec<_> = std::fs::read_dir(dir).unwrap().map(|file| file.unwrap().path()).collect();
-    files.sort();
-    assert_eq!(files.len(), 7);
-    for file in files {
-        goldenscript::run(&mut Story::default(), file).unwrap();
-    }
+    stories::run("src/membership/members/stories", 7, Story::default);
 }

@@ -20,7 +20,8 @@ use super::storage::options::StoreOptions;
 use super::storage::store::LogStore;
 use super::types::{Entry, IoFlushed, LogCommand, LogId, LogNode, LogTypes, Membership, Vote};
 use beam_disk::Disk;
-use beam_disk::sim::SimDisk;
+use beam_disk::sim::{SimDisk, SimDiskOptions};
+use beam_wire::Name;
 use beam_wire::env::Env;
 use openraft::EntryPayload;
 use openraft::storage::RaftLogStorage;
@@ -42,6 +43,10 @@ fn options() -> StoreOptions {
     StoreOptions { cluster, segment_bytes: 400, journal_bytes: 0, cache_bytes: 600, reserve_bytes: 0 }
 }
 
+fn disk() -> SimDisk {
+    SimDisk::new(&Env::current(), SimDiskOptions::default())
+}
+
 async fn open(disk: &(impl Disk + Clone)) -> Result<LogStore, StoreError> {
     LogStore::open(&Env::current(), Arc::new(disk.clone()), options()).await
 }
@@ -50,6 +55,23 @@ async fn open(disk: &(impl Disk + Clone)) -> Result<LogStore, StoreError> {
 async fn open_with_journal(disk: &SimDisk, blocks: u64) -> Result<LogStore, StoreError> {
     let options = StoreOptions { journal_bytes: blocks * BLOCK_BYTES as u64, ..options() };
     LogStore::open(&Env::current(), Arc::new(disk.boot()), options).await
+}
+
+pub(crate) fn name(text: &str) -> Name {
+    Name::new(text).unwrap()
+}
+
+pub(crate) fn node(node: &str) -> LogNode {
+    LogNode { node: name(node), datacenter: name("va") }
+}
+
+/// The voters `a` and `b`, with the ids 1 and 2.
+pub(crate) fn two_voters() -> Membership {
+    Membership::new(vec![[1, 2].into()], BTreeMap::from([(1, node("a")), (2, node("b"))])).unwrap()
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|b| format!("{b:02x}")).collect()
 }
 
 fn id(term: u64, index: u64) -> LogId {
@@ -73,8 +95,7 @@ fn members(term: u64, index: u64, voters: &[u64]) -> Entry {
 }
 
 fn membership(voters: &[u64]) -> Membership {
-    let node = |id: &u64| LogNode { node: format!("n{id}").parse().unwrap(), datacenter: "va".parse().unwrap() };
-    let nodes: BTreeMap<u64, LogNode> = voters.iter().map(|id| (*id, node(id))).collect();
+    let nodes: BTreeMap<u64, LogNode> = voters.iter().map(|id| (*id, node(&format!("n{id}")))).collect();
     Membership::new(vec![BTreeSet::from_iter(voters.iter().copied())], nodes).unwrap()
 }
 

@@ -3,7 +3,7 @@
 use super::*;
 use crate::storage::files::metadata::{METADATA, METADATA_FORMAT};
 use crate::storage::files::segment_rows::{RUNS, SINGLES};
-use crate::storage::format::entry::encode_single;
+use crate::storage::format::entry::tests::encode_single;
 use crate::storage::format::run::decode_run;
 use crate::storage::verify::verify;
 use beam_disk::Directory;
@@ -11,10 +11,6 @@ use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_wire::message::log::Entry as EntryContent;
 use openraft::storage::RaftLogReader;
 use redb::{Builder, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition};
-
-fn disk() -> SimDisk {
-    SimDisk::new(&Env::current(), SimDiskOptions::default())
-}
 
 fn segments(disk: &SimDisk) -> Vec<String> {
     disk.list().unwrap().into_iter().filter(|name| name.starts_with("segment-")).collect()

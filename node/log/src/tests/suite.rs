@@ -1,9 +1,9 @@
 //! openraft's own test suite for log storage.
 
-use super::{options, run};
+use super::{node, options, run};
 use crate::consensus::machine::Machine;
 use crate::storage::store::LogStore;
-use crate::types::LogTypes;
+use crate::types::{LogNode, LogTypes};
 use beam_disk::sim::{SimDisk, SimDiskOptions};
 use beam_disk::{Directory, Disk};
 use beam_wire::env::Env;
@@ -11,6 +11,13 @@ use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use std::sync::Arc;
 use std::time::Duration;
+
+/// The suite needs default nodes.
+impl Default for LogNode {
+    fn default() -> Self {
+        node("made-up")
+    }
+}
 
 struct OnDirectory;
 struct InMemory;

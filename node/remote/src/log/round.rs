@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn stories() {
-        stories::run("src/log/round", 2, || Stage(None));
+        stories::run("src/log/round/stories", 2, || Stage(None));
     }
 
     /// Times are milliseconds, and the hedge delay is 100 ms.

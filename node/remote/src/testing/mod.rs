@@ -3,16 +3,15 @@
 pub mod stories;
 
 use crate::view::{Record, View};
-use beam_wire::message::view::ViewStatusReply;
-use beam_wire::message::view::{Served, ViewState};
+use beam_wire::message::view::{Served, ViewState, ViewStatusReply};
 use beam_wire::{Epoch, LogIndex, Name, Range, Space};
 use std::sync::Arc;
 
-/// A view of our datacenter that serves this in epoch 1, and has applied all entries up to an index.
-pub fn view(name: &str, serves: &[(Space, Range)], applied: u64) -> View {
-    let status = ViewStatusReply {
+/// The report of a view that serves this in epoch 1, and has applied all entries up to an index.
+pub fn status(serves: Vec<Served>, applied: u64) -> ViewStatusReply {
+    ViewStatusReply {
         epoch: Some(Epoch(1)),
-        serves: serves.iter().map(|(space, range)| Served { space: *space, range: *range }).collect(),
+        serves,
         state: ViewState::Serving,
         oldest: LogIndex(0),
         applied: LogIndex(applied),
@@ -22,7 +21,12 @@ pub fn view(name: &str, serves: &[(Space, Range)], applied: u64) -> View {
         facts: 0,
         window: 1000,
         calls: 0,
-    };
+    }
+}
+
+/// A view of our datacenter with that [`status`].
+pub fn view(name: &str, serves: &[(Space, Range)], applied: u64) -> View {
+    let status = status(serves.iter().map(|&(space, range)| Served { space, range }).collect(), applied);
     let (node, datacenter) = (Name::new(name).unwrap(), Name::new("va").unwrap());
     let (status, record) = (Arc::new(status), Arc::new(Record::new(true)));
     View { node, datacenter, home: true, priority: 0, weight: 10, status, record }

@@ -220,6 +220,11 @@ impl Views for Cluster {
     }
 }
 
+/// Runs a story on virtual time, with tiny sizes.
+fn simulate<F: Future>(seed: u64, story: impl FnOnce(Env) -> F) -> F::Output {
+    SimWorld::run(seed, |world| story(world.with_sizes(Sizes::tiny()).env("views")))
+}
+
 fn opened(directory: &Path, serves: &[Served]) -> Store {
     Store::open(directory, &model::cluster(), serves, &StoreOptions::tiny()).unwrap()
 }
@@ -289,9 +294,7 @@ fn a_copy_continues_when_the_cluster_is_repartitioned() {
 fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2], own: u32) -> bool {
     let model = Model::random_with_bulks(seed, length);
     let Some(genesis) = model.genesis_at().filter(|genesis| *genesis < 20) else { return false };
-    SimWorld::run(seed, |world| async move {
-        let world = world.with_sizes(Sizes::tiny());
-        let env = world.env("views");
+    simulate(seed, |env| async move {
         let mut chance = StdRng::seed_from_u64(seed ^ 3);
         let least = chance.random_range(20..length as u64);
         let mut sources = Vec::new();
@@ -347,9 +350,7 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
 #[test]
 fn few_units_are_copied_at_once() {
     let model = Model::random(5, 150);
-    SimWorld::run(5, |world| async move {
-        let world = world.with_sizes(Sizes::tiny());
-        let env = world.env("views");
+    simulate(5, |env| async move {
         let of = |part| {
             Source::new(&env, format!("v{part}"), all(Range::partition(part, 12)), &model.entries, 150, u32::MAX)
         };
@@ -367,9 +368,7 @@ fn few_units_are_copied_at_once() {
 #[test]
 fn a_view_that_cannot_follow_the_log_is_not_copied_from() {
     let model = Model::random(5, 150);
-    SimWorld::run(5, |world| async move {
-        let world = world.with_sizes(Sizes::tiny());
-        let env = world.env("views");
+    simulate(5, |env| async move {
         let source =
             |name: &str, applied| Source::new(&env, name.into(), all(Range::ALL), &model.entries, applied, u32::MAX);
         let mut sources = vec![source("near", 100), source("far", 150)];
@@ -399,9 +398,7 @@ fn a_view_that_cannot_follow_the_log_is_not_copied_from() {
 #[test]
 fn replicas_that_are_far_ahead_are_worth_copying() {
     let model = Model::random(5, 150);
-    SimWorld::run(5, |world| async move {
-        let world = world.with_sizes(Sizes::tiny());
-        let env = world.env("views");
+    simulate(5, |env| async move {
         let half = all(Range::partition(0, 2));
         let one =
             Cluster::new(&env, vec![Source::new(&env, "one".into(), half.clone(), &model.entries, 100, u32::MAX)]);
@@ -416,9 +413,7 @@ fn replicas_that_are_far_ahead_are_worth_copying() {
 #[test]
 fn a_copy_does_not_wait_for_ever_for_removed_replicas() {
     let model = Model::random(5, 150);
-    SimWorld::run(5, |world| async move {
-        let world = world.with_sizes(Sizes::tiny());
-        let env = world.env("views");
+    simulate(5, |env| async move {
         let source = Source::new(&env, "one".into(), all(Range::ALL), &model.entries, 100, u32::MAX);
         let (present, removed) = (Cluster::new(&env, vec![source]), Cluster::new(&env, vec![]));
         let directory = tempfile::tempdir().unwrap();
@@ -433,6 +428,11 @@ fn a_copy_does_not_wait_for_ever_for_removed_replicas() {
         assert!(matches!(copied, Err(BootstrapError::NoReplicas)), "{copied:?}");
         begin(&present).await.unwrap().finish().await.unwrap();
     });
+}
+
+/// A view of everything that has applied a random log of this length, and never fails.
+fn whole_source(env: &Env, length: usize) -> Source {
+    Source::new(env, "v".into(), all(Range::ALL), &Model::random(5, length).entries, length as u64, u32::MAX)
 }
 
 /// Subscribes to all facts, as of an entry.
@@ -457,11 +457,8 @@ async fn receive_all(mut subscription: Subscription) -> usize {
 /// A later subscriber joins the running scan. Only the slices that it has missed are read again.
 #[test]
 fn one_scan_serves_subscribers_that_come_at_different_times() {
-    let model = Model::random(5, 900);
-    SimWorld::run(5, |world| async move {
-        let world = world.with_sizes(Sizes::tiny());
-        let env = world.env("view");
-        let source = Source::new(&env, "v".into(), all(Range::ALL), &model.entries, 900, u32::MAX);
+    simulate(5, |env| async move {
+        let source = whole_source(&env, 900);
         let alone = receive_all(subscribe(&source, 900)).await;
         let of_one = source.scan.slices();
         assert!(of_one >= 20, "{of_one} slices are too few to join in the middle");
@@ -490,11 +487,8 @@ fn one_scan_serves_subscribers_that_come_at_different_times() {
 /// A subscriber that wants a fifth of the facts does not make the scan read faster.
 #[test]
 fn reading_is_rate_limited_however_little_is_sent() {
-    let model = Model::random(5, 900);
-    SimWorld::run(5, |world| async move {
-        let world = world.with_sizes(Sizes::tiny());
-        let env = world.env("view");
-        let source = Source::new(&env, "v".into(), all(Range::ALL), &model.entries, 900, u32::MAX);
+    simulate(5, |env| async move {
+        let source = whole_source(&env, 900);
         let status = Arc::new(SharedStatus::new(all(Range::ALL), Applied::default()));
         let scan = SharedScan::new(env.clone(), source.store.clone(), status, Some(1000));
         let mut took = Vec::new();
@@ -512,11 +506,8 @@ fn reading_is_rate_limited_however_little_is_sent() {
 /// A subscriber that receives nothing does not delay the others, and gets everything later.
 #[test]
 fn a_slow_subscriber_delays_no_other() {
-    let model = Model::random(5, 150);
-    SimWorld::run(5, |world| async move {
-        let world = world.with_sizes(Sizes::tiny());
-        let env = world.env("view");
-        let source = Source::new(&env, "v".into(), all(Range::ALL), &model.entries, 150, u32::MAX);
+    simulate(5, |env| async move {
+        let source = whole_source(&env, 150);
         let slow = subscribe(&source, 150);
         let mut facts = Vec::new();
         for _ in 0..3 {
@@ -530,11 +521,8 @@ fn a_slow_subscriber_delays_no_other() {
 /// Subscribers get an error when the task of the scan panics, and the next one starts it again.
 #[test]
 fn a_scan_that_panicked_starts_again() {
-    let model = Model::random(5, 150);
-    SimWorld::run(5, |world| async move {
-        let world = world.with_sizes(Sizes::tiny());
-        let env = world.env("view");
-        let source = Source::new(&env, "v".into(), all(Range::ALL), &model.entries, 150, u32::MAX);
+    simulate(5, |env| async move {
+        let source = whole_source(&env, 150);
         let mut first = subscribe(&source, 150);
         source.scan.abort(Space::Subject);
         assert!(matches!(first.next().await, Err(Refusal::ScanAborted)));

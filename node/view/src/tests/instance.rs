@@ -5,29 +5,23 @@ use crate::lifecycle::log_entries::Follower;
 use crate::refusal::Refusal;
 use crate::storage::Progress;
 use crate::{Instance, ViewError, ViewOptions};
-use beam_wire::env::{Dns, DnsError, Env, SrvAnswer};
+use beam_wire::env::sim::SimDns;
+use beam_wire::env::{Env, Sizes};
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::ViewState;
 use beam_wire::{CallError, Epoch};
-use futures::future::BoxFuture;
+use futures::StreamExt;
 use futures::stream::{self, Stream};
-use futures::{FutureExt, StreamExt};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-struct NoDns;
-impl Dns for NoDns {
-    fn srv<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<SrvAnswer, DnsError>> {
-        async { Err(DnsError::NoSuchName(name.to_owned())) }.boxed()
-    }
-}
-
 fn env() -> Env {
-    Env::real(Arc::new(NoDns))
+    Env::real(Arc::new(SimDns::default()))
 }
 
 fn options(directory: &Path) -> ViewOptions {
-    ViewOptions::new(model::cluster(), all(Range::partition(0, 2)), directory)
+    let options = ViewOptions::new(model::cluster(), all(Range::partition(0, 2)), directory);
+    ViewOptions { store: StoreOptions { sizes: Sizes::tiny(), ..options.store.clone() }, ..options }
 }
 
 fn frame(model: &Model, first: u64, until: u64) -> Result<Entries, CallError> {

@@ -1,25 +1,21 @@
-//! Verdicts on single entries. Whole logs are compared with a model in `view/tests.rs`.
+//! Verdicts on single entries. Whole logs are compared with a model in `crate::tests`.
 
 use super::*;
 use crate::storage::StorageError;
 use crate::tests::model;
 use crate::tests::model::{Attempt, fact, term};
+use beam_remote::testing::stories;
 use beam_wire::command::{AccessPath, Command, FORMAT, Genesis, Rejection, Verdict};
 use beam_wire::message::log::Entry;
 use beam_wire::{Epoch, Fact, LogIndex, TermId, TransactionId};
 use bytes::Bytes;
 use std::error::Error;
-use std::path::Path;
 
 /// Runs each story in `stories/`: entries of a log above `---`, the index and verdict of each below.
 /// `UPDATE_GOLDENFILES=1` writes the verdicts into the files.
 #[test]
 fn stories() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/verdicts/stories");
-    let mut files: Vec<_> = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path()).collect();
-    files.sort();
-    assert!(files.len() >= 4);
-    files.iter().for_each(|file| goldenscript::run(&mut Log::default(), file).unwrap());
+    stories::run("src/verdicts/stories", 5, Log::default);
 }
 
 /// The commands of the stories. An entry with the tag `[try]` is judged as the next one, but not added to the log.

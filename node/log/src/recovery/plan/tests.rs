@@ -4,6 +4,7 @@ use super::{EPOCHS_DRAWN, Plan, Source, plan};
 use crate::recovery::logs::LEADER_SILENT_MS;
 use crate::recovery::survey;
 use crate::recovery::survey::{LogNodeState, ViewData};
+use beam_remote::testing::stories;
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::log::{
     EpochStart, LeaderId, LogInfoReply, LogProveReply, LogRecoverReply, LogStatusReply, Place,
@@ -12,7 +13,6 @@ use beam_wire::message::view::Served;
 use beam_wire::{Range, Space};
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::path::Path;
 
 /// The five voters of the old epoch.
 const VOTERS: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -253,12 +253,5 @@ fn raft_id_of(node: &str) -> u64 {
 #[test]
 fn stories() {
     assert_eq!(LEADER_SILENT_MS, 10_000, "the stories use this limit");
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/recovery/plan/stories");
-    let mut stories: Vec<_> = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
-    stories.sort();
-    assert!(stories.len() > 3);
-    for story in stories {
-        println!("{}", story.display());
-        goldenscript::run(&mut Survey::default(), &story).unwrap();
-    }
+    stories::run("src/recovery/plan/stories", 7, Survey::default);
 }

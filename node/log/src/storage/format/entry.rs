@@ -114,17 +114,6 @@ pub fn decode_single(index: u64, bytes: &[u8]) -> Result<Entry, EntryError> {
     }
 }
 
-/// Encodes a single entry, as earlier versions did.
-#[cfg(test)]
-pub fn encode_single(entry: &Entry) -> Vec<u8> {
-    let mut bytes = BytesMut::zeroed(ENTRY_HEADER_BYTES);
-    encode_entry(entry, &mut bytes);
-    bytes[0] = ENTRY_FORMAT;
-    let checksum = checksum(entry.log_id.index, &bytes[ENTRY_HEADER_BYTES..]);
-    bytes[1..ENTRY_HEADER_BYTES].copy_from_slice(&checksum);
-    bytes.to_vec()
-}
-
 /// Covers the index, too, to detect an entry at the wrong key.
 fn checksum(index: u64, payload: &[u8]) -> [u8; 8] {
     let hash = blake3::Hasher::new().update(&index.to_le_bytes()).update(payload).finalize();
@@ -132,13 +121,20 @@ fn checksum(index: u64, payload: &[u8]) -> [u8; 8] {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
+    use crate::tests::hex;
     use crate::types::{LogNode, Membership};
     use std::collections::BTreeMap;
 
-    fn hex(bytes: &[u8]) -> String {
-        bytes.iter().map(|b| format!("{b:02x}")).collect()
+    /// Encodes a single entry, as earlier versions did.
+    pub fn encode_single(entry: &Entry) -> Vec<u8> {
+        let mut bytes = BytesMut::zeroed(ENTRY_HEADER_BYTES);
+        encode_entry(entry, &mut bytes);
+        bytes[0] = ENTRY_FORMAT;
+        let checksum = checksum(entry.log_id.index, &bytes[ENTRY_HEADER_BYTES..]);
+        bytes[1..ENTRY_HEADER_BYTES].copy_from_slice(&checksum);
+        bytes.to_vec()
     }
 
     fn entry(payload: EntryPayload<LogCommand, u64, LogNode>) -> Entry {

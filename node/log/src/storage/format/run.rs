@@ -107,6 +107,7 @@ fn checksum(first: u64, run: &[u8]) -> [u8; 8] {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::hex;
     use crate::types::{LogCommand, LogId};
     use openraft::EntryPayload;
     use openraft::vote::leader_id_adv::LeaderId;
@@ -122,10 +123,6 @@ mod tests {
 
     fn blank(index: u64) -> Entry {
         Entry { log_id: LogId::new(LeaderId { term: 2, node_id: 300 }, index), payload: EntryPayload::Blank }
-    }
-
-    fn hex(bytes: &[u8]) -> String {
-        bytes.iter().map(|b| format!("{b:02x}")).collect()
     }
 
     /// These bytes are on disks of released versions. A change needs a new format number.

@@ -10,7 +10,7 @@ fn allowance() -> Allowance {
 }
 
 fn body(text: impl Into<Vec<u8>>, format: Format, allowance: &Allowance) -> Result<Quads, ReadError> {
-    let options = Options { base: Some("http://base/".into()), ..Options::default() };
+    let options = Options { base: Some("http://base/".into()), sizes: Sizes::tiny(), ..Options::default() };
     options.read_body(io::Cursor::new(text.into()), "body", format, 1, allowance.clone())
 }
 

@@ -57,7 +57,7 @@ fn valid_files_are_read_as_by_the_library() {
         facts
     };
     let found = |text: &str| {
-        let options = Options { base: Some("http://base/".into()), ..Options::default() };
+        let options = Options { base: Some("http://base/".into()), sizes: Sizes::tiny(), ..Options::default() };
         let input = io::Cursor::new(text.to_owned());
         let quads = options.read(input, "data", Format::RdfXml, Origin::Stream, Labels::new(1.into())).unwrap();
         let fact = |quad: Quad| without_labels(&convert::to_quad(&quad).unwrap().to_string());
@@ -87,7 +87,7 @@ fn an_invalid_property_costs_only_itself() {
          <rdf:Description rdf:about=\"urn:a\"><e:p>6</e:p></rdf:Description>",
     );
     let (mut values, mut errors) = (Vec::new(), Vec::new());
-    let options = Options { base: Some("http://base/".into()), ..Options::default() };
+    let options = Options { base: Some("http://base/".into()), sizes: Sizes::tiny(), ..Options::default() };
     let quads =
         options.read(io::Cursor::new(text), "data", Format::RdfXml, Origin::Stream, Labels::new(1.into())).unwrap();
     for quad in quads {

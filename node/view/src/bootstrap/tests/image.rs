@@ -24,8 +24,8 @@ async fn copy_image(cluster: &Cluster, directory: &Path, blocks: usize) -> Resul
 fn an_interrupted_image_is_resumed_by_block_and_equals_its_source() {
     let resumes = |seed: u64| {
         let model = Model::random_with_bulks(seed, 200);
-        SimWorld::run(seed, |world| async move {
-            let (env, serves) = (world.env("views"), all(Range::partition(0, 1 + seed as u32 % 2)));
+        simulate(seed, |env| async move {
+            let serves = all(Range::partition(0, 1 + seed as u32 % 2));
             let source = |name: &str, applied, fails| {
                 Source::new(&env, name.into(), serves.clone(), &model.entries, applied, fails)
             };
@@ -63,8 +63,8 @@ fn an_interrupted_image_is_resumed_by_block_and_equals_its_source() {
 #[test]
 fn an_image_fails_only_if_no_replica_sends_its_blocks() {
     let model = Model::random(5, APPLIED as usize);
-    SimWorld::run(5, |world| async move {
-        let (env, directory) = (world.env("views"), tempfile::tempdir().unwrap());
+    simulate(5, |env| async move {
+        let directory = tempfile::tempdir().unwrap();
         let source =
             |name: &str, fails| Source::new(&env, name.into(), all(Range::ALL), &model.entries, APPLIED, fails);
         let alone = copy_image(&Cluster::new(&env, vec![source("a", 1)]), directory.path(), usize::MAX).await;
