@@ -2,6 +2,7 @@
 //!
 //! QUIC acknowledges each keepalive, so a leader learns within a few keepalives that either direction is cut, and needs no message for it.
 
+use super::quorum::is_majority;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -45,8 +46,7 @@ impl Answers {
 
     /// Whether a majority of each set of voters was heard within this time. The leader counts as heard.
     pub fn has_majority(&self, now: Instant, within: Duration) -> bool {
-        let is_heard = |id: &&u64| **id == self.me || self.has(**id, now, within);
-        self.voters.iter().all(|set| set.iter().filter(is_heard).count() > set.len() / 2)
+        self.voters.is_empty() || is_majority(&self.voters, |id| *id == self.me || self.has(*id, now, within))
     }
 
     /// Whether a member is not in a long silence, and has not just ended one.

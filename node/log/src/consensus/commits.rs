@@ -7,15 +7,14 @@
 
 use super::chosen::{Flushed, chosen};
 use super::group::Group;
-use super::network::{HeartbeatBody, Network, QUICK};
+use super::network::{HeartbeatBody, Network, QUICK, encode};
 use crate::append::queue::Queue;
 use crate::storage::store::LogStore;
 use crate::types::{LogNode, LogTypes, Watch, WatchSender};
-use beam_wire::codec;
 use beam_wire::env::Task;
 use beam_wire::error::CallError;
 use beam_wire::ids::Name;
-use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
+use beam_wire::message::raft::RaftHeartbeat;
 use beam_wire::quic::CallOptions;
 use openraft::async_runtime::{WatchReceiver, WatchSender as _};
 use openraft::type_config::TypeConfigExt;
@@ -155,7 +154,7 @@ async fn tell_one(group: Group, network: Network, id: u64, node: LogNode) {
 async fn tell_on_one_stream(group: &Group, network: &Network, id: u64, node: &Name) -> Result<(), CallError> {
     let mut flushed = group.raft.watch_log_progress();
     let peer = network.peer(node, QUICK).await?;
-    let body = RaftBytes(codec::encode(&HeartbeatBody::Flushed).into());
+    let body = encode(&HeartbeatBody::Flushed);
     let mut call =
         peer.call(&RaftHeartbeat { envelope: network.envelope(node, id), body }, CallOptions::default()).await?;
     loop {
@@ -165,7 +164,7 @@ async fn tell_on_one_stream(group: &Group, network: &Network, id: u64, node: &Na
         }
         if let Some(point) = flushed.get() {
             let report = Flushed { vote: point.vote, last: point.last_log_id };
-            call.send(&RaftBytes(codec::encode(&report).into())).await?;
+            call.send(&encode(&report)).await?;
         }
         if flushed.changed().await.is_err() {
             return Ok(());

@@ -9,11 +9,10 @@
 use super::answers::Answers;
 use super::group::Group;
 use super::leadership::Leadership;
-use super::network::{HeartbeatBody, Network, QUICK};
+use super::network::{HeartbeatBody, Network, QUICK, encode};
 use super::timers::KEEPALIVE;
 use super::transfer::Transfers;
 use crate::types::{LogNode, Vote};
-use beam_wire::codec;
 use beam_wire::env::Task;
 use beam_wire::error::CallError;
 use beam_wire::ids::Name;
@@ -84,7 +83,7 @@ impl Keepalives {
     async fn send_on_one_connection(&self, vote: Vote, id: u64, node: &Name) -> Result<(), CallError> {
         let (env, every) = (&self.group.env, self.group.options.keepalive.min(KEEPALIVE));
         let peer = self.network.peer(node, QUICK).await?;
-        let body = RaftBytes(codec::encode(&HeartbeatBody::Keepalives { vote }).into());
+        let body = encode(&HeartbeatBody::Keepalives { vote });
         let open = RaftHeartbeat { envelope: self.network.envelope(node, id), body };
         let mut calls = Vec::new();
         for _ in 0..STREAMS {

@@ -15,8 +15,9 @@
 
 use super::group::Group;
 use super::leadership::Leadership;
-use super::network::{HeartbeatBody, Network};
+use super::network::{HeartbeatBody, Network, encode};
 use super::options::LogOptions;
+use super::quorum::is_majority;
 use super::transfer::Transfers;
 use crate::storage::error::StoreError;
 use crate::storage::promise_file;
@@ -26,9 +27,9 @@ use beam_disk::Disk;
 use beam_wire::codec;
 use beam_wire::env::{Env, Task};
 use beam_wire::error::CallError;
-use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
+use beam_wire::message::raft::RaftHeartbeat;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -189,7 +190,7 @@ impl Lease {
     }
 
     async fn ask(&self, vote: Vote, id: u64, voter: &LogNode) -> Result<(), CallError> {
-        let body = RaftBytes(codec::encode(&HeartbeatBody::Promise { vote }).into());
+        let body = encode(&HeartbeatBody::Promise { vote });
         let message = RaftHeartbeat { envelope: self.network.envelope(&voter.node, id), body };
         let asked = self.group.env.now();
         let answer = self.network.ask(&voter.node, &message, self.group.options.election_max).await?;
@@ -215,11 +216,6 @@ impl Lease {
         }
         Ok(())
     }
-}
-
-/// Whether a majority of each set of voters has promised.
-fn is_majority(voters: &[BTreeSet<u64>], has_promised: impl Fn(&u64) -> bool) -> bool {
-    !voters.is_empty() && voters.iter().all(|set| set.iter().filter(|id| has_promised(id)).count() > set.len() / 2)
 }
 
 /// Renews the lease whenever this node leads.
@@ -298,18 +294,6 @@ mod tests {
                 assert_eq!(env.now() - began, ms(waits));
             }
         });
-    }
-
-    #[test]
-    fn a_lease_needs_a_majority_of_each_set() {
-        let set = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
-        let has_promised = |id: &u64| [1, 2, 4].contains(id);
-        assert!(is_majority(&[set(&[1, 2, 3])], has_promised));
-        assert!(is_majority(&[set(&[1, 2, 3, 4, 5])], has_promised));
-        assert!(is_majority(&[set(&[1, 2, 3]), set(&[1, 4, 5])], has_promised));
-        assert!(!is_majority(&[set(&[1, 2, 3]), set(&[1, 5, 6])], has_promised));
-        assert!(!is_majority(&[set(&[1, 2, 3, 5])], has_promised));
-        assert!(!is_majority(&[], has_promised));
     }
 
     #[test]

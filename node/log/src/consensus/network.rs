@@ -324,7 +324,7 @@ impl Client {
         let late_from = env.now() + within;
         let (done, answered) = oneshot::channel();
         let asking = async move {
-            let body = RaftBytes(codec::encode(&HeartbeatBody::Ask(request)).into());
+            let body = encode(&HeartbeatBody::Ask(request));
             let call = |envelope| RaftHeartbeat { envelope, body };
             let answer: Result<AppendEntriesResponse<LogTypes>, _> = client.ask(within * LATE_HEARTBEATS, call).await;
             let answer = answer.map(|answer| answer.into_stream_result(prev, last));
@@ -343,7 +343,7 @@ impl Client {
 
     async fn ask_vote(&self, body: VoteBody, within: Duration) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
         witness::before_asking(&self.network, &self.node).await.map_err(unreachable)?;
-        let body = RaftBytes(codec::encode(&body).into());
+        let body = encode(&body);
         self.ask(within, |envelope| RaftVote { envelope, body }).await.map_err(unreachable)
     }
 }
@@ -387,7 +387,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         request: AppendEntriesRequest<LogTypes>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<LogTypes>, RPCError<LogTypes>> {
-        let body = RaftBytes(codec::encode(&HeartbeatBody::Ask(request)).into());
+        let body = encode(&HeartbeatBody::Ask(request));
         let call = |envelope| RaftHeartbeat { envelope, body };
         self.ask(option.hard_ttl(), call).await.map_err(unreachable)
     }
@@ -435,7 +435,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         request: TransferLeaderRequest<LogTypes>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<LogTypes>, RPCError<LogTypes>> {
-        let body = RaftBytes(codec::encode(&request).into());
+        let body = encode(&request);
         self.ask(option.hard_ttl(), |envelope| RaftTransfer { envelope, body }).await.map_err(unreachable)
     }
 
@@ -447,7 +447,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         option: RPCOption,
     ) -> Result<SnapshotResponse<LogTypes>, StreamingError<LogTypes>> {
         let body = SnapshotBody { vote, meta: snapshot.meta, data: snapshot.snapshot };
-        let body = RaftBytes(codec::encode(&body).into());
+        let body = encode(&body);
         tokio::select! { biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
             answer = self.ask(option.hard_ttl(), |envelope| RaftSnapshot { envelope, body }) => {
@@ -533,7 +533,8 @@ impl Client {
     }
 }
 
-fn encode<M: Serialize>(message: &M) -> RaftBytes {
+/// The body of a message between log nodes.
+pub(super) fn encode<M: Serialize>(message: &M) -> RaftBytes {
     RaftBytes(codec::encode(message).into())
 }
 

@@ -1,4 +1,4 @@
-//! How many voters this node is connected with: what an error says when the log makes no progress.
+//! What a majority of the voters is, and how many voters this node is connected with: an error says that when the log makes no progress.
 
 use super::group::{Group, names};
 use super::network::Network;
@@ -6,6 +6,12 @@ use super::round_trips;
 use beam_wire::ids::Name;
 use std::collections::BTreeSet;
 use std::fmt;
+
+/// Whether the voters that `counts` accepts are a majority. While the voters change there are two sets, and each needs its majority.
+/// False if no voters are known.
+pub(crate) fn is_majority(voters: &[BTreeSet<u64>], counts: impl Fn(&u64) -> bool) -> bool {
+    !voters.is_empty() && voters.iter().all(|set| set.iter().filter(|id| counts(id)).count() > set.len() / 2)
+}
 
 /// The voters, as the connections of this node show them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,6 +57,18 @@ impl fmt::Display for Quorum {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_set_of_voters_needs_its_majority() {
+        let set = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
+        let counts = |id: &u64| [1, 2, 4].contains(id);
+        assert!(is_majority(&[set(&[1, 2, 3])], counts));
+        assert!(is_majority(&[set(&[1, 2, 3, 4, 5])], counts));
+        assert!(is_majority(&[set(&[1, 2, 3]), set(&[1, 4, 5])], counts));
+        assert!(!is_majority(&[set(&[1, 2, 3]), set(&[1, 5, 6])], counts));
+        assert!(!is_majority(&[set(&[1, 2, 3, 5])], counts));
+        assert!(!is_majority(&[], counts));
+    }
 
     #[test]
     fn a_lost_majority_is_named() {

@@ -6,6 +6,7 @@
 
 use super::group::Group;
 use super::leadership::Leadership;
+use super::quorum::is_majority;
 use crate::storage::store::LogStore;
 use crate::types::{LogId, Vote};
 use serde::{Deserialize, Serialize};
@@ -34,10 +35,8 @@ pub struct Leads {
 pub fn read_index(positions: &BTreeMap<u64, Position>) -> Option<u64> {
     positions.values().find_map(|position| {
         let Leads { last, voters } = position.leads.as_ref()?;
-        let follows =
-            |id: &&u64| positions.get(id).is_some_and(|other| other.vote.leader_id == position.vote.leader_id);
-        let confirmed = |set: &BTreeSet<u64>| set.iter().filter(follows).count() > set.len() / 2;
-        (!voters.is_empty() && voters.iter().all(confirmed)).then_some(last.index)
+        let follows = |id: &u64| positions.get(id).is_some_and(|other| other.vote.leader_id == position.vote.leader_id);
+        is_majority(voters, follows).then_some(last.index)
     })
 }
 

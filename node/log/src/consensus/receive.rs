@@ -6,7 +6,7 @@ use super::group::Group;
 use super::heartbeat::UNHEARD;
 use super::leadership::Leadership;
 use super::lease::Promises;
-use super::network::{HeartbeatBody, Network, SnapshotBody, VoteBody};
+use super::network::{HeartbeatBody, Network, SnapshotBody, VoteBody, encode};
 use super::read_index::position;
 use super::succession::Succession;
 use super::transfer::Transfers;
@@ -23,7 +23,6 @@ use futures::{StreamExt, stream};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult, TransferLeaderRequest};
 use openraft::storage::Snapshot;
-use serde::Serialize;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -188,10 +187,6 @@ impl Receive {
 /// else. openraft refuses it if the leader was replaced.
 fn keepalive(vote: Vote) -> AppendEntriesRequest<LogTypes> {
     AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None }
-}
-
-fn encode<M: Serialize>(message: &M) -> RaftBytes {
-    RaftBytes(codec::encode(message).into())
 }
 
 fn stopped(e: impl std::fmt::Display) -> CallError {

@@ -14,13 +14,13 @@ use super::group::Group;
 use super::leader_placement::abstains;
 use super::leadership::{Hearing, Leadership};
 use super::lease::Promises;
-use super::network::{HeartbeatBody, Network};
+use super::network::{HeartbeatBody, Network, encode};
+use super::quorum::is_majority;
 use super::transfer::Transfers;
 use crate::recovery::superseded::Superseded;
 use crate::storage::store::LogStore;
 use crate::types::{LogId, Vote};
-use beam_wire::codec;
-use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
+use beam_wire::message::raft::RaftHeartbeat;
 use openraft::raft::TransferLeaderRequest;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -150,7 +150,7 @@ impl Succession {
             && self.superseded.check().is_ok()
             && !self.store.is_full();
         let report = Missed { vote, last: self.store.state().last, may_lead };
-        let body = RaftBytes(codec::encode(&HeartbeatBody::Missed(report.clone())).into());
+        let body = encode(&HeartbeatBody::Missed(report.clone()));
         for (id, voter) in self.group.other_voters().into_iter().filter(|(id, _)| *id != vote.leader_id.node_id) {
             let message = RaftHeartbeat { envelope: self.network.envelope(&voter.node, id), body: body.clone() };
             let (network, within) = (self.network.clone(), self.group.options.election_max);
@@ -195,8 +195,7 @@ pub(crate) async fn run(succession: Arc<Succession>) {
 /// The next leader: of those that miss the present one, the voter with the newest log. None unless they are a majority of each set of
 /// voters.
 fn successor(missed: &BTreeMap<u64, &Missed>, voters: &[BTreeSet<u64>]) -> Option<u64> {
-    let majority = |set: &BTreeSet<u64>| set.iter().filter(|id| missed.contains_key(id)).count() > set.len() / 2;
-    if voters.is_empty() || !voters.iter().all(majority) {
+    if !is_majority(voters, |id| missed.contains_key(id)) {
         return None;
     }
     let votes = |id: &u64| voters.iter().any(|set| set.contains(id));

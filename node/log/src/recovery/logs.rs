@@ -2,6 +2,7 @@
 
 use super::plan::NoRecovery;
 use super::survey::{LogNodeState, Survey};
+use crate::consensus::quorum::is_majority;
 use beam_wire::ids::{Epoch, LogIndex, Name};
 use beam_wire::message::log::{Lineage, LogInfoReply, shared_up_to};
 use std::cmp::Reverse;
@@ -88,11 +89,10 @@ impl<'a> Logs<'a> {
         }
         let voting = self.current().filter(|node| !node.state.reply.status.has_older_disk());
         let ids: BTreeSet<u64> = voting.map(|node| node.info().raft_id).collect();
-        let responding = |voters: &Vec<u64>| voters.iter().filter(|id| ids.contains(id)).count();
-        // While the membership changes there are two sets of voters, and each needs its majority.
-        let sets = &newest.state.reply.voters;
-        if sets.iter().all(|voters| responding(voters) * 2 > voters.len()) {
-            let (responding, voters) = (sets.first().map_or(0, responding), sets.first().map_or(0, Vec::len));
+        let sets: Vec<BTreeSet<u64>> =
+            newest.state.reply.voters.iter().map(|set| set.iter().copied().collect()).collect();
+        if sets.is_empty() || is_majority(&sets, |id| ids.contains(id)) {
+            let (responding, voters) = sets.first().map_or((0, 0), |set| (set.intersection(&ids).count(), set.len()));
             return Some(NoRecovery::HasMajority { responding, voters, leader: newest.info().leader.clone() });
         }
         self.current().find_map(|node| {
