@@ -102,6 +102,11 @@ async fn entries(store: &LogStore, from: LogIndex, to: u64) -> Result<(LeaderId,
     let read = store.entries(from.0, to, FRAME_BYTES_MAX).await;
     let why = match &read {
         Ok(read) if read.first().is_some_and(|first| first.log_id.index == from.0) => {
+            // A frame names only the index of its first entry.
+            debug_assert!(
+                read.iter().zip(from.0..).all(|(entry, index)| entry.log_id.index == index),
+                "entries have a gap"
+            );
             let leader = read[0].log_id.leader_id;
             let of_leader = read.iter().take_while(|entry| entry.log_id.leader_id == leader);
             return Ok((leader_of(read[0].log_id), of_leader.map(content).collect()));

@@ -103,7 +103,11 @@ impl SharedStatus {
 
     /// Sets the last entry that is synced to disk.
     pub fn set_durable(&self, durable: LogIndex) {
-        self.state.update(|state| state.durable = durable);
+        self.state.update(|state| {
+            // The log is truncated by what views report as durable.
+            debug_assert!(durable <= state.applied.progress.applied, "entry {durable} is durable, but not applied");
+            state.durable = durable;
+        });
     }
 
     /// Sets the last entry that is committed, as reported by a log node.

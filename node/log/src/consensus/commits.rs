@@ -76,6 +76,10 @@ impl Commits {
     }
 
     fn raise(&self, index: Option<u64>) {
+        debug_assert!(
+            index <= self.store.state().last.map(|id| id.index),
+            "the log ends before the committed {index:?}"
+        );
         self.newest.send_if_modified(|newest| {
             let newer = index > *newest;
             if newer {
@@ -94,7 +98,9 @@ pub(crate) async fn follow(commits: Arc<Commits>) {
         if let Some(point) = flushed.get() {
             commits.hear(commits.group.id(), Flushed { vote: point.vote, last: point.last_log_id });
         }
-        commits.raise(committed.borrow_and_update().map(|id| id.index));
+        // The borrow ends first: the store holds its own lock while it sends.
+        let saved = committed.borrow_and_update().map(|id| id.index);
+        commits.raise(saved);
         let runs = tokio::select! { biased;
             changed = flushed.changed() => changed.is_ok(),
             changed = committed.changed() => changed.is_ok(),
@@ -112,6 +118,7 @@ pub(crate) async fn answer(commits: Arc<Commits>, queue: Arc<Queue>) {
     let mut next = newest.borrow_and_update().map_or(0, |index| index + 1);
     while newest.changed().await.is_ok() {
         let Some(index) = *newest.borrow_and_update() else { continue };
+        assert!(next <= index + 1, "the commit index fell to {index}, although entries before {next} were answered");
         if queue.is_waited_for() {
             store.for_each_origin(next, index, |at, origin| queue.chosen(&group.options.node, origin, at));
         }

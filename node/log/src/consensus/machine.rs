@@ -54,6 +54,8 @@ impl Machine {
     }
 
     async fn apply_one(&mut self, entry: &Entry) -> io::Result<()> {
+        let applied = self.state.applied.map(|id| id.index);
+        debug_assert!(applied < Some(entry.log_id.index), "entry {} is applied after {applied:?}", entry.log_id);
         match &entry.payload {
             EntryPayload::Blank | EntryPayload::Normal(LogCommand::Data { .. }) => {}
             EntryPayload::Membership(membership) => {

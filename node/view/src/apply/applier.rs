@@ -324,10 +324,14 @@ impl Applier {
             checkpoint::write(&mut batch, &mut self.verdicts, &outcomes, self.checkpoint);
         }
         if last > self.progress.applied {
+            assert!(last <= self.verdicts.judged(), "entry {last} is applied before it is judged");
             self.progress.applied = last;
             self.progress.rules = self.verdicts.rules().cloned();
             self.raise_oldest();
         }
+        let Progress { applied, oldest, .. } = self.progress;
+        debug_assert!(oldest <= applied, "the oldest readable version {oldest} is not applied");
+        debug_assert!(!checkpoint || self.verdicts.judged() <= applied, "a restart would skip entries after {applied}");
         batch.put_progress(&self.progress);
         self.write_checksums(&mut batch);
         batch.commit()?;

@@ -54,6 +54,7 @@ impl Applier {
     }
 
     pub(super) fn begin_bulk(&mut self, at: LogIndex, transaction: Box<CommittedBulk>) {
+        assert!(self.bulk.is_none(), "entry {at} begins before the large transaction before it is applied");
         let writes = at > self.progress.applied;
         if writes {
             for space in [Space::Subject, Space::Object] {

@@ -62,6 +62,7 @@ impl Slice {
             Space::Subject => versions(snapshot, Order::Spog, &window)?,
             Space::Object => versions(snapshot, Order::Opsg, &window)?,
         };
+        debug_assert!(records.is_sorted_by_key(|record| &record.key), "the keys of a slice do not ascend");
         // Versions that compaction has dropped meanwhile may be missing.
         let oldest = oldest.max(snapshot.prunable());
         Ok(Slice { of: KeyInterval { from, to: next.or(end) }, oldest, space, records })

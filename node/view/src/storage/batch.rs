@@ -69,6 +69,7 @@ impl Batch<'_> {
 
     /// Adds a past version: the fact was live from `inserted` until just before `deleted`.
     pub fn put_past(&mut self, order: Order, fact: &Fact, deleted: LogIndex, inserted: LogIndex) {
+        debug_assert!(inserted <= deleted, "a fact is deleted at {deleted}, before its insertion at {inserted}");
         let key = Key::past(order, fact, deleted, inserted);
         self.inner.insert(&self.store.past[&order], key.as_ref(), []);
     }

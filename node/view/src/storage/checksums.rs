@@ -261,6 +261,7 @@ impl Checksums {
         judged: LogIndex,
         settled: bool,
     ) -> BTreeSet<usize> {
+        debug_assert!(applied >= self.applied && judged >= self.judged, "checksums go back to an earlier entry");
         let mut changed = BTreeSet::new();
         for change in changes.merged() {
             match self.newest.ranges.get_mut(change.range as usize) {

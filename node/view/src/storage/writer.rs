@@ -95,6 +95,7 @@ impl Writer<'_> {
     pub fn publish(&mut self, layers: Option<Layers>) -> Result<(), StorageError> {
         let layers = layers.map_or_else(|| self.store.committed().layers.clone(), Arc::new);
         let next = Committed::read(&self.store.db, &self.store.meta, layers)?;
+        debug_assert!(next.progress.applied >= self.store.progress().applied, "the applied index of snapshots falls");
         let previous = std::mem::replace(&mut *self.store.committed(), next);
         // Outside of the lock: it may free the memory of a segment.
         drop(previous);

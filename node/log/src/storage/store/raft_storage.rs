@@ -113,6 +113,7 @@ impl RaftLogStorage<LogTypes> for LogStore {
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let Some(committed) = committed else { return Ok(()) };
         let mut state = self.shared.state();
+        debug_assert!(state.committed.is_none_or(|before| before.index <= committed.index), "the commit index falls");
         state.committed = Some(committed);
         self.shared.committed.send_replace(state.newest_committed());
         self.send(&state, Request::new(Change::SaveCommitted(committed), Report::None))
