@@ -9,7 +9,7 @@ use beam_disk::Directory;
 use beam_log::storage::options::StoreOptions;
 use beam_log::storage::store::LogStore;
 use beam_log::types::{LogCommand, LogNode};
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Sizes, UdpSockets};
 use beam_wire::env::dns::Resolver;
 use beam_wire::message::log::{Entry, EpochStart};
 use beam_wire::{Epoch, LogIndex, Name, Origin};

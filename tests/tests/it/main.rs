@@ -21,6 +21,7 @@ mod retries;
 mod sdk;
 mod sessions;
 mod simulation;
+mod sizes;
 mod status;
 mod texts;
 mod tidy;

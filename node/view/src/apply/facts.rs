@@ -260,13 +260,17 @@ impl FactWriter {
     /// Turns hot facts that have not changed since `oldest` back into ordinary ones. Does nothing until enough facts
     /// were written since the last time.
     pub fn cool(&mut self, oldest: LogIndex) -> Result<(), StorageError> {
-        if !self.store.sizes().is_reached(Size::CooledFacts, self.writes) {
+        let at_once = self.store.sizes().get(Size::CooledFacts);
+        if self.writes < at_once {
             return Ok(());
         }
         self.writes = 0;
         let from = self.next_hot.take();
         let (cooled, next) =
-            self.store.cooled(oldest, from.as_deref().unwrap_or(&[]), self.store.sizes().get(Size::CooledFacts))?;
+            self.store.cooled(oldest, from.as_deref().unwrap_or(&[]), at_once)?;
+        if next.is_some() {
+            self.store.sizes().note_reached(Size::CooledFacts);
+        }
         self.next_hot = next;
         let mut batch = self.store.batch();
         for (fact, live) in cooled {

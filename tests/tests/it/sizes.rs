@@ -1,0 +1,128 @@
+//! A cluster with tiny sizes gives the right results, and its work crosses every size: see [`Sizes`].
+
+use anyhow::{Context, Result, ensure};
+use beam_backup::export::export;
+use beam_client::{Client, Position};
+use beam_control::verify::verify;
+use beam_disk::sim::Loss;
+use beam_fanout::snapshot::Wanted;
+use beam_node::demo::checks::until_serving;
+use beam_node::load::load;
+use beam_rdf::batch::batches;
+use beam_rdf::quads::{QuadFormat, Quads};
+use beam_rdf::read::Options;
+use beam_remote::view::RemoteViews;
+use beam_tests::{SimCluster, with_large_stack};
+use beam_wire::env::sim::SimWorld;
+use beam_wire::env::{Size, Sizes};
+use beam_wire::fact::GraphPattern;
+use beam_wire::topology::Topology;
+use beam_wire::{Name, Range};
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Entries between two verdict checkpoints, and versions that stay readable.
+const RETAINED: u64 = 20;
+/// The nodes of a binary tree. Each has a text of 600 bytes.
+const NODES: usize = 255;
+
+#[test]
+fn every_size_is_crossed() {
+    with_large_stack(|| SimWorld::run(1, story));
+}
+
+async fn story(world: SimWorld) -> Result<()> {
+    let sizes = Sizes::tiny();
+    let mut cluster = SimCluster::start(world.with_sizes(sizes.clone()), 0.0, one_datacenter).await?;
+    let env = cluster.env();
+    let clients = cluster.clients(PATIENCE).await?;
+    let (home, client) = clients.first_key_value().context("a client")?;
+
+    let mut facts = Vec::new();
+    for node in 1..=NODES {
+        let text: String = (0..30).map(|_| format!("{:020}", env.random_u64())).collect();
+        facts.push(format!("<urn:{node}> <urn:says> \"{text}\" ."));
+        facts.push(format!("<urn:{}> <urn:child> <urn:{node}> .", node / 2));
+    }
+    load_file(client, &facts, &sizes).await?;
+    // Views write a checkpoint while they rest.
+    env.sleep(PATIENCE).await;
+    query(client).await?;
+    churn(client).await?;
+
+    // Without the beginning of the log, one view copies the image of its twin, and a view with other ranges copies rows.
+    cluster.truncate_log(client, RETAINED, PATIENCE).await?;
+    let mut view = cluster.topology.node(&Name::new("view-va-1a")?).context("a view")?.clone();
+    cluster.kill_node(&view.name, Loss::Nothing).await;
+    cluster.wipe_view(&view.name)?;
+    cluster.start_node(&view.name).await?;
+    view.name = Name::new("view-va-third")?;
+    view.serves.iter_mut().for_each(|served| served.range = Range::partition(1, 3));
+    cluster.join_node(view, 0.0).await?;
+    // Each view prunes its past versions once in this time.
+    env.sleep(Duration::from_secs(600)).await;
+    until_serving(&env, &clients, PATIENCE).await?;
+
+    let (peers, directory, _) = cluster.nodes(home)?;
+    let views = RemoteViews::start(&env, peers, directory, home.clone());
+    let report = verify(&env, &views, true, env.now() + PATIENCE).await;
+    ensure!(report.all_agree() && report.compared.len() == 5 && report.facts == Some(facts.len() as u64), "{report:?}");
+
+    let wanted = Wanted { at: report.at.context("a version")?, graphs: GraphPattern::Any, idle: PATIENCE };
+    let (quads, _) = export(&env, views, wanted, Quads::new(QuadFormat::NQuads, false, Vec::new()), drop).await?;
+    let mut exported: Vec<String> = String::from_utf8(quads.finish()?)?.lines().map(str::to_owned).collect();
+    exported.sort();
+    facts.sort();
+    ensure!(exported == facts, "{} facts were exported, and they are not those of the file", exported.len());
+
+    ensure!(sizes.never_reached().is_empty(), "no work has crossed {:?}", sizes.never_reached());
+    Ok(())
+}
+
+/// A log node, an api node, and two replicas of each of two partitions.
+fn one_datacenter(topology: &mut Topology) {
+    topology.datacenters.truncate(1);
+    topology.links.clear();
+    topology.nodes.retain(|node| node.datacenter == topology.datacenters[0]);
+    topology.verdicts.slots_log2 = 12;
+    topology.view.checkpoint = Some(RETAINED);
+    topology.view.history = Some(RETAINED);
+}
+
+/// Loads the facts from a file that also has a fact and a line above the limits. Both are skipped.
+async fn load_file(client: &Client, facts: &[String], sizes: &Sizes) -> Result<()> {
+    let too_long = |size| format!("<urn:long> <urn:says> \"{}\" .\n", "x".repeat(sizes.get(size)));
+    let file = tempfile::NamedTempFile::with_suffix(".nt")?;
+    std::fs::write(&file, too_long(Size::FileFactBytes) + &too_long(Size::FilePartBytes) + &facts.join("\n"))?;
+    let quads = Options { sizes: sizes.clone(), ..Options::default() }.open(file.path(), Some(1))?;
+    let loaded = load(client, batches(quads, 100).skip_invalid(|_| Ok(())), 4, |_| {}).await?;
+    ensure!(loaded.facts == facts.len() as u64, "{} facts were loaded", loaded.facts);
+    Ok(())
+}
+
+/// A scan, a join, and paths down the tree.
+async fn query(client: &Client) -> Result<()> {
+    for (pattern, rows) in [
+        ("?s ?p ?o", 2 * NODES),
+        ("?parent <urn:child> ?child . ?child <urn:says> ?text . ?parent <urn:says> ?own", NODES - 1),
+        ("<urn:1> <urn:child>+ ?below", NODES - 1),
+        ("<urn:2> <urn:child>/<urn:child>/<urn:child> ?below", 8),
+    ] {
+        let found = client.query_all(&format!("SELECT DISTINCT * {{ {pattern} }}"), Position::Latest).await?.rows.len();
+        ensure!(found == rows, "{pattern} has {found} rows, not {rows}");
+    }
+    Ok(())
+}
+
+/// Inserts and deletes the same facts again and again, then fills and clears a graph. No fact of that remains.
+async fn churn(client: &Client) -> Result<()> {
+    for _ in 0..RETAINED {
+        client.update("INSERT DATA { <urn:lamp> <urn:shows> 1, 2, 3, 4, 5, 6, 7, 8 }").await?;
+        client.update("DELETE WHERE { <urn:lamp> ?p ?o }").await?;
+    }
+    client.update("INSERT { GRAPH <urn:copy> { ?s ?p ?o ; a 1, 2 } } WHERE { ?s ?p ?o FILTER isIRI(?o) }").await?;
+    let copied = client.query_all("SELECT * { GRAPH <urn:copy> { ?s <urn:child> ?o } }", Position::Latest).await?;
+    ensure!(copied.rows.len() == NODES, "{} facts were copied", copied.rows.len());
+    client.update("CLEAR GRAPH <urn:copy>").await?;
+    Ok(())
+}
