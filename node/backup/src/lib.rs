@@ -13,6 +13,8 @@
 //! A database that has lost its quorum is backed up from what survives ([`no_quorum`]), and views that do not advance at the newest
 //! version that they hold ([`stalled`]).
 //!
+//! [`export`] writes one version as an RDF file instead. Neither a backup nor an export changes the data of the cluster.
+//!
 //! Missing: moving the base forward. A restore replays the log from the base on.
 
 pub mod base;

@@ -9,6 +9,7 @@
 //! | [`coverage`] | Which views serve what, and where are replicas missing? |
 //! | [`truncation`] | How much of the log may go? |
 //! | [`repartition`] | Which node gets which ranges? |
+//! | [`partitions`] | How are ranges written as partitions? |
 //! | [`verify`] | Do all replicas hold the same data? |
 //! | [`upgrade`] | May a new command format come into force? |
 //! | [`expiry`] | Which certificates were not renewed? |

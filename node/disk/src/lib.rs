@@ -1,4 +1,10 @@
 //! The directory of a log's files, or of a view's segments: a real one, or one in memory that simulates crashes ([`sim`]).
+//!
+//! The way in is the trait [`Disk`], which [`Directory::open`] gives for a real path. [`budget`] limits the space that temporary
+//! data may take, and [`private`] creates files that only their owner can read.
+//!
+//! A directory is open in one process at a time, and a failed sync is never mistaken for a full disk. Nothing is durable before its
+//! caller has synced it. This crate never looks at the content of a file.
 
 pub mod budget;
 pub mod private;

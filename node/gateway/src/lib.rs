@@ -1,8 +1,7 @@
 //! The HTTP gateway: SPARQL 1.1 Protocol, Graph Store Protocol, the web page and metrics. It is a client of the SDK.
 //!
-//! A request passes [`server`] (connections), [`site`] (Host, Origin, CORS), [`access`] (token, role, limits), and then the handler
-//! that [`gateway`] chooses: [`sparql`], [`store`], [`page`] or [`monitor`]. Results leave through [`results`], errors as a
-//! [`problem`].
+//! The way in is [`gateway::start`]. A request passes [`server`] (connections), [`site`] (Host, Origin, CORS), [`access`] (token, role,
+//! limits), and then its handler: [`sparql`], [`store`], [`page`] or [`monitor`]. Results leave through [`results`], errors as a [`problem`].
 //!
 //! What it promises:
 //! - a result is of one version, which it names. One that is not complete never ends like one that is;

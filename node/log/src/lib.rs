@@ -2,8 +2,8 @@
 //!
 //! Every change to the database is an entry. Any log node accepts appends and brings them to the leader
 //! ([`append`]), and serves committed entries from its own disk ([`read`]). Raft itself is openraft, with our store,
-//! [network](consensus::network), and [clock, random numbers and tasks](runtime). [`start`] shows all tasks of a log
-//! node, and the parts that each depends on.
+//! [network](consensus::network), and [clock, random numbers and tasks](runtime). The way in is [`LogRole::start`]; [`start`] shows all
+//! tasks of a log node, and [`contexts`] the parts that each depends on.
 //!
 //! Guarantees:
 //! - an index that was returned to a writer names an entry on the disks of a majority;
@@ -30,9 +30,9 @@
 //! a restart, [`startup`](recovery::startup) carries them out on the disk, and a node of the old epoch detects that it
 //! was replaced ([`superseded`](recovery::superseded)).
 //!
-//! Not implemented: acknowledgement after one round trip. A new leader knows at once which entries it shares with a
-//! follower that voted for it ([`search`](consensus::search)). For other followers openraft bisects from index 0, one
-//! round trip per step.
+//! A follower acknowledges an append after one round trip to the leader, because the voters tell one another what they have
+//! flushed ([`commits`](consensus::commits)). A new leader knows at once which entries it shares with a follower that voted for
+//! it ([`search`](consensus::search)). For other followers openraft bisects from index 0, one round trip per step.
 
 mod append;
 pub mod consensus;

@@ -3,7 +3,7 @@
 //! A node knows at every moment which queries its threads are computing ([`running`]), and keeps that in a file which outlives its
 //! process ([`journal`]). What it finds there at its next start was running when it crashed. A [`watchdog`] finds computations that do
 //! not stop. Either is an *incident* of that query. Nodes pass incidents on to one another ([`list`]), and a query with two of them is
-//! quarantined until an administrator allows it again ([`suspects`]).
+//! quarantined until an administrator allows it again ([`suspects`]). The way in is [`start`], which gives the roles their [`Guard`].
 //!
 //! A node is also killed for reasons that have nothing to do with its queries. So these are not held against a query:
 //! - a clean stop, or a restart of the machine;

@@ -1,9 +1,9 @@
 //! RDF and SPARQL result formats: reading files, writing results.
 //!
-//! `read.rs` reads facts from N-Triples, N-Quads, Turtle, TriG, RDF/XML and JSON-LD, plain or compressed, as a stream; `batch.rs` splits
-//! the stream into transactions; `write.rs` writes rows and triples in the SPARQL result formats (`rdfxml.rs` in RDF/XML), and `readable.rs` terms for people;
-//! `quads.rs` writes facts of any graph, with the prefixes that `namespaces.rs` chooses; `prefixes.rs` has common ones; `format.rs` has the
-//! names of formats; `convert.rs` converts between the parsers' terms and Beam's.
+//! The way in is [`read::open`], which reads facts from N-Triples, N-Quads, Turtle, TriG, RDF/XML and JSON-LD, plain or compressed, as a
+//! stream. [`batch`] splits the stream into transactions. [`mod@write`] writes rows and triples in the SPARQL result formats, [`quads`] facts
+//! of any graph, and [`readable`] terms for people. [`prefixes`] has common prefixes, [`mod@format`] the names of formats, and [`convert`]
+//! converts between the parsers' terms and Beam's.
 //!
 //! An error in a file is reported with file, line and column. It ends the stream, and nothing of its batch is sent, unless the caller
 //! asks to skip what is invalid. Blank nodes get new labels, so that `_:b` of two files stays distinct. The same file gives the same facts

@@ -15,6 +15,8 @@ use std::time::Duration;
 pub struct Cluster {
     /// What queries read.
     pub position: Position,
+    /// Those of all nodes.
+    pub sizes: Sizes,
     client: Client,
     local: Option<Local>,
     runtime: tokio::runtime::Runtime,
@@ -36,14 +38,15 @@ impl Cluster {
         let (topology, directory) = (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
         let runtime =
             tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build().unwrap();
+        let sizes = Sizes::tiny();
         let (local, client) = runtime.block_on(async {
             let wan = Wan::new(Lab::None, &topology).unwrap();
             let (dns, datacenters) = (topology.dns.servers[0], topology.datacenters.clone());
-            let local = Local::start_with_sizes(topology, directory.path(), dns, wan, Sizes::tiny()).await.unwrap();
+            let local = Local::start_with_sizes(topology, directory.path(), dns, wan, sizes.clone()).await.unwrap();
             let client = local.connect(&datacenters[0], &datacenters[..1]).await.unwrap();
             (local, client.within(Duration::from_secs(120)))
         });
-        Cluster { position: Position::Latest, client, local: Some(local), runtime, _directory: directory }
+        Cluster { position: Position::Latest, sizes, client, local: Some(local), runtime, _directory: directory }
     }
 
     /// The newest version.

@@ -3,12 +3,15 @@
 use crate::cluster::Cluster;
 use beam_engine::testing::differential::{compare, difference, iri};
 use beam_engine::testing::{Database, Memory};
+use beam_wire::env::Size::{BatchRows, CachedKeys, FirstFacts, PageFacts, QueryTermBytes, ReadRows};
 use oxrdf::{Dataset, GraphName, Quad};
 
 #[test]
 fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
+    let mut uncrossed = vec![BatchRows, QueryTermBytes, FirstFacts, PageFacts, ReadRows, CachedKeys];
     for (partitions, rounds) in [(1, 24..36), (2, 36..44), (5, 44..48)] {
-        compare(&mut Cluster::start(partitions), rounds, 8, |cluster, [dataset, next], round| {
+        let mut cluster = Cluster::start(partitions);
+        compare(&mut cluster, rounds, 8, |cluster, [dataset, next], round| {
             cluster.replace(dataset);
             if round % 3 == 1 {
                 let old = cluster.version();
@@ -16,7 +19,9 @@ fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
                 cluster.position = old;
             }
         });
+        uncrossed.retain(|size| cluster.sizes.never_reached().contains(size));
     }
+    assert!(uncrossed.is_empty(), "no query has crossed {uncrossed:?}");
 }
 
 #[test]

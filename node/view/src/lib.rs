@@ -3,6 +3,8 @@
 //! A view reads the log in order and applies it to the index on its disk. Whether a transaction is committed follows
 //! from the log alone ([`verdicts`]), so all views reach the same verdict without asking each other.
 //!
+//! The way in is [`ViewRole::start`]. Backups and tools read the directory of a view through [`stopped`] and [`storage`].
+//!
 //! | module | its job |
 //! | --- | --- |
 //! | [`lifecycle`] | which views a node holds; how each starts, follows the log, is rebuilt and stops |
@@ -11,6 +13,7 @@
 //! | [`verdicts`] | which transactions are committed, and checkpoints of what that depends on |
 //! | [`storage`] | the index on disk, its keys and its checksums |
 //! | [`lookup`] | finds facts and terms as they were at one exact version |
+//! | [`query`] | gives columns and statistics to the engine, for the queries that run in this view |
 //! | [`serve`] | answers calls of other nodes; [`refusal`] lists why one is refused |
 //! | [`integrity`] | whether the data on disk is what was applied |
 //! | [`maintenance`] | folding and merging, regular scans, and removal of old versions |
@@ -31,25 +34,24 @@
 //! A view never reads a clock while it applies entries, calls another view except to copy and compare data, writes to
 //! the log, or answers for points that it does not hold.
 
-pub mod apply;
-pub mod bootstrap;
+mod apply;
+mod bootstrap;
 mod disk_space;
 mod error;
 mod integrity;
-pub mod lifecycle;
+mod lifecycle;
 mod lookup;
-pub mod maintenance;
+mod maintenance;
 mod query;
 mod refusal;
 mod serve;
-pub mod status;
+mod status;
 pub mod stopped;
 pub mod storage;
 pub mod verdicts;
 mod watched;
 
 pub use error::ViewError;
-pub use lifecycle::instance::Instance;
 pub use lifecycle::options::{ClusterContext, ViewOptions};
 pub use lifecycle::role::ViewRole;
 

@@ -3,7 +3,7 @@
 use super::logs::LEADER_SILENT_MS;
 use super::plan::{NoRecovery, Plan, Source, Warning};
 use crate::consensus::group::names;
-use beam_wire::ids::{Name, Version};
+use beam_wire::ids::Version;
 use beam_wire::message::log::{RecoverOrder, RecoverPart};
 use std::fmt::{self, Display, Formatter};
 

@@ -266,8 +266,7 @@ impl FactWriter {
         }
         self.writes = 0;
         let from = self.next_hot.take();
-        let (cooled, next) =
-            self.store.cooled(oldest, from.as_deref().unwrap_or(&[]), at_once)?;
+        let (cooled, next) = self.store.cooled(oldest, from.as_deref().unwrap_or(&[]), at_once)?;
         if next.is_some() {
             self.store.sizes().note_reached(Size::CooledFacts);
         }

@@ -30,7 +30,7 @@ pub struct Snapshot {
 pub(super) struct Committed {
     engine: fjall::Snapshot,
     pub layers: Arc<Layers>,
-    progress: Progress,
+    pub progress: Progress,
 }
 
 impl Committed {

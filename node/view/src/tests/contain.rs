@@ -1,9 +1,10 @@
 //! A view that cannot apply an entry, or write to its disk, keeps its process and goes on answering.
 
 use super::*;
+use crate::ViewOptions;
+use crate::lifecycle::instance::Instance;
 use crate::refusal::Refusal;
 use crate::storage::Disks;
-use crate::{Instance, ViewOptions};
 use beam_disk::{Directory, Disk, DiskFile, DiskSpace};
 use beam_wire::Epoch;
 use beam_wire::command::{Command, FORMAT};

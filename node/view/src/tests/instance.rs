@@ -1,10 +1,11 @@
 //! A running view that reads its log from memory.
 
 use super::*;
+use crate::lifecycle::instance::Instance;
 use crate::lifecycle::log_entries::Follower;
 use crate::refusal::Refusal;
 use crate::storage::Progress;
-use crate::{Instance, ViewError, ViewOptions};
+use crate::{ViewError, ViewOptions};
 use beam_wire::env::sim::SimDns;
 use beam_wire::env::{Env, Sizes};
 use beam_wire::message::log::Entries;

@@ -33,9 +33,9 @@ pub(crate) mod outcomes;
 mod parts;
 mod write_history;
 
-pub use judge::{CommittedBulk, JudgeError, Judged, UnknownFormat, VerdictState, WrittenFacts};
-pub use parts::{Joined, StoredParts, read_part};
-pub use write_history::WriteHistory;
+pub(crate) use judge::{CommittedBulk, JudgeError, Judged, UnknownFormat, VerdictState, WrittenFacts};
+pub(crate) use parts::{Joined, StoredParts, read_part};
+pub(crate) use write_history::WriteHistory;
 
 #[cfg(test)]
 mod tests;
