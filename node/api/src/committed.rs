@@ -5,17 +5,11 @@
 //! whole window, so only a few calls search at once. Older ids are refused.
 
 use crate::admit::Limit;
-use crate::transact::{still_known, verdict};
-use crate::version::Versions;
-use beam_fanout::Fanout;
-use beam_remote::log::RemoteLog;
-use beam_remote::view::RemoteViews;
+use crate::transact::{Transactions, still_known, verdict};
 use beam_wire::command::{Command, Verdict};
-use beam_wire::env::Env;
 use beam_wire::message::api::CommittedReply;
 use beam_wire::message::log::Entry;
 use beam_wire::{CallError, Code, LogIndex, TransactionId, Version};
-use std::sync::Arc;
 use tokio::time::Instant;
 
 /// Concurrent searches of the log. Each holds one frame of entries. After the loss of a leader all writers of a node may search at once.
@@ -29,19 +23,10 @@ pub(super) fn limit() -> Limit {
     Limit::new(SEARCHES_MAX, "calls already search the log for transactions on this node", RETRY_AFTER_MS)
 }
 
-/// What searches of the log need.
-pub(crate) struct Searches {
-    pub env: Env,
-    pub versions: Arc<Versions>,
-    pub log: RemoteLog,
-    pub fanout: Arc<Fanout<RemoteViews>>,
-    pub limit: Limit,
-}
-
-impl Searches {
+impl Transactions {
     /// Where the transaction was committed, if it was, as of a version that includes everything acknowledged before this call.
     pub(super) async fn committed(&self, id: TransactionId, deadline: Instant) -> Result<CommittedReply, CallError> {
-        let _searching = self.limit.enter()?;
+        let _searching = self.searches.enter()?;
         let at = self.versions.tail(deadline).await?;
         // The window bounds how far back the id may lie.
         let unknown =

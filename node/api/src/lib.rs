@@ -82,7 +82,6 @@ pub struct ApiRole {
     queries: query::Queries,
     updates: update::Updates,
     transactions: Arc<transact::Transactions>,
-    searches: committed::Searches,
     graphs: graph::Graphs,
     watches: watch::Watches,
     versions: Arc<version::Versions>,
@@ -127,6 +126,8 @@ impl ApiRole {
             env: env.clone(),
             versions: versions.clone(),
             appender: log.appender(),
+            log: log.clone(),
+            searches: committed::limit(),
             fanout: fanout.clone(),
             bulk_in_force: false.into(),
         });
@@ -147,13 +148,6 @@ impl ApiRole {
                 transactions: transactions.clone(),
             },
             transactions,
-            searches: committed::Searches {
-                env: env.clone(),
-                versions: versions.clone(),
-                log: log.clone(),
-                fanout: fanout.clone(),
-                limit: committed::limit(),
-            },
             graphs: graph::Graphs {
                 env: env.clone(),
                 versions: versions.clone(),

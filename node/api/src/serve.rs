@@ -53,7 +53,7 @@ impl ApiRole {
                 }
                 Kind::ApiCommitted => {
                     let mut call = call.open::<ApiCommitted>()?;
-                    let reply = Box::pin(api.searches.committed(call.request.id, deadline)).await?;
+                    let reply = Box::pin(api.transactions.committed(call.request.id, deadline)).await?;
                     call.reply(&reply).await
                 }
                 Kind::ApiUpdate => {

@@ -1,9 +1,10 @@
 //! Everything that a transaction does: check it, append it, and get its verdict.
 
+use crate::admit::Limit;
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
 use beam_fanout::{Fanout, Question, Tally, Topic};
-use beam_remote::log::Appender;
+use beam_remote::log::{Appender, RemoteLog};
 use beam_remote::view::{Asking, RemoteViews};
 use beam_wire::command::{Command, Rejection, TRIPLE_TERMS_MAX, TooLarge, Transact, Verdict};
 use beam_wire::env::Env;
@@ -40,11 +41,13 @@ impl Preconditions {
     }
 }
 
-/// What writes need: the log to append to, and views for verdicts.
+/// What writes need: the log to append to and to search, and views for verdicts.
 pub(crate) struct Transactions {
     pub env: Env,
     pub versions: Arc<Versions>,
     pub appender: Appender,
+    pub log: RemoteLog,
+    pub searches: Limit,
     pub fanout: Arc<Fanout<RemoteViews>>,
     /// Whether the command format in force has large transactions. It is never undone.
     pub bulk_in_force: AtomicBool,

@@ -45,22 +45,27 @@ struct Shared {
 }
 
 impl FakeViews {
-    fn new(facts: Vec<Fact>, terms: BTreeMap<TermId, Term>) -> FakeViews {
+    /// Views of [`facts`], without terms.
+    fn new() -> FakeViews {
+        FakeViews::with_terms(BTreeMap::new())
+    }
+
+    fn with_terms(terms: BTreeMap<TermId, Term>) -> FakeViews {
         let (fakes, asked, dropped) = (Mutex::default(), Mutex::default(), Mutex::default());
-        let shared = Shared { fakes, facts, terms, asked, dropped };
+        let shared = Shared { fakes, facts: facts(), terms, asked, dropped };
         FakeViews {
             env: Env::with_sizes(Arc::new(SimDns::default()), Arc::new(UdpSockets), Sizes::tiny()),
             shared: Arc::new(shared),
         }
     }
 
-    /// A view of partition `i` of `n`, in all spaces.
-    fn add(&self, name: &str, (i, n): (u32, u32), home: bool, behavior: Behavior) {
+    /// A view of partition `i` of `n`, in all spaces, for each of these names.
+    fn add(&self, names: &str, (i, n): (u32, u32), home: bool, behavior: Behavior) {
         let serves = Space::ALL.map(|space| (space, Range::partition(i, n)));
-        let mut view = view(name, &serves, 10);
-        view.home = home;
-        view.record = Arc::new(Record::new(home));
-        self.shared.fakes.lock().unwrap().insert(view.node.clone(), Fake { view, behavior });
+        for name in names.split(' ') {
+            let view = View { home, record: Arc::new(Record::new(home)), ..view(name, &serves, 10) };
+            self.shared.fakes.lock().unwrap().insert(view.node.clone(), Fake { view, behavior: behavior.clone() });
+        }
     }
 
     fn set(&self, name: &str, behavior: Behavior) {
@@ -247,10 +252,17 @@ impl Asker {
         facts.sort_unstable();
         Ok(facts)
     }
+
+    /// Asks a question again and again. Each time must succeed.
+    async fn repeat(&self, times: usize, patterns: &[Pattern]) {
+        for _ in 0..times {
+            self.lookup(patterns).await.unwrap();
+        }
+    }
 }
 
-fn matching(facts: &[Fact], patterns: &[Pattern]) -> Vec<Fact> {
-    let mut matching: Vec<Fact> = facts.iter().copied().filter(|f| patterns.iter().any(|p| p.matches(f))).collect();
+fn matching(patterns: &[Pattern]) -> Vec<Fact> {
+    let mut matching: Vec<Fact> = facts().into_iter().filter(|f| patterns.iter().any(|p| p.matches(f))).collect();
     matching.sort_unstable();
     matching
 }
@@ -259,7 +271,6 @@ fn matching(facts: &[Fact], patterns: &[Pattern]) -> Vec<Fact> {
 /// as the views of one partitioning all answer.
 #[tokio::test(start_paused = true)]
 async fn every_fact_is_found_once_over_any_mix_of_partitionings() {
-    let facts = facts();
     let questions: [&[Pattern]; 6] = [
         &[pattern(Some("s3"), None, None)],
         &[pattern(None, None, Some("o2")), pattern(None, Some("p1"), Some("o2"))],
@@ -269,7 +280,7 @@ async fn every_fact_is_found_once_over_any_mix_of_partitionings() {
         &[pattern(Some("s1"), Some("p1"), None), pattern(Some("s1"), None, None), pattern(Some("unknown"), None, None)],
     ];
     for round in 0..30u64 {
-        let views = FakeViews::new(facts.clone(), BTreeMap::new());
+        let views = FakeViews::new();
         for (partitioning, n) in [2u32, 3, 5].into_iter().enumerate() {
             for i in 0..n {
                 let chance = views.env.random_below(4);
@@ -285,7 +296,7 @@ async fn every_fact_is_found_once_over_any_mix_of_partitionings() {
         let asker = Asker::new(&views);
         for question in questions {
             let found = asker.lookup(question).await.unwrap();
-            assert!(found == matching(&facts, question), "round {round}: {question:?} found {} facts", found.len());
+            assert!(found == matching(question), "round {round}: {question:?} found {} facts", found.len());
         }
     }
 }
@@ -293,21 +304,18 @@ async fn every_fact_is_found_once_over_any_mix_of_partitionings() {
 /// The near view stops answering. The far one is asked after the hedge delay, and the request to the near one is cancelled.
 #[tokio::test(start_paused = true)]
 async fn a_slow_request_is_hedged_and_the_loser_cancelled() {
-    let facts = facts();
-    let views = FakeViews::new(facts.clone(), BTreeMap::new());
+    let views = FakeViews::new();
     views.add("near", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     views.add("far", (0, 1), false, Behavior::AnswersAfter(ms(80)));
     let asker = Asker::new(&views);
     let question = [pattern(Some("s3"), None, None)];
-    for _ in 0..100 {
-        asker.lookup(&question).await.unwrap();
-    }
+    asker.repeat(100, &question).await;
     assert!(!views.asked().contains("far"), "the far view is not asked while the near one answers");
     assert_eq!(asker.fanout.total.hedges(), 0);
 
     views.set("near", Behavior::AnswersAfter(ms(60_000)));
     let asked = views.env.now();
-    assert!(asker.lookup(&question).await.unwrap() == matching(&facts, &question));
+    assert!(asker.lookup(&question).await.unwrap() == matching(&question));
     assert_eq!(views.asked(), "near far");
     assert_eq!(views.dropped(), [Name::new("near").unwrap()]);
     let took = views.env.now() - asked;
@@ -319,14 +327,13 @@ async fn a_slow_request_is_hedged_and_the_loser_cancelled() {
 /// A view that holds everything fails; those that hold halves take over, each for its half.
 #[tokio::test(start_paused = true)]
 async fn a_part_that_fails_is_split_over_other_partitions() {
-    let facts = facts();
-    let views = FakeViews::new(facts.clone(), BTreeMap::new());
+    let views = FakeViews::new();
     views.add("all", (0, 1), true, Behavior::FailsAfter(ms(1), Code::Disconnected));
     views.add("half0", (0, 2), false, Behavior::AnswersAfter(ms(2)));
     views.add("half1", (1, 2), false, Behavior::AnswersAfter(ms(2)));
     let asker = Asker::new(&views);
     let question = [pattern(None, None, None)];
-    assert!(asker.lookup(&question).await.unwrap() == matching(&facts, &question));
+    assert!(asker.lookup(&question).await.unwrap() == matching(&question));
     assert_eq!(views.asked(), "all half0 half1");
     assert_eq!(asker.fanout.total.requests(), 3);
     assert_eq!(asker.fanout.total.hedges(), 0, "a retry after an error is no hedge");
@@ -335,7 +342,7 @@ async fn a_part_that_fails_is_split_over_other_partitions() {
 /// An error that any view would return fails the question at once. Temporary errors are retried, until the missing points are reported.
 #[tokio::test(start_paused = true)]
 async fn errors_fail_the_whole_question_with_a_reason() {
-    let views = FakeViews::new(facts(), BTreeMap::new());
+    let views = FakeViews::new();
     views.add("bad", (0, 2), true, Behavior::FailsAfter(ms(1), Code::TooLarge));
     views.add("good", (1, 2), true, Behavior::AnswersAfter(ms(5)));
     let asker = Asker::new(&views);
@@ -360,8 +367,7 @@ async fn errors_fail_the_whole_question_with_a_reason() {
 /// readable version.
 #[tokio::test(start_paused = true)]
 async fn a_version_is_too_old_when_no_view_keeps_it() {
-    let facts = facts();
-    let views = FakeViews::new(facts.clone(), BTreeMap::new());
+    let views = FakeViews::new();
     // Both no longer keep version 10, and one has not reported that yet.
     views.add("near", (0, 1), true, Behavior::FailsAfter(ms(1), Code::TooOld));
     views.add("next", (0, 1), true, Behavior::AnswersAfter(ms(1)));
@@ -369,7 +375,7 @@ async fn a_version_is_too_old_when_no_view_keeps_it() {
     views.add("away", (0, 1), false, Behavior::AnswersAfter(ms(80)));
     let asker = Asker::new(&views);
     let question = [pattern(Some("s3"), None, None)];
-    assert!(asker.lookup(&question).await.unwrap() == matching(&facts, &question));
+    assert!(asker.lookup(&question).await.unwrap() == matching(&question));
     assert_eq!(views.asked(), "near away");
 
     views.change("near", |status| status.oldest = LogIndex(14));
@@ -384,7 +390,7 @@ async fn a_version_is_too_old_when_no_view_keeps_it() {
 /// A look-up that needs only a few facts stops when it has them.
 #[tokio::test(start_paused = true)]
 async fn a_lookup_stops_at_its_limit() {
-    let views = FakeViews::new(facts(), BTreeMap::new());
+    let views = FakeViews::new();
     views.add("half0", (0, 2), true, Behavior::AnswersAfter(ms(2)));
     views.add("half1", (1, 2), true, Behavior::AnswersAfter(ms(5000)));
     let asker = Asker::new(&views);
@@ -402,7 +408,7 @@ async fn a_lookup_stops_at_its_limit() {
 #[tokio::test(start_paused = true)]
 async fn terms_are_cached() {
     let long = term("x");
-    let views = FakeViews::new(Vec::new(), BTreeMap::from([(TermId::of(&long), long.clone())]));
+    let views = FakeViews::with_terms(BTreeMap::from([(TermId::of(&long), long.clone())]));
     views.add("all", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     let asker = Asker::new(&views);
     let ids = vec![TermId::of(&long), TermId::of(&Term::string("a"))];
@@ -420,7 +426,7 @@ async fn terms_are_cached() {
 #[tokio::test(start_paused = true)]
 async fn a_wrong_term_is_no_answer() {
     let ids = vec![TermId::of(&term("x"))];
-    let views = FakeViews::new(Vec::new(), BTreeMap::from([(ids[0], term("y"))]));
+    let views = FakeViews::with_terms(BTreeMap::from([(ids[0], term("y"))]));
     views.add("all", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     let asker = Asker::new(&views);
     let error = asker.source().terms(ids.clone()).await.unwrap_err();
@@ -435,10 +441,8 @@ async fn a_wrong_term_is_no_answer() {
 #[tokio::test(start_paused = true)]
 async fn a_term_that_no_view_has_is_left_out_and_no_view_is_blamed() {
     let held = [term("x"), term("y")].map(|term| (TermId::of(&term), term));
-    let views = FakeViews::new(Vec::new(), BTreeMap::from(held.clone()));
-    for view in ["a", "b", "c"] {
-        views.add(view, (0, 1), true, Behavior::AnswersAfter(ms(2)));
-    }
+    let views = FakeViews::with_terms(BTreeMap::from(held.clone()));
+    views.add("a b c", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     let asker = Asker::new(&views);
     for _ in 0..50 {
         let (asked, cache) = (views.env.now(), TermCache::new(1 << 20));
@@ -457,7 +461,7 @@ async fn a_term_that_no_view_has_is_left_out_and_no_view_is_blamed() {
 #[tokio::test(start_paused = true)]
 async fn a_view_that_lacks_what_another_has_is_ejected() {
     let text = term("x");
-    let views = FakeViews::new(Vec::new(), BTreeMap::from([(TermId::of(&text), text.clone())]));
+    let views = FakeViews::with_terms(BTreeMap::from([(TermId::of(&text), text.clone())]));
     views.add("damaged", (0, 1), true, Behavior::LacksTerms);
     views.add("whole", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     let asker = Asker::new(&views);
@@ -475,24 +479,22 @@ async fn a_view_that_lacks_what_another_has_is_ejected() {
 /// again, it is readmitted.
 #[tokio::test(start_paused = true)]
 async fn a_view_that_stops_costs_a_few_hedges_and_then_nothing() {
-    let facts = facts();
-    let views = FakeViews::new(facts.clone(), BTreeMap::new());
+    let views = FakeViews::new();
     views.add("a", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     views.add("b", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     views.add("away", (0, 1), false, Behavior::AnswersAfter(ms(80)));
     let asker = Asker::new(&views);
     let question = [pattern(Some("s3"), None, None)];
-    for _ in 0..200 {
-        asker.lookup(&question).await.unwrap();
-    }
+    asker.repeat(200, &question).await;
     assert!(asker.fanout.ejected().is_empty());
     views.asked();
 
     views.set("a", Behavior::AnswersAfter(ms(3_600_000)));
+    let expected = matching(&question);
     let mut slow = 0;
     for _ in 0..5000 {
         let asked = views.env.now();
-        assert_eq!(asker.lookup(&question).await.unwrap(), matching(&facts, &question));
+        assert_eq!(asker.lookup(&question).await.unwrap(), expected);
         let took = views.env.now() - asked;
         assert!(took <= ms(10), "{took:?} is more than the hedge delay and another answer");
         slow += u32::from(took > ms(3));
@@ -507,9 +509,7 @@ async fn a_view_that_stops_costs_a_few_hedges_and_then_nothing() {
     assert_eq!(to("away"), 0);
 
     views.set("a", Behavior::AnswersAfter(ms(2)));
-    for _ in 0..5000 {
-        asker.lookup(&question).await.unwrap();
-    }
+    asker.repeat(5000, &question).await;
     assert!(asker.fanout.ejected().is_empty(), "it has recovered");
     let asked = views.asked();
     let share = asked.split(' ').filter(|asked| *asked == "a").count();
@@ -520,18 +520,13 @@ async fn a_view_that_stops_costs_a_few_hedges_and_then_nothing() {
 /// recovered, no request leaves the datacenter.
 #[tokio::test(start_paused = true)]
 async fn when_all_views_at_home_stop_others_answer_until_they_recover() {
-    let facts = facts();
-    let views = FakeViews::new(facts.clone(), BTreeMap::new());
-    for view in ["a", "b"] {
-        views.add(view, (0, 1), true, Behavior::AnswersAfter(ms(2)));
-    }
+    let views = FakeViews::new();
+    views.add("a b", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     views.add("away", (0, 1), false, Behavior::AnswersAfter(ms(80)));
     let asker = Asker::new(&views);
     let question = [pattern(Some("s3"), None, None)];
     for round in 0..3 {
-        for _ in 0..300 {
-            asker.lookup(&question).await.unwrap();
-        }
+        asker.repeat(300, &question).await;
         views.asked();
         ["a", "b"].iter().for_each(|view| views.set(view, Behavior::AnswersAfter(ms(3_600_000))));
         let mut slow = 0;
@@ -544,27 +539,19 @@ async fn when_all_views_at_home_stop_others_answer_until_they_recover() {
         }
         assert!(slow <= 8, "{slow} waited for views at home in round {round}");
         ["a", "b"].iter().for_each(|view| views.set(view, Behavior::AnswersAfter(ms(2))));
-        for _ in 0..3000 {
-            asker.lookup(&question).await.unwrap();
-        }
+        asker.repeat(3000, &question).await;
         views.asked();
-        for _ in 0..100 {
-            asker.lookup(&question).await.unwrap();
-        }
+        asker.repeat(100, &question).await;
         assert!(!views.asked().contains("away"), "requests stay at home in round {round}");
     }
 }
 
 /// Two replicas with known latencies. Both have just become slower by the factor `slower`.
 async fn two_slower_views(question: &[Pattern], slower: u64) -> Asker {
-    let views = FakeViews::new(facts(), BTreeMap::new());
-    for view in ["a", "b"] {
-        views.add(view, (0, 1), true, Behavior::AnswersAfter(ms(2)));
-    }
+    let views = FakeViews::new();
+    views.add("a b", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     let asker = Asker::new(&views);
-    for _ in 0..200 {
-        asker.lookup(question).await.unwrap();
-    }
+    asker.repeat(200, question).await;
     ["a", "b"].iter().for_each(|view| views.set(view, Behavior::AnswersAfter(ms(2 * slower))));
     asker
 }
@@ -610,13 +597,11 @@ async fn the_first_moment_of_a_slowdown_stays_within_the_budget() {
 /// An ejected view is reported for as long as DNS names it.
 #[tokio::test(start_paused = true)]
 async fn a_view_that_is_removed_is_no_longer_ejected() {
-    let views = FakeViews::new(facts(), BTreeMap::new());
+    let views = FakeViews::new();
     views.add("a", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     views.add("b", (0, 1), true, Behavior::FailsAfter(ms(1), Code::Unavailable));
     let asker = Asker::new(&views);
-    for _ in 0..100 {
-        asker.lookup(&[pattern(Some("s3"), None, None)]).await.unwrap();
-    }
+    asker.repeat(100, &[pattern(Some("s3"), None, None)]).await;
     let b = Name::new("b").unwrap();
     assert_eq!(asker.fanout.ejected(), std::slice::from_ref(&b));
     views.shared.fakes.lock().unwrap().remove(&b);
@@ -626,13 +611,9 @@ async fn a_view_that_is_removed_is_no_longer_ejected() {
 /// Views refuse because they are overloaded. Two are asked for each part, and then it fails: asking all in turn would add load.
 #[tokio::test(start_paused = true)]
 async fn refused_requests_are_not_multiplied() {
-    let views = FakeViews::new(facts(), BTreeMap::new());
-    for view in ["a", "b"] {
-        views.add(view, (0, 1), true, Behavior::FailsAfter(ms(1), Code::Overloaded));
-    }
-    for view in ["c", "d", "e"] {
-        views.add(view, (0, 1), false, Behavior::FailsAfter(ms(1), Code::Overloaded));
-    }
+    let views = FakeViews::new();
+    views.add("a b", (0, 1), true, Behavior::FailsAfter(ms(1), Code::Overloaded));
+    views.add("c d e", (0, 1), false, Behavior::FailsAfter(ms(1), Code::Overloaded));
     let asker = Asker::new(&views);
     let question = [pattern(Some("s3"), None, None)];
     for _ in 0..100 {
@@ -645,10 +626,8 @@ async fn refused_requests_are_not_multiplied() {
 /// A view that lags is asked for versions that it has applied, and not for others while another view has them.
 #[tokio::test(start_paused = true)]
 async fn a_view_that_lags_answers_at_older_versions() {
-    let views = FakeViews::new(facts(), BTreeMap::new());
-    for view in ["lagging", "ahead"] {
-        views.add(view, (0, 1), true, Behavior::AnswersAfter(ms(2)));
-    }
+    let views = FakeViews::new();
+    views.add("lagging ahead", (0, 1), true, Behavior::AnswersAfter(ms(2)));
     views.change("lagging", |status| status.applied = LogIndex(8));
     let asker = Asker::new(&views);
     let question = vec![pattern(Some("s3"), None, None)];
@@ -667,20 +646,15 @@ async fn a_view_that_lags_answers_at_older_versions() {
 /// A slow view still works on a request when two others refuse theirs. Its answer is waited for.
 #[tokio::test(start_paused = true)]
 async fn a_slow_view_may_still_answer_when_others_refuse() {
-    let facts = facts();
-    let views = FakeViews::new(facts.clone(), BTreeMap::new());
+    let views = FakeViews::new();
     views.add("near", (0, 1), true, Behavior::AnswersAfter(ms(2)));
-    for view in ["a", "b", "c"] {
-        views.add(view, (0, 1), false, Behavior::FailsAfter(ms(1), Code::Overloaded));
-    }
+    views.add("a b c", (0, 1), false, Behavior::FailsAfter(ms(1), Code::Overloaded));
     let asker = Asker::new(&views);
     let question = [pattern(Some("s3"), None, None)];
-    for _ in 0..100 {
-        asker.lookup(&question).await.unwrap();
-    }
+    asker.repeat(100, &question).await;
     views.asked();
     views.set("near", Behavior::AnswersAfter(ms(60)));
-    assert!(asker.lookup(&question).await.unwrap() == matching(&facts, &question));
+    assert!(asker.lookup(&question).await.unwrap() == matching(&question));
     assert!(views.asked().split(' ').count() > 2, "two others were asked, and refused");
 }
 
@@ -688,7 +662,7 @@ async fn a_slow_view_may_still_answer_when_others_refuse() {
 /// counted once, so hedges stay one in twenty.
 #[tokio::test(start_paused = true)]
 async fn parts_of_parts_earn_no_hedges_twice() {
-    let views = FakeViews::new(facts(), BTreeMap::new());
+    let views = FakeViews::new();
     views.add("whole", (0, 1), true, Behavior::FailsAfter(ms(1), Code::Unavailable));
     views.add("half0", (0, 2), false, Behavior::AnswersAfter(ms(2)));
     views.add("half1", (1, 2), false, Behavior::AnswersAfter(ms(2)));

@@ -1,8 +1,8 @@
 //! openraft's runtime, based on [`Env`]: tasks that end with their node, seeded random numbers, and a watch channel that
 //! wakes its waiters in the order in which they came.
 
-use beam_wire::env::{Dns, DnsError, Env, SrvAnswer};
-use futures::future::BoxFuture;
+use beam_wire::env::Env;
+use beam_wire::env::sim::SimDns;
 use openraft_rt::{AsyncRuntime, OptionalSend, OptionalSync, watch};
 use openraft_rt_tokio as tokio_rt;
 use rand10::{TryRng, rand_core::Rng};
@@ -75,16 +75,8 @@ impl AsyncRuntime for Runtime {
     where
         F: Future<Output = T>,
     {
-        self.tokio.block_on(Env::real(Arc::new(NoNames)).scope(future))
-    }
-}
-
-/// openraft's test suites, which [`AsyncRuntime::block_on`] runs, need no DNS.
-struct NoNames;
-
-impl Dns for NoNames {
-    fn srv<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<SrvAnswer, DnsError>> {
-        Box::pin(async move { Err(DnsError::NoSuchName(name.to_string())) })
+        // openraft's test suites need no names in DNS.
+        self.tokio.block_on(Env::real(Arc::new(SimDns::default())).scope(future))
     }
 }
 

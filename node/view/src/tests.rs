@@ -1,11 +1,11 @@
 //! Compares views with a model of them.
 
 use self::model::{Attempt, Model};
-use super::apply::{Applier, ApplyOptions, Run};
+use super::apply::{Applied, Applier, ApplyError, ApplyOptions, Run};
 use super::integrity::{Scan, compute_checksums};
 use super::lookup::{At, Lookup, LookupError, Request, read_term};
 use super::storage::checksums::{Checksum, ChecksumRanges, Unavailable, hash_fact};
-use super::storage::{HeldRanges, Store, StoreOptions};
+use super::storage::{HeldRanges, StorageError, Store, StoreOptions};
 use super::verdicts::outcomes::Outcome;
 use beam_segments::keys::Order;
 use beam_wire::fact::{GraphPattern, Pattern};
@@ -27,6 +27,15 @@ mod instance;
 pub(super) mod model;
 mod segments;
 mod versions;
+
+impl Applier {
+    /// Applies a run completely.
+    pub(super) fn apply(&mut self, run: &Run) -> Result<Applied, ApplyError> {
+        self.begin(run)?;
+        while self.advance()? {}
+        Ok(self.applied())
+    }
+}
 
 pub(super) fn all(range: Range) -> Vec<Served> {
     Space::ALL.iter().map(|space| Served { space: *space, range }).collect()
@@ -171,9 +180,17 @@ pub(super) fn check_checksums(model: &Model, store: &Store, applier: &Applier) {
     for ((predicate, named), count) in counts {
         assert_eq!(store.count(&predicate, named).unwrap(), count);
     }
-    let mut scan = Scan::new(store.snapshot(), ranges.clone(), (LogIndex(0), applied));
-    while scan.slice().unwrap().is_some() {}
-    assert_eq!(scan.difference(checksums.newest()), None);
+    drop(checksums);
+    assert_eq!(scan(store, applier).unwrap(), None);
+}
+
+/// Reads all data on the disk, and returns how it differs from what was applied.
+pub(super) fn scan(store: &Store, applier: &Applier) -> Result<Option<String>, StorageError> {
+    let checksums = applier.shared().checksums();
+    let deleted = (LogIndex(0), applier.applied().progress.applied);
+    let mut scan = Scan::new(store.snapshot(), checksums.ranges().clone(), deleted);
+    while scan.slice()?.is_some() {}
+    Ok(scan.difference(checksums.newest()))
 }
 
 proptest! {

@@ -14,12 +14,10 @@ use openraft::storage::RaftLogStorage;
 const NEW_ID: u64 = 77;
 const NEW_EPOCH: Epoch = Epoch(1234);
 
-fn node() -> LogNode {
-    LogNode { node: "log-va".parse().unwrap(), datacenter: "va".parse().unwrap() }
-}
-
 fn start(disk: &SimDisk) -> Result<Option<Outcome>, StoreError> {
-    carry_out_pending(Arc::new(disk.clone()), &options(), &node(), |epoch, kept| format!("begin {epoch} {kept}").into())
+    carry_out_pending(Arc::new(disk.clone()), &options(), &node("log-va"), |epoch, kept| {
+        format!("begin {epoch} {kept}").into()
+    })
 }
 
 /// A log of several segments. Some entries are known to be committed.
@@ -51,98 +49,80 @@ async fn check_new_epoch(disk: &SimDisk) {
     store.close().await.unwrap();
 }
 
+/// Runs a story on a new disk with a crash before operation 1, 2, 3 and so on, until it returns that it was done before its crash.
+/// Returns the number of crashes.
+fn until_done(story: impl AsyncFn(SimDisk, u64) -> bool) -> usize {
+    let is_done = |n| run(async { story(SimDisk::seeded(&Env::current(), n, SimDiskOptions::default()), n).await });
+    (1..).take_while(|n| !is_done(*n)).count()
+}
+
 #[test]
 fn an_epoch_begins_although_power_fails_at_any_operation() {
-    let mut crashes = 0;
-    for n in 1.. {
-        let done = run(async {
-            let disk = SimDisk::seeded(&Env::current(), n, SimDiskOptions::default());
-            let seen = log(&disk).await;
-            let order = BeginEpoch { token: 5, seen, epoch: NEW_EPOCH, raft_id: NEW_ID };
-            pending_order::write(&disk, &PendingOrder::ContinueLog(order, LogIndex(4))).unwrap();
-            disk.crash_before(n);
-            let first = start(&disk);
-            let done = first.is_ok();
-            disk.crash(if n % 2 == 0 { Loss::Torn } else { Loss::Unsynced });
-            match start(&disk).unwrap() {
-                Some(Outcome::EpochBegan { epoch, kept }) => assert_eq!((epoch, kept), (NEW_EPOCH, LogIndex(9))),
-                None => {}
-                other => panic!("crash {n}: {other:?}"),
-            }
-            check_new_epoch(&disk).await;
-            assert_eq!(start(&disk).unwrap(), None, "the order is carried out once");
-            done
-        });
-        if done {
-            break;
+    let crashes = until_done(async |disk, n| {
+        let seen = log(&disk).await;
+        let order = BeginEpoch { token: 5, seen, epoch: NEW_EPOCH, raft_id: NEW_ID };
+        pending_order::write(&disk, &PendingOrder::ContinueLog(order, LogIndex(4))).unwrap();
+        disk.crash_before(n);
+        let first = start(&disk);
+        let done = first.is_ok();
+        disk.crash(if n % 2 == 0 { Loss::Torn } else { Loss::Unsynced });
+        match start(&disk).unwrap() {
+            Some(Outcome::EpochBegan { epoch, kept }) => assert_eq!((epoch, kept), (NEW_EPOCH, LogIndex(9))),
+            None => {}
+            other => panic!("crash {n}: {other:?}"),
         }
-        crashes = n;
-    }
-    println!("{crashes} crashes");
+        check_new_epoch(&disk).await;
+        assert_eq!(start(&disk).unwrap(), None, "the order is carried out once");
+        done
+    });
     assert!(crashes > 20, "{crashes}");
 }
 
 #[test]
 fn a_log_is_archived_although_power_fails_at_any_operation() {
-    let mut crashes = 0;
-    for n in 1.. {
-        let done = run(async {
-            let disk = SimDisk::seeded(&Env::current(), n, SimDiskOptions::default());
-            let seen = log(&disk).await;
-            let before: Vec<_> = disk.list().unwrap();
-            let order = ArchiveLog { token: 5, seen, epoch: NEW_EPOCH };
-            pending_order::write(&disk, &PendingOrder::ArchiveLog(order)).unwrap();
-            disk.crash_before(n);
-            let done = start(&disk).is_ok();
-            // Renames must be atomic here. In a torn crash this disk may lose both names.
-            disk.crash(Loss::Unsynced);
-            start(&disk).unwrap();
-            let archived: Vec<_> = before.iter().map(|name| format!("aside-0000000000000005-{name}")).collect();
-            assert_eq!(disk.list().unwrap(), archived, "crash {n}: all files exist under their new names");
-            let store = open(&disk).await.unwrap();
-            assert!(store.is_pristine());
-            store.close().await.unwrap();
-            done
-        });
-        if done {
-            break;
-        }
-        crashes = n;
-    }
+    let crashes = until_done(async |disk, n| {
+        let seen = log(&disk).await;
+        let before: Vec<_> = disk.list().unwrap();
+        let order = ArchiveLog { token: 5, seen, epoch: NEW_EPOCH };
+        pending_order::write(&disk, &PendingOrder::ArchiveLog(order)).unwrap();
+        disk.crash_before(n);
+        let done = start(&disk).is_ok();
+        // Renames must be atomic here. In a torn crash this disk may lose both names.
+        disk.crash(Loss::Unsynced);
+        start(&disk).unwrap();
+        let archived: Vec<_> = before.iter().map(|name| format!("aside-0000000000000005-{name}")).collect();
+        assert_eq!(disk.list().unwrap(), archived, "crash {n}: all files exist under their new names");
+        let store = open(&disk).await.unwrap();
+        assert!(store.is_pristine());
+        store.close().await.unwrap();
+        done
+    });
     assert!(crashes > 5, "{crashes}");
 }
 
 #[test]
 fn a_log_is_replaced_by_one_that_continues_the_views_although_power_fails_at_any_operation() {
     let base = Base { version: Version { epoch: Epoch(1), index: LogIndex(50) }, epoch: NEW_EPOCH, format: 2 };
-    let mut crashes = 0;
-    for n in 1.. {
-        let done = run(async {
-            let disk = SimDisk::seeded(&Env::current(), n, SimDiskOptions::default());
-            let begin = BeginEpoch { token: 5, seen: log(&disk).await, epoch: NEW_EPOCH, raft_id: NEW_ID };
-            let segments: Vec<_> = disk.list().unwrap().into_iter().filter(|name| is_segment_name(name)).collect();
-            let sizes: Vec<_> = segments.iter().map(|name| disk.len(name).unwrap()).collect();
-            let order = FoundLog { begin, log: LogIdentity(3), base, epochs: Vec::new() };
-            pending_order::write(&disk, &PendingOrder::ReplaceLog(order)).unwrap();
-            disk.crash_before(n);
-            let done = start(&disk).is_ok();
-            disk.crash(Loss::Unsynced);
-            start(&disk).unwrap();
-            for (name, bytes) in segments.iter().zip(&sizes).take(segments.len() - 1) {
-                assert_eq!(disk.len(&format!("aside-0000000000000005-{name}")).unwrap(), *bytes, "crash {n}");
-            }
-            assert_eq!(lineage_file::read(&disk).unwrap(), Some(Lineage { log: LogIdentity(3), base: Some(base) }));
-            let store = open(&disk).await.unwrap();
-            assert_eq!((store.raft_id(), store.epoch(), store.state().first), (NEW_ID, Some(NEW_EPOCH), 52));
-            assert_eq!(indexes(&all(&store).await), [52], "crash {n}");
-            store.close().await.unwrap();
-            done
-        });
-        if done {
-            break;
+    let crashes = until_done(async |disk, n| {
+        let begin = BeginEpoch { token: 5, seen: log(&disk).await, epoch: NEW_EPOCH, raft_id: NEW_ID };
+        let segments: Vec<_> = disk.list().unwrap().into_iter().filter(|name| is_segment_name(name)).collect();
+        let sizes: Vec<_> = segments.iter().map(|name| disk.len(name).unwrap()).collect();
+        let order = FoundLog { begin, log: LogIdentity(3), base, epochs: Vec::new() };
+        pending_order::write(&disk, &PendingOrder::ReplaceLog(order)).unwrap();
+        disk.crash_before(n);
+        let done = start(&disk).is_ok();
+        disk.crash(Loss::Unsynced);
+        start(&disk).unwrap();
+        for (name, bytes) in segments.iter().zip(&sizes).take(segments.len() - 1) {
+            assert_eq!(disk.len(&format!("aside-0000000000000005-{name}")).unwrap(), *bytes, "crash {n}");
         }
-        crashes = n;
-    }
+        assert_eq!(lineage_file::read(&disk).unwrap(), Some(Lineage { log: LogIdentity(3), base: Some(base) }));
+        let store = open(&disk).await.unwrap();
+        assert_eq!((store.raft_id(), store.epoch(), store.state().first), (NEW_ID, Some(NEW_EPOCH), 52));
+        assert_eq!(indexes(&all(&store).await), [52], "crash {n}");
+        store.close().await.unwrap();
+        done
+    });
     assert!(crashes > 20, "{crashes}");
 }
 

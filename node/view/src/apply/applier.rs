@@ -235,17 +235,11 @@ impl Applier {
         self.pace = pace;
     }
 
-    /// Applies a run completely. An `Ok` result is the same on every view; an `Err` stops only this one.
+    /// Applies a run. If it ends with a large transaction, that is applied by [`Applier::advance`]. An `Ok` result is the same on
+    /// every view; an `Err` stops only this one.
     ///
     /// # Panics
     /// If the run does not begin at [`Applier::next`].
-    pub fn apply(&mut self, run: &Run) -> Result<Applied, ApplyError> {
-        self.begin(run)?;
-        while self.advance()? {}
-        Ok(self.applied())
-    }
-
-    /// As [`Applier::apply`], but if the run ends with a large transaction, that is applied by [`Applier::advance`].
     pub fn begin(&mut self, run: &Run) -> Result<Applied, ApplyError> {
         let mut first = run.first;
         for entries in run.entries.chunk_by(|a, b| !is_bulk(a) && !is_bulk(b)) {

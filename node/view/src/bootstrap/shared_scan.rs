@@ -110,6 +110,7 @@ impl SharedScan {
     }
 
     /// The number of slices read so far. Many subscribers need hardly more than one does.
+    #[cfg(test)]
     pub fn slices(&self) -> u64 {
         self.shared.slices.load(Ordering::Relaxed)
     }

@@ -118,17 +118,6 @@ impl Instance {
         self.service.get()
     }
 
-    /// Waits until it serves, or drains.
-    pub async fn ready(&self) {
-        loop {
-            let version = self.status.version();
-            if self.status.state().answers() {
-                return;
-            }
-            self.status.changed_since(version).await;
-        }
-    }
-
     /// Reports the view as draining, so that clients ask other replicas. It still answers.
     pub fn drain(&self) {
         self.status.set_state(ViewState::Draining);

@@ -66,13 +66,6 @@ impl Story {
     }
 }
 
-fn scan(store: &Store, applier: &Applier) -> Result<Option<String>, ViewError> {
-    let checksums = applier.shared().checksums();
-    let mut scan = Scan::new(store.snapshot(), checksums.ranges().clone(), (LogIndex(0), LogIndex(LENGTH)));
-    while scan.slice()?.is_some() {}
-    Ok(scan.difference(checksums.newest()))
-}
-
 /// Runs the story once for each operation of the disk, with a fault from that one on. Then the machine crashes.
 fn at_every_step(loss: Loss, fault: impl Fn(&SimDisk, u64)) {
     for step in 1.. {
@@ -162,7 +155,7 @@ async fn a_flipped_bit_is_never_merged_into_a_segment() {
         let found = scan(&store, &applier).unwrap_err();
         assert!(found.is_damage() && found.to_string().contains(file), "{found}");
 
-        let merged = store.fold_and_merge(true).map_err(ViewError::from).and_then(|()| scan(&store, &applier));
+        let merged = store.fold_and_merge(true).and_then(|()| scan(&store, &applier));
         drop((store, applier));
         match merged {
             Ok(_) => story.recovers(),

@@ -11,8 +11,8 @@ use beam_wire::env::{Env, Sizes};
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::ViewState;
 use beam_wire::{CallError, Epoch};
-use futures::StreamExt;
 use futures::stream::{self, Stream};
+use futures::{FutureExt, StreamExt};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
@@ -23,6 +23,13 @@ fn env() -> Env {
 fn options(directory: &Path) -> ViewOptions {
     let options = ViewOptions::new(model::cluster(), all(Range::partition(0, 2)), directory);
     ViewOptions { store: StoreOptions { sizes: Sizes::tiny(), ..options.store.clone() }, ..options }
+}
+
+async fn until_it_answers(view: &Instance) {
+    let status = view.shared_status();
+    while let (version, false) = (status.version(), status.state().answers()) {
+        status.changed_since(version).await;
+    }
 }
 
 fn frame(model: &Model, first: u64, until: u64) -> Result<Entries, CallError> {
@@ -57,7 +64,7 @@ async fn a_view_bootstraps_serves_drains_and_continues_after_a_restart() {
     assert_eq!(view.status().state, ViewState::Booting, "the log had 100 entries when the view started");
     assert_eq!(view.status().committed, LogIndex(100));
     send.send(frame(&model, 61, 100)).unwrap();
-    view.ready().await;
+    until_it_answers(&view).await;
     assert_eq!((view.status().state, view.status().applied), (ViewState::Serving, LogIndex(100)));
     while view.status().durable < LogIndex(100) {
         let version = view.shared_status().version();
@@ -160,7 +167,7 @@ async fn a_view_serves_again_once_its_disk_has_room() {
     view.shared_status().set_disk_full(true);
     let entries = vec![model::genesis(10)];
     send.send(Ok(Entries { epoch: Epoch(1), committed: LogIndex(1), first: LogIndex(1), entries })).unwrap();
-    view.ready().await;
+    until_it_answers(&view).await;
     assert_eq!(view.status().state, ViewState::Serving);
     view.shared_status().set_disk_full(true);
     assert_eq!(view.status().state, ViewState::Draining, "clients should prefer its replicas");

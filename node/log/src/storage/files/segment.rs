@@ -91,30 +91,21 @@ impl Segment {
 
     /// Ends writing.
     pub fn seal(&self) -> Result<(), StoreError> {
-        let mut file = self.write_lock();
-        match std::mem::replace(&mut *file, File::Closed) {
-            file @ File::Writing(_) => close(file, &self.file_name()),
-            other => {
-                *file = other;
-                Ok(())
-            }
-        }
+        self.close_if(|file| matches!(file, File::Writing(_)))
     }
 
     /// Closes the file if it is open for reading only.
     pub fn close_sealed(&self) -> Result<(), StoreError> {
-        let mut file = self.write_lock();
-        match std::mem::replace(&mut *file, File::Closed) {
-            file @ File::Sealed(_) => close(file, &self.file_name()),
-            other => {
-                *file = other;
-                Ok(())
-            }
-        }
+        self.close_if(|file| matches!(file, File::Sealed(_)))
     }
 
     pub fn close(&self) -> Result<(), StoreError> {
-        close(std::mem::replace(&mut *self.write_lock(), File::Closed), &self.file_name())
+        self.close_if(|_| true)
+    }
+
+    fn close_if(&self, is_due: impl Fn(&File) -> bool) -> Result<(), StoreError> {
+        let mut file = self.write_lock();
+        if is_due(&file) { close(std::mem::replace(&mut *file, File::Closed), &self.file_name()) } else { Ok(()) }
     }
 
     /// Closes the file after a failed write or damage, without repairing it.

@@ -5,7 +5,7 @@ use crate::apply::Applier;
 use crate::storage::{Batch, Heat, Progress};
 use crate::tests::model;
 use crate::tests::model::{Attempt, Model};
-use crate::tests::{all, open_with, run};
+use crate::tests::{all, open_with, run, scan};
 use beam_wire::{Point, Range, TransactionId};
 
 const LENGTH: u64 = 150;
@@ -33,13 +33,6 @@ fn log(seed: u64) -> Model {
 
 fn everything() -> KeyInterval {
     KeyInterval { from: Bytes::new(), to: None }
-}
-
-fn scan(store: &Store, applier: &Applier) -> Result<Option<String>, StorageError> {
-    let checksums = applier.shared().checksums();
-    let mut scan = Scan::new(store.snapshot(), checksums.ranges().clone(), (LogIndex(0), LogIndex(LENGTH)));
-    while scan.slice()?.is_some() {}
-    Ok(scan.difference(checksums.newest()))
 }
 
 /// Changes the disk of a view that holds almost everything. Returns the difference that a scan reports.
