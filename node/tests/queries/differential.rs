@@ -3,15 +3,13 @@
 use crate::cluster::Cluster;
 use beam_engine::testing::differential::{compare, difference, iri};
 use beam_engine::testing::{Database, Memory};
-use beam_wire::env::Size::{BatchRows, CachedKeys, FirstFacts, PageFacts, QueryTermBytes, ReadRows};
+use beam_wire::env::Size;
 use oxrdf::{Dataset, GraphName, Quad};
 
 #[test]
 fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
-    let mut uncrossed = vec![BatchRows, QueryTermBytes, FirstFacts, PageFacts, ReadRows, CachedKeys];
     for (partitions, rounds) in [(1, 24..36), (2, 36..44), (5, 44..48)] {
-        let mut cluster = Cluster::start(partitions);
-        compare(&mut cluster, rounds, 8, |cluster, [dataset, next], round| {
+        compare(&mut Cluster::start(partitions), rounds, 8, |cluster, [dataset, next], round| {
             cluster.replace(dataset);
             if round % 3 == 1 {
                 let old = cluster.version();
@@ -19,9 +17,7 @@ fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
                 cluster.position = old;
             }
         });
-        uncrossed.retain(|size| cluster.sizes.never_reached().contains(size));
     }
-    assert!(uncrossed.is_empty(), "no query has crossed {uncrossed:?}");
 }
 
 #[test]
@@ -85,6 +81,10 @@ fn keys_with_many_facts_are_read_in_pages_also_at_old_versions_and_under_changes
         for pattern in [format!("?s ?p {hub}"), format!("{hub} ?p ?o"), format!("GRAPH ?g {{ ?s ?p {hub} }}")] {
             assert_eq!(difference(&format!("SELECT * {{ {pattern} }}"), dataset, &cluster), None);
         }
+    }
+    let uncrossed = cluster.sizes.never_reached();
+    for size in [Size::FirstFacts, Size::PageFacts] {
+        assert!(!uncrossed.contains(&size), "no query has crossed {size:?}");
     }
     let (p, n) = (iri("p"), iri("n31"));
     let update = format!(

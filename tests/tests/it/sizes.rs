@@ -17,13 +17,15 @@ use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::GraphPattern;
 use beam_wire::topology::Topology;
-use beam_wire::{Name, Range};
+use beam_wire::{Name, Range, Term};
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
+/// After this time without writes, views have done their background work.
+const REST: Duration = Duration::from_secs(10);
 /// Entries between two verdict checkpoints, and versions that stay readable.
 const RETAINED: u64 = 20;
-/// The nodes of a binary tree. Each has a text of 600 bytes.
+/// The nodes of a binary tree, which are also linked as a chain. Each has a text of 600 bytes.
 const NODES: usize = 255;
 
 #[test]
@@ -32,7 +34,8 @@ fn every_size_is_crossed() {
 }
 
 async fn story(world: SimWorld) -> Result<()> {
-    let sizes = Sizes::tiny();
+    // An export divides what a copy writes at a time, so that must be more than a batch of the export.
+    let sizes = Sizes::tiny().with(Size::CopyWriteRecords, 64);
     let mut cluster = SimCluster::start(world.with_sizes(sizes.clone()), 0.0, one_datacenter).await?;
     let env = cluster.env();
     let clients = cluster.clients(PATIENCE).await?;
@@ -43,12 +46,21 @@ async fn story(world: SimWorld) -> Result<()> {
         let text: String = (0..30).map(|_| format!("{:020}", env.random_u64())).collect();
         facts.push(format!("<urn:{node}> <urn:says> \"{text}\" ."));
         facts.push(format!("<urn:{}> <urn:child> <urn:{node}> .", node / 2));
+        facts.push(format!("<urn:{node}> <urn:link> <urn:{}> .", node + 1));
+        facts.push(format!("<urn:{node}> <urn:is> <urn:node> ."));
     }
+    // Statistics do not show this hub, so a traversal runs into it.
+    facts.extend((200..230).map(|node| format!("<urn:2> <urn:link> <urn:{node}> .")));
     load_file(client, &facts, &sizes).await?;
     // Views write a checkpoint while they rest.
-    env.sleep(PATIENCE).await;
+    env.sleep(REST).await;
     query(client).await?;
     churn(client).await?;
+    // Each view prunes its past versions once in ten minutes. The first one will do.
+    let all_have_pruned = env.now() + Duration::from_secs(600);
+    while sizes.never_reached().contains(&Size::PruneRows) && env.now() < all_have_pruned {
+        env.sleep(REST).await;
+    }
 
     // Without the beginning of the log, one view copies the image of its twin, and a view with other ranges copies rows.
     cluster.truncate_log(client, RETAINED, PATIENCE).await?;
@@ -59,8 +71,7 @@ async fn story(world: SimWorld) -> Result<()> {
     view.name = Name::new("view-va-third")?;
     view.serves.iter_mut().for_each(|served| served.range = Range::partition(1, 3));
     cluster.join_node(view, 0.0).await?;
-    // Each view prunes its past versions once in this time.
-    env.sleep(Duration::from_secs(600)).await;
+    env.sleep(REST).await;
     until_serving(&env, &clients, PATIENCE).await?;
 
     let (peers, directory, _) = cluster.nodes(home)?;
@@ -100,13 +111,16 @@ async fn load_file(client: &Client, facts: &[String], sizes: &Sizes) -> Result<(
     Ok(())
 }
 
-/// A scan, a join, and paths down the tree.
+/// Scans, joins, paths down the tree, and steps through the hub.
 async fn query(client: &Client) -> Result<()> {
     for (pattern, rows) in [
-        ("?s ?p ?o", 2 * NODES),
+        ("?s <urn:says> ?text", NODES),
+        ("?s ?p <urn:node>", NODES),
         ("?parent <urn:child> ?child . ?child <urn:says> ?text . ?parent <urn:says> ?own", NODES - 1),
         ("<urn:1> <urn:child>+ ?below", NODES - 1),
-        ("<urn:2> <urn:child>/<urn:child>/<urn:child> ?below", 8),
+        ("<urn:1> <urn:link> ?a . ?a <urn:link> ?b . ?b <urn:link> ?c", 31),
+        // Each has three facts, and node 3 also has two children.
+        ("<urn:2> <urn:link> ?a . ?a ?p ?o", 31 * 3 + 2),
     ] {
         let found = client.query_all(&format!("SELECT DISTINCT * {{ {pattern} }}"), Position::Latest).await?.rows.len();
         ensure!(found == rows, "{pattern} has {found} rows, not {rows}");
@@ -120,9 +134,11 @@ async fn churn(client: &Client) -> Result<()> {
         client.update("INSERT DATA { <urn:lamp> <urn:shows> 1, 2, 3, 4, 5, 6, 7, 8 }").await?;
         client.update("DELETE WHERE { <urn:lamp> ?p ?o }").await?;
     }
-    client.update("INSERT { GRAPH <urn:copy> { ?s ?p ?o ; a 1, 2 } } WHERE { ?s ?p ?o FILTER isIRI(?o) }").await?;
-    let copied = client.query_all("SELECT * { GRAPH <urn:copy> { ?s <urn:child> ?o } }", Position::Latest).await?;
-    ensure!(copied.rows.len() == NODES, "{} facts were copied", copied.rows.len());
-    client.update("CLEAR GRAPH <urn:copy>").await?;
+    client.update("INSERT { GRAPH <urn:copy> { ?s a ?o, 1, 2, 3, 4, 5, 6, 7, 8 } } WHERE { ?s <urn:link> ?o FILTER(?s = <urn:2>) }").await?;
+    let copied = client.query_all("SELECT * { GRAPH <urn:copy> { ?s ?p ?o } }", Position::Latest).await?;
+    ensure!(copied.rows.len() == 31 + 8, "the graph has {} facts", copied.rows.len());
+    let mut clearing = client.bulk().await?;
+    clearing.clear_graph(Some(&Term::Iri("urn:copy".into())));
+    clearing.commit().await?;
     Ok(())
 }

@@ -84,6 +84,9 @@ pub fn with_terms<V: Views>(
     Box::pin(try_fn_stream(move |out| async move {
         let mut at_once = sizes.get(Size::ExportFacts);
         while let Some(facts) = facts.next().await {
+            if facts.len() > sizes.get(Size::ExportFacts) {
+                sizes.note_reached(Size::ExportFacts);
+            }
             let mut left = &facts[..];
             while !left.is_empty() {
                 let (now, later) = left.split_at(at_once.min(left.len()));
@@ -93,9 +96,6 @@ pub fn with_terms<V: Views>(
                 };
                 if found.is_small {
                     at_once = (at_once * 2).min(sizes.get(Size::ExportFacts));
-                }
-                if now.len() == sizes.get(Size::ExportFacts) && !later.is_empty() {
-                    sizes.note_reached(Size::ExportFacts);
                 }
                 left = later;
                 out.emit(Batch { facts: now.to_vec(), terms: found.terms }).await;

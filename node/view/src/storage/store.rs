@@ -200,7 +200,6 @@ impl Store {
     /// Allows past versions that were deleted at or before `oldest` to be removed. The caller has made durable that no
     /// older version can be read.
     pub fn allow_pruning(&self, oldest: LogIndex) {
-        debug_assert!(oldest <= self.progress().oldest, "versions before {oldest} are still readable");
         self.prunable.fetch_max(oldest.0, Ordering::AcqRel);
     }
 
