@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const REST: Duration = Duration::from_secs(10);
 /// Entries between two verdict checkpoints, and versions that stay readable.
 const RETAINED: u64 = 20;
-/// The nodes of a binary tree, which are also linked as a chain. Each has a text of 600 bytes.
+/// The nodes of a binary tree, which are also linked as a chain. Each has a text of 1,200 bytes.
 const NODES: usize = 255;
 
 #[test]
@@ -43,7 +43,7 @@ async fn story(world: SimWorld) -> Result<()> {
 
     let mut facts = Vec::new();
     for node in 1..=NODES {
-        let text: String = (0..30).map(|_| format!("{:020}", env.random_u64())).collect();
+        let text: String = (0..60).map(|_| format!("{:020}", env.random_u64())).collect();
         facts.push(format!("<urn:{node}> <urn:says> \"{text}\" ."));
         facts.push(format!("<urn:{}> <urn:child> <urn:{node}> .", node / 2));
         facts.push(format!("<urn:{node}> <urn:link> <urn:{}> .", node + 1));
