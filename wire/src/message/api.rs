@@ -1,7 +1,7 @@
 //! Calls that api nodes answer: queries, updates, transactions and change streams.
 
 use super::log::Place;
-use super::{Call, Kind, log::LogInfoReply, view::ViewLoadReply, view::ViewStatusReply};
+use super::{log::LogInfoReply, view::ViewLoadReply, view::ViewStatusReply};
 use crate::command::Verdict;
 use crate::ids::{LogIndex, Name, Position, TransactionId, Version};
 use crate::term::Term;
@@ -65,11 +65,7 @@ pub enum Shape {
     Graph,
 }
 
-impl Call for ApiQuery {
-    const KIND: Kind = Kind::ApiQuery;
-    type Item = ();
-    type Reply = QueryReply;
-}
+call!(ApiQuery -> QueryReply);
 
 /// A query within a transaction: as [`ApiQuery`], and the replies include the read set.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,11 +78,7 @@ pub struct ApiRead {
     pub position: Position,
 }
 
-impl Call for ApiRead {
-    const KIND: Kind = Kind::ApiRead;
-    type Item = ();
-    type Reply = QueryReply;
-}
+call!(ApiRead -> QueryReply);
 
 /// All triples of a graph of any size, in no particular order. The replies are those of a CONSTRUCT.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,11 +89,7 @@ pub struct ApiGraph {
     pub position: Position,
 }
 
-impl Call for ApiGraph {
-    const KIND: Kind = Kind::ApiGraph;
-    type Item = ();
-    type Reply = QueryReply;
-}
+call!(ApiGraph -> QueryReply);
 
 /// Streams every change of facts after a version, in commit order, without end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -137,11 +125,7 @@ pub struct FactChange {
     pub graph: Option<Term>,
 }
 
-impl Call for ApiWatch {
-    const KIND: Kind = Kind::ApiWatch;
-    type Item = ();
-    type Reply = WatchReply;
-}
+call!(ApiWatch -> WatchReply);
 
 /// As [`ApiWatch`], for a watcher that proves its place.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,11 +143,7 @@ pub struct Watched {
     pub place: Place,
 }
 
-impl Call for ApiWatchFrom {
-    const KIND: Kind = Kind::ApiWatchFrom;
-    type Item = ();
-    type Reply = Watched;
-}
+call!(ApiWatchFrom -> Watched);
 
 /// As [`LogPlace`](super::log::LogPlace), for clients. While no log node answers, only the identity of the log is checked and added.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -172,11 +152,7 @@ pub struct ApiPlace {
     pub place: Place,
 }
 
-impl Call for ApiPlace {
-    const KIND: Kind = Kind::ApiPlace;
-    type Item = ();
-    type Reply = Place;
-}
+call!(ApiPlace -> Place);
 
 /// Returns whether a transaction was committed: for a client that lost the response and is about to retry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -195,11 +171,7 @@ pub struct CommittedReply {
     pub committed: Option<LogIndex>,
 }
 
-impl Call for ApiCommitted {
-    const KIND: Kind = Kind::ApiCommitted;
-    type Item = ();
-    type Reply = CommittedReply;
-}
+call!(ApiCommitted -> CommittedReply);
 
 /// A SPARQL update: one transaction, however many operations it has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -225,11 +197,7 @@ pub struct Outcome {
     pub attempts: u32,
 }
 
-impl Call for ApiUpdate {
-    const KIND: Kind = Kind::ApiUpdate;
-    type Item = ();
-    type Reply = Outcome;
-}
+call!(ApiUpdate -> Outcome);
 
 /// As [`ApiUpdate`], and returns how many facts the update changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -259,11 +227,7 @@ pub struct Effect {
     pub exact: bool,
 }
 
-impl Call for ApiUpdateCounted {
-    const KIND: Kind = Kind::ApiUpdateCounted;
-    type Item = ();
-    type Reply = CountedOutcome;
-}
+call!(ApiUpdateCounted -> CountedOutcome);
 
 /// A transaction that the client has encoded: a [`crate::command::Command::Transact`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -283,11 +247,7 @@ pub struct TransactReply {
     pub verdict: Option<Verdict>,
 }
 
-impl Call for ApiTransact {
-    const KIND: Kind = Kind::ApiTransact;
-    type Item = ();
-    type Reply = TransactReply;
-}
+call!(ApiTransact -> TransactReply);
 
 /// Returns the status of the cluster, as an api node sees it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -323,11 +283,7 @@ pub struct NodeStatus<T> {
     pub status: Result<T, String>,
 }
 
-impl Call for ApiStatus {
-    const KIND: Kind = Kind::ApiStatus;
-    type Item = ();
-    type Reply = ApiStatusReply;
-}
+call!(ApiStatus -> ApiStatusReply);
 
 /// Returns the load of an api node, and its counters since the process started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -354,8 +310,4 @@ pub struct ApiLoadReply {
     pub views: Vec<NodeStatus<ViewLoadReply>>,
 }
 
-impl Call for ApiLoad {
-    const KIND: Kind = Kind::ApiLoad;
-    type Item = ();
-    type Reply = ApiLoadReply;
-}
+call!(ApiLoad -> ApiLoadReply);

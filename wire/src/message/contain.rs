@@ -4,7 +4,6 @@
 //! the nodes that may be running it, or were lost while they did, and keeps them to [`NODES_MAX`].
 
 use super::query::{PieceRows, ViewPiece};
-use super::{Call, Kind};
 use crate::{CallError, Code, Name};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -47,11 +46,7 @@ pub enum ClaimReply {
     Stop(Vec<Name>),
 }
 
-impl Call for ClientClaim {
-    const KIND: Kind = Kind::ClientClaim;
-    type Item = ();
-    type Reply = ClaimReply;
-}
+call!(ClientClaim -> ClaimReply);
 
 /// Announces a request that another api node has received before. The reply shows that this node is alive before it gets the text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,11 +64,7 @@ pub struct ApiRetryReply {
     pub is_datacenter_lost: bool,
 }
 
-impl Call for ApiRetry {
-    const KIND: Kind = Kind::ApiRetry;
-    type Item = ();
-    type Reply = ApiRetryReply;
-}
+call!(ApiRetry -> ApiRetryReply);
 
 /// Asks a node whether it runs a request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,11 +86,7 @@ pub enum Involvement {
     Silent,
 }
 
-impl Call for NodeRequest {
-    const KIND: Kind = Kind::NodeRequest;
-    type Item = ();
-    type Reply = Involvement;
-}
+call!(NodeRequest -> Involvement);
 
 /// Asks an api node why a request has no answer yet, shortly before its deadline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,11 +99,7 @@ pub struct ApiProgressReply {
     pub is_evaluating: bool,
 }
 
-impl Call for ApiProgress {
-    const KIND: Kind = Kind::ApiProgress;
-    type Item = ();
-    type Reply = ApiProgressReply;
-}
+call!(ApiProgress -> ApiProgressReply);
 
 /// Identifies the text of a query or an update.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -138,11 +121,7 @@ pub struct ViewPieceOf {
     pub memory_bytes: u64,
 }
 
-impl Call for ViewPieceOf {
-    const KIND: Kind = Kind::ViewPieceOf;
-    type Item = ();
-    type Reply = PieceRows;
-}
+call!(ViewPieceOf -> PieceRows);
 
 /// Passes on the queries under which nodes have ended. The receiver merges them with its own, and replies with the result.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -151,11 +130,7 @@ pub struct NodeSuspects {
     pub suspects: Vec<Suspect>,
 }
 
-impl Call for NodeSuspects {
-    const KIND: Kind = Kind::NodeSuspects;
-    type Item = ();
-    type Reply = NodeSuspects;
-}
+call!(NodeSuspects -> NodeSuspects);
 
 /// A query that was running when a node ended or hung. With two incidents it is quarantined: nodes refuse it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -187,8 +162,4 @@ pub struct Incident {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ApiQuarantine;
 
-impl Call for ApiQuarantine {
-    const KIND: Kind = Kind::ApiQuarantine;
-    type Item = ();
-    type Reply = NodeSuspects;
-}
+call!(ApiQuarantine -> NodeSuspects);

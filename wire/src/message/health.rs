@@ -3,7 +3,6 @@
 use super::api::NodeStatus;
 use super::log::LogStatusReply;
 use super::view::ViewProblem;
-use super::{Call, Kind};
 use crate::ids::Name;
 use serde::{Deserialize, Serialize};
 
@@ -44,8 +43,4 @@ pub enum Pace {
     Ahead,
 }
 
-impl Call for ApiHealth {
-    const KIND: Kind = Kind::ApiHealth;
-    type Item = ();
-    type Reply = ApiHealthReply;
-}
+call!(ApiHealth -> ApiHealthReply);

@@ -61,11 +61,7 @@ pub struct Appended {
     pub indexes: Vec<LogIndex>,
 }
 
-impl Call for LogAppend {
-    const KIND: Kind = Kind::LogAppend;
-    type Item = Proposals;
-    type Reply = Appended;
-}
+call!(LogAppend, items Proposals -> Appended);
 
 /// Reads committed entries, starting at an index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,11 +101,7 @@ pub enum Entry {
     },
 }
 
-impl Call for LogRead {
-    const KIND: Kind = Kind::LogRead;
-    type Item = ();
-    type Reply = Entries;
-}
+call!(LogRead -> Entries);
 
 /// Returns the newest index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,11 +113,7 @@ pub struct LogTail {
     pub forwarded: bool,
 }
 
-impl Call for LogTail {
-    const KIND: Kind = Kind::LogTail;
-    type Item = ();
-    type Reply = Version;
-}
+call!(LogTail -> Version);
 
 /// Truncates the log: deletes all entries below an index on every log node, in whole segments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

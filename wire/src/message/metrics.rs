@@ -3,7 +3,6 @@
 use super::api::{ApiLoadReply, NodeStatus};
 use super::log::LogStatusReply;
 use super::view::ViewInstancesReply;
-use super::{Call, Kind};
 use crate::ids::Name;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -74,11 +73,7 @@ pub struct CallMetrics {
     pub durations: Histogram,
 }
 
-impl Call for NodeMetrics {
-    const KIND: Kind = Kind::NodeMetrics;
-    type Item = ();
-    type Reply = NodeMetricsReply;
-}
+call!(NodeMetrics -> NodeMetricsReply);
 
 /// Returns the metrics of all nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,8 +88,4 @@ pub struct ApiMetricsReply {
     pub age: Duration,
 }
 
-impl Call for ApiMetrics {
-    const KIND: Kind = Kind::ApiMetrics;
-    type Item = ();
-    type Reply = ApiMetricsReply;
-}
+call!(ApiMetrics -> ApiMetricsReply);

@@ -4,6 +4,20 @@
 //! together; [`Kind`] is the number of the call on the wire; [`allow`] has the permissions of each role. Nothing here depends on
 //! the transport.
 
+/// Makes a request a [`Call`] of the kind with the same name, and gives the types of its items, if it has any, and of its replies.
+macro_rules! call {
+    ($request:ident -> $reply:ty) => {
+        call!($request, items () -> $reply);
+    };
+    ($request:ident, items $item:tt -> $reply:ty) => {
+        impl $crate::message::Call for $request {
+            const KIND: $crate::message::Kind = $crate::message::Kind::$request;
+            type Item = $item;
+            type Reply = $reply;
+        }
+    };
+}
+
 pub mod allow;
 pub mod api;
 pub mod contain;
@@ -19,11 +33,24 @@ pub mod view;
 
 use serde::{Serialize, de::DeserializeOwned};
 
-/// The number of a call on the wire. Numbers are stable: new ones are added, and none changes its meaning.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[repr(u16)]
-#[allow(missing_docs, reason = "each is documented at the request type of the same name")]
-pub enum Kind {
+macro_rules! kinds {
+    ($($name:ident = $number:literal,)+) => {
+        /// The number of a call on the wire. Numbers are stable: new ones are added, and none changes its meaning.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[repr(u16)]
+        #[allow(missing_docs, reason = "each is documented at the request type of the same name")]
+        pub enum Kind {
+            $($name = $number,)+
+        }
+
+        impl Kind {
+            /// All kinds.
+            pub const ALL: [Kind; [$($number),+].len()] = [$(Kind::$name),+];
+        }
+    };
+}
+
+kinds! {
     Hello = 1,
     LogAppend = 16,
     LogRead = 17,
@@ -98,81 +125,6 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// All kinds.
-    pub const ALL: [Kind; 71] = [
-        Kind::Hello,
-        Kind::LogAppend,
-        Kind::LogRead,
-        Kind::LogTail,
-        Kind::LogInfo,
-        Kind::LogDiscard,
-        Kind::LogStatus,
-        Kind::LogChange,
-        Kind::LogRecover,
-        Kind::LogFollow,
-        Kind::LogProve,
-        Kind::LogPlace,
-        Kind::LogWitness,
-        Kind::ApiHealth,
-        Kind::RaftPipe,
-        Kind::RaftVote,
-        Kind::RaftSnapshot,
-        Kind::RaftTransfer,
-        Kind::RaftHeartbeat,
-        Kind::LogContact,
-        Kind::ViewStatus,
-        Kind::ViewLookup,
-        Kind::ViewTerms,
-        Kind::ViewVerdict,
-        Kind::ViewCount,
-        Kind::ViewCopy,
-        Kind::ViewCheckpoint,
-        Kind::ViewRules,
-        Kind::ViewInstances,
-        Kind::ViewHold,
-        Kind::ViewDrop,
-        Kind::ViewVerdicts,
-        Kind::ViewImage,
-        Kind::ViewBlock,
-        Kind::ViewVerify,
-        Kind::ViewLoad,
-        Kind::ApiQuery,
-        Kind::ApiUpdate,
-        Kind::ApiTransact,
-        Kind::ApiStatus,
-        Kind::ApiRead,
-        Kind::ApiWatch,
-        Kind::ApiCommitted,
-        Kind::ApiLoad,
-        Kind::ApiUpdateCounted,
-        Kind::NodeRevocations,
-        Kind::NodeMetrics,
-        Kind::NodeRequest,
-        Kind::NodeSuspects,
-        Kind::ApiQueryScoped,
-        Kind::ApiUpdateScoped,
-        Kind::ApiGraph,
-        Kind::ApiMetrics,
-        Kind::ApiExplain,
-        Kind::ApiQueries,
-        Kind::ApiRetry,
-        Kind::ApiProgress,
-        Kind::ApiQuarantine,
-        Kind::ApiPlace,
-        Kind::ApiWatchFrom,
-        Kind::ViewQuery,
-        Kind::ViewNext,
-        Kind::ViewPiece,
-        Kind::ViewEstimate,
-        Kind::ViewScan,
-        Kind::ViewTraverse,
-        Kind::ViewPieceOf,
-        Kind::ViewProblems,
-        Kind::ViewPlaces,
-        Kind::ViewSave,
-        Kind::ClientClaim,
-    ];
-
     /// The kind with this number, if it exists.
     pub fn from_number(number: u16) -> Option<Kind> {
         Kind::ALL.into_iter().find(|k| *k as u16 == number)

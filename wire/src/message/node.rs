@@ -1,6 +1,5 @@
 //! Calls that every node answers, whatever its roles.
 
-use super::{Call, Kind};
 use serde::{Deserialize, Serialize};
 
 /// Passes on revoked certificates. The receiver adds them to its own.
@@ -17,8 +16,4 @@ pub struct NodeRevocationsReply {
     pub list: String,
 }
 
-impl Call for NodeRevocations {
-    const KIND: Kind = Kind::NodeRevocations;
-    type Item = ();
-    type Reply = NodeRevocationsReply;
-}
+call!(NodeRevocations -> NodeRevocationsReply);

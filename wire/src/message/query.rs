@@ -3,7 +3,6 @@
 use super::api::{ApiQuery, Shape};
 use super::scope::Scope;
 use super::view::LookupChunk;
-use super::{Call, Kind};
 use crate::fact::Pattern;
 use crate::{Fact, Name, Range, Space, TermId, Version};
 use bytes::Bytes;
@@ -61,11 +60,7 @@ pub enum ResultChunk {
     },
 }
 
-impl Call for ViewQuery {
-    const KIND: Kind = Kind::ViewQuery;
-    type Item = ();
-    type Reply = ResultChunk;
-}
+call!(ViewQuery -> ResultChunk);
 
 /// Asks for the next page of a result, or ends its query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,11 +71,7 @@ pub struct ViewNext {
     pub close: bool,
 }
 
-impl Call for ViewNext {
-    const KIND: Kind = Kind::ViewNext;
-    type Item = ();
-    type Reply = ResultChunk;
-}
+call!(ViewNext -> ResultChunk);
 
 /// Runs a piece of a query on some subjects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -129,11 +120,7 @@ pub struct PieceRows {
     pub counts: Vec<u32>,
 }
 
-impl Call for ViewPiece {
-    const KIND: Kind = Kind::ViewPiece;
-    type Item = ();
-    type Reply = PieceRows;
-}
+call!(ViewPiece -> PieceRows);
 
 /// Follows facts from node to node, as far as the view holds the nodes that it reaches.
 ///
@@ -183,11 +170,7 @@ pub struct AdjacencyLists {
     pub ids: Bytes,
 }
 
-impl Call for ViewTraverse {
-    const KIND: Kind = Kind::ViewTraverse;
-    type Item = ();
-    type Reply = AdjacencyLists;
-}
+call!(ViewTraverse -> AdjacencyLists);
 
 /// Asks for a page of the facts of one pattern. The replies have at least its first `limit` facts, and at most twice as many.
 ///
@@ -209,11 +192,7 @@ pub struct ViewScan {
     pub limit: u32,
 }
 
-impl Call for ViewScan {
-    const KIND: Kind = Kind::ViewScan;
-    type Item = ();
-    type Reply = LookupChunk;
-}
+call!(ViewScan -> LookupChunk);
 
 /// Asks for the statistics of patterns. There is one reply for each, in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -237,11 +216,7 @@ pub struct Estimate {
     pub objects: u64,
 }
 
-impl Call for ViewEstimate {
-    const KIND: Kind = Kind::ViewEstimate;
-    type Item = ();
-    type Reply = Estimate;
-}
+call!(ViewEstimate -> Estimate);
 
 /// Asks for the plan of a query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -305,11 +280,7 @@ pub fn add_traffic(all: &mut Vec<Traffic>, more: Traffic) {
     }
 }
 
-impl Call for ApiExplain {
-    const KIND: Kind = Kind::ApiExplain;
-    type Item = ();
-    type Reply = QueryPlan;
-}
+call!(ApiExplain -> QueryPlan);
 
 /// Lists the running and the slowest recent queries of an api node, one in each reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -333,8 +304,4 @@ pub struct QueryRecord {
     pub outcome: Option<String>,
 }
 
-impl Call for ApiQueries {
-    const KIND: Kind = Kind::ApiQueries;
-    type Item = ();
-    type Reply = QueryRecord;
-}
+call!(ApiQueries -> QueryRecord);

@@ -1,7 +1,6 @@
 //! Queries and updates that a client makes for somebody with fewer rights than its own, or over a dataset that their text does not name.
 
 use super::api::{ApiQuery, ApiUpdate, CountedOutcome, QueryReply};
-use super::{Call, Kind};
 use crate::term::Term;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -56,11 +55,7 @@ pub struct ApiQueryScoped {
     pub scope: Scope,
 }
 
-impl Call for ApiQueryScoped {
-    const KIND: Kind = Kind::ApiQueryScoped;
-    type Item = ();
-    type Reply = QueryReply;
-}
+call!(ApiQueryScoped -> QueryReply);
 
 /// As [`ApiUpdate`], within a scope.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,8 +68,4 @@ pub struct ApiUpdateScoped {
     pub scope: Scope,
 }
 
-impl Call for ApiUpdateScoped {
-    const KIND: Kind = Kind::ApiUpdateScoped;
-    type Item = ();
-    type Reply = CountedOutcome;
-}
+call!(ApiUpdateScoped -> CountedOutcome);

@@ -18,7 +18,6 @@ pub use places::*;
 pub use problems::*;
 pub use verify::*;
 
-use super::{Call, Kind};
 use crate::command::Verdict;
 use crate::fact::{Fact, Pattern};
 use crate::ids::{Epoch, LogIndex, Version};
@@ -103,11 +102,7 @@ pub struct ViewStatusReply {
     pub calls: u32,
 }
 
-impl Call for ViewStatus {
-    const KIND: Kind = Kind::ViewStatus;
-    type Item = ();
-    type Reply = ViewStatusReply;
-}
+call!(ViewStatus -> ViewStatusReply);
 
 /// Returns all facts that match any of a batch of patterns, at one version. The view waits until it has applied that version. A
 /// pattern may match facts at points that the view does not hold: it answers for the points of `range` only, and must hold all
@@ -131,11 +126,7 @@ pub struct LookupChunk {
     pub facts: Vec<(u32, Fact)>,
 }
 
-impl Call for ViewLookup {
-    const KIND: Kind = Kind::ViewLookup;
-    type Item = ();
-    type Reply = LookupChunk;
-}
+call!(ViewLookup -> LookupChunk);
 
 /// Resolves term ids to terms. Ids that contain their value ([`TermId::is_inline`]) need no look-up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -153,11 +144,7 @@ pub struct TermsChunk {
     pub terms: Vec<(u32, Term)>,
 }
 
-impl Call for ViewTerms {
-    const KIND: Kind = Kind::ViewTerms;
-    type Item = ();
-    type Reply = TermsChunk;
-}
+call!(ViewTerms -> TermsChunk);
 
 /// Returns the verdict on the entry at an index. The view waits until it has applied the entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -166,11 +153,7 @@ pub struct ViewVerdict {
     pub at: Version,
 }
 
-impl Call for ViewVerdict {
-    const KIND: Kind = Kind::ViewVerdict;
-    type Item = ();
-    type Reply = Verdict;
-}
+call!(ViewVerdict -> Verdict);
 
 /// The maximum number of entries in one [`ViewVerdicts`].
 pub const VERDICTS_MAX: u64 = 8192;
@@ -191,11 +174,7 @@ pub struct VerdictsChunk {
     pub verdicts: Vec<(LogIndex, Verdict)>,
 }
 
-impl Call for ViewVerdicts {
-    const KIND: Kind = Kind::ViewVerdicts;
-    type Item = ();
-    type Reply = VerdictsChunk;
-}
+call!(ViewVerdicts -> VerdictsChunk);
 
 /// Returns how many facts match each pattern, from maintained counters where possible. The query planner uses it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -219,11 +198,7 @@ pub struct Counts {
     pub counts: Vec<u64>,
 }
 
-impl Call for ViewCount {
-    const KIND: Kind = Kind::ViewCount;
-    type Item = ();
-    type Reply = Counts;
-}
+call!(ViewCount -> Counts);
 
 /// Returns the load of a view node, and its counters since the process started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -242,8 +217,4 @@ pub struct ViewLoadReply {
     pub refused: u64,
 }
 
-impl Call for ViewLoad {
-    const KIND: Kind = Kind::ViewLoad;
-    type Item = ();
-    type Reply = ViewLoadReply;
-}
+call!(ViewLoad -> ViewLoadReply);

@@ -2,7 +2,6 @@
 
 use super::Member;
 use crate::ids::{Epoch, LogIndex, Name, Version};
-use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
 
 /// Plans a change, or applies it.
@@ -116,8 +115,4 @@ pub struct Plan {
     pub impossible: Option<String>,
 }
 
-impl Call for LogChange {
-    const KIND: Kind = Kind::LogChange;
-    type Item = ();
-    type Reply = LogChangeReply;
-}
+call!(LogChange -> LogChangeReply);

@@ -1,6 +1,5 @@
 //! Whether a log node is in contact with the majority.
 
-use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -18,8 +17,4 @@ pub struct LogContactReply {
     pub in_contact: bool,
 }
 
-impl Call for LogContact {
-    const KIND: Kind = Kind::LogContact;
-    type Item = ();
-    type Reply = LogContactReply;
-}
+call!(LogContact -> LogContactReply);

@@ -5,7 +5,6 @@
 
 use super::{Entries, Entry, EpochStart, LogRead};
 use crate::ids::{Epoch, LogIndex, Version};
-use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -92,11 +91,7 @@ pub struct Followed {
     pub leader: Option<LeaderId>,
 }
 
-impl Call for LogFollow {
-    const KIND: Kind = Kind::LogFollow;
-    type Item = ();
-    type Reply = Followed;
-}
+call!(LogFollow -> Followed);
 
 /// Proves a place, and returns it with the parts that it lacks: for a session, which learns only versions from its calls. Refused
 /// as [`LogFollow`] is.
@@ -106,11 +101,7 @@ pub struct LogPlace {
     pub place: Place,
 }
 
-impl Call for LogPlace {
-    const KIND: Kind = Kind::LogPlace;
-    type Item = ();
-    type Reply = Place;
-}
+call!(LogPlace -> Place);
 
 /// The maximum number of places in one [`LogProve`].
 pub const PLACES_MAX: usize = 4096;
@@ -143,11 +134,7 @@ pub struct LogProveReply {
     pub standings: Vec<Standing>,
 }
 
-impl Call for LogProve {
-    const KIND: Kind = Kind::LogProve;
-    type Item = ();
-    type Reply = LogProveReply;
-}
+call!(LogProve -> LogProveReply);
 
 /// Where a log comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

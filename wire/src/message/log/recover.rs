@@ -2,7 +2,6 @@
 
 use super::{Base, EpochStart, LogIdentity, LogStatusReply};
 use crate::ids::{Epoch, LogIndex, Name};
-use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
 
 /// Returns what a log node can contribute to a recovery, and gives it its part in the recovery plan.
@@ -107,8 +106,4 @@ impl LogRecoverReply {
     }
 }
 
-impl Call for LogRecover {
-    const KIND: Kind = Kind::LogRecover;
-    type Item = ();
-    type Reply = LogRecoverReply;
-}
+call!(LogRecover -> LogRecoverReply);

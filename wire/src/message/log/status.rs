@@ -1,7 +1,6 @@
 //! What a log node reports of itself.
 
 use crate::ids::{Epoch, LogIndex, Name};
-use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
 
 /// Returns the state of a log node.
@@ -48,11 +47,7 @@ pub struct Member {
     pub matched: Option<LogIndex>,
 }
 
-impl Call for LogInfo {
-    const KIND: Kind = Kind::LogInfo;
-    type Item = ();
-    type Reply = LogInfoReply;
-}
+call!(LogInfo -> LogInfoReply);
 
 /// Returns the state of a log node with what an operator needs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,8 +110,4 @@ pub struct RoundTrip {
     pub micros: u32,
 }
 
-impl Call for LogStatus {
-    const KIND: Kind = Kind::LogStatus;
-    type Item = ();
-    type Reply = LogStatusReply;
-}
+call!(LogStatus -> LogStatusReply);

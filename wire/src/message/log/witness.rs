@@ -2,7 +2,6 @@
 
 use super::LogStatusReply;
 use crate::ids::LogIndex;
-use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
 
 /// Reports what the calling log node has on disk, and returns the most that it is known to have had.
@@ -32,11 +31,7 @@ pub struct LogWitnessReply {
     pub matched: Option<LogIndex>,
 }
 
-impl Call for LogWitness {
-    const KIND: Kind = Kind::LogWitness;
-    type Item = ();
-    type Reply = LogWitnessReply;
-}
+call!(LogWitness -> LogWitnessReply);
 
 /// The beginning of the [warning](LogStatusReply::warnings) of a node that has less than it has promised. It never changes.
 pub const OLDER_DISK: &str = "its disk is an older copy";

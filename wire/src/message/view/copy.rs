@@ -1,7 +1,6 @@
 //! How a new replica copies data from another view.
 
 use crate::ids::{Epoch, LogIndex, Version};
-use crate::message::{Call, Kind};
 use crate::space::{Range, Space};
 use crate::term::TermId;
 use bytes::Bytes;
@@ -71,11 +70,7 @@ pub struct CopiedTerm {
     pub text: Bytes,
 }
 
-impl Call for ViewCopy {
-    const KIND: Kind = Kind::ViewCopy;
-    type Item = ();
-    type Reply = CopyChunk;
-}
+call!(ViewCopy -> CopyChunk);
 
 /// Returns the newest verdict checkpoint of a view: everything that verdicts depend on, as of one index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,19 +88,11 @@ pub struct CheckpointChunk {
     pub pieces: Vec<(Bytes, Bytes)>,
 }
 
-impl Call for ViewCheckpoint {
-    const KIND: Kind = Kind::ViewCheckpoint;
-    type Item = ();
-    type Reply = CheckpointChunk;
-}
+call!(ViewCheckpoint -> CheckpointChunk);
 
 /// Makes the views of a node write a verdict checkpoint of their newest version, so that a backup needs no log entries before it. The
 /// reply comes when they have, or after five seconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ViewSave;
 
-impl Call for ViewSave {
-    const KIND: Kind = Kind::ViewSave;
-    type Item = ();
-    type Reply = ();
-}
+call!(ViewSave -> ());

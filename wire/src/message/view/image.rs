@@ -1,7 +1,6 @@
 //! How a new replica copies the files of a view that holds the same ranges.
 
 use super::Served;
-use crate::message::{Call, Kind};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -37,11 +36,7 @@ pub enum ImageChunk {
     },
 }
 
-impl Call for ViewImage {
-    const KIND: Kind = Kind::ViewImage;
-    type Item = ();
-    type Reply = ImageChunk;
-}
+call!(ViewImage -> ImageChunk);
 
 /// The size of a file, and the hashes of its blocks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,8 +85,4 @@ pub struct FileBlock {
     pub bytes: Bytes,
 }
 
-impl Call for ViewBlock {
-    const KIND: Kind = Kind::ViewBlock;
-    type Item = ();
-    type Reply = FileBlock;
-}
+call!(ViewBlock -> FileBlock);

@@ -2,7 +2,6 @@
 
 use super::{Served, ViewStatusReply};
 use crate::ids::LogIndex;
-use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
 
 /// Returns the settings that the log defines for all views.
@@ -18,11 +17,7 @@ pub struct ViewRulesReply {
     pub format: Option<u16>,
 }
 
-impl Call for ViewRules {
-    const KIND: Kind = Kind::ViewRules;
-    type Item = ();
-    type Reply = ViewRulesReply;
-}
+call!(ViewRules -> ViewRulesReply);
 
 /// Returns all views of a node: two while the data is repartitioned.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,11 +50,7 @@ pub struct Instance {
     pub disk_bytes: Option<u64>,
 }
 
-impl Call for ViewInstances {
-    const KIND: Kind = Kind::ViewInstances;
-    type Item = ();
-    type Reply = ViewInstancesReply;
-}
+call!(ViewInstances -> ViewInstancesReply);
 
 /// Adds a view with these ranges to a node, beside the views that it has. The new view copies its data from other replicas. The
 /// assignment is stored and survives restarts. If the node already has this view, nothing changes.
@@ -72,11 +63,7 @@ pub struct ViewHold {
 /// The maximum number of ranges of one view.
 pub const RANGES_MAX: usize = 4096;
 
-impl Call for ViewHold {
-    const KIND: Kind = Kind::ViewHold;
-    type Item = ();
-    type Reply = ViewInstancesReply;
-}
+call!(ViewHold -> ViewInstancesReply);
 
 /// Removes the view that holds exactly these ranges: it drains, then its data is deleted. Refused unless another view of the node
 /// is serving.
@@ -86,8 +73,4 @@ pub struct ViewDrop {
     pub serves: Vec<Served>,
 }
 
-impl Call for ViewDrop {
-    const KIND: Kind = Kind::ViewDrop;
-    type Item = ();
-    type Reply = ViewInstancesReply;
-}
+call!(ViewDrop -> ViewInstancesReply);

@@ -2,7 +2,6 @@
 
 use super::ViewStatusReply;
 use crate::message::log::Place;
-use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
 
 /// Returns the place of each view of a node, one reply for each.
@@ -32,8 +31,4 @@ pub enum Rollback {
     Begun,
 }
 
-impl Call for ViewPlaces {
-    const KIND: Kind = Kind::ViewPlaces;
-    type Item = ();
-    type Reply = ViewPlace;
-}
+call!(ViewPlaces -> ViewPlace);

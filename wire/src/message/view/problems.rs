@@ -1,7 +1,6 @@
 //! Why views have stopped applying the log.
 
 use crate::ids::LogIndex;
-use crate::message::{Call, Kind};
 use serde::{Deserialize, Serialize};
 
 /// Returns what keeps the views of a node from applying the log.
@@ -44,8 +43,4 @@ pub enum ViewProblem {
     },
 }
 
-impl Call for ViewProblems {
-    const KIND: Kind = Kind::ViewProblems;
-    type Item = ();
-    type Reply = ViewProblemsReply;
-}
+call!(ViewProblems -> ViewProblemsReply);

@@ -2,7 +2,6 @@
 
 use super::Served;
 use crate::ids::{LogIndex, Version};
-use crate::message::{Call, Kind};
 use crate::set_hash::SetHash;
 use serde::{Deserialize, Serialize};
 
@@ -55,11 +54,7 @@ pub struct ScanReport {
     pub records: u64,
 }
 
-impl Call for ViewVerify {
-    const KIND: Kind = Kind::ViewVerify;
-    type Item = ();
-    type Reply = ViewVerifyReply;
-}
+call!(ViewVerify -> ViewVerifyReply);
 
 /// The old name of [`RangeChecksum`].
 #[deprecated(note = "renamed to `RangeChecksum`")]
