@@ -36,7 +36,7 @@ struct Seen {
     newest: Option<Place>,
     /// The newest version of an older epoch, if the session has written in a newer one since. It is not checked yet whether the
     /// newer epoch includes it.
-    unchecked: Option<Version>,
+    unchecked: Option<Place>,
 }
 
 impl Client {
@@ -65,11 +65,17 @@ impl Session {
     /// The newest version that the session has read or written; none before the first call. Another session can continue from it:
     /// [`Client::session_from`].
     pub fn seen(&self) -> Option<Version> {
-        self.place().map(|place| place.version)
+        self.newest().map(|place| place.version)
     }
 
     /// As [`Session::seen`], with the proof that [`Client::resume_session`] needs. It can be stored with serde.
     pub fn place(&self) -> Option<Place> {
+        // A write after a recovery must not hide what that recovery has lost.
+        let seen = lock(&self.seen);
+        seen.unchecked.or(seen.newest)
+    }
+
+    fn newest(&self) -> Option<Place> {
         lock(&self.seen).newest
     }
 
@@ -80,7 +86,7 @@ impl Session {
 
     /// The session's place if it had seen this version, too. Its last proved entry with data stays, for the log to check.
     fn advanced_to(&self, version: Version) -> Place {
-        match self.place() {
+        match self.newest() {
             Some(place) if place.version >= version => place,
             Some(place) => Place { version, leader: None, ..place },
             None => Place::of(version),
@@ -102,21 +108,23 @@ impl Session {
 
     /// The session has written this version, which may not include earlier ones of another epoch.
     async fn observe_write(&self, version: Version) {
-        let earlier = self.seen().filter(|seen| seen.epoch < version.epoch);
+        let earlier = self.newest().filter(|seen| seen.version.epoch < version.epoch);
         {
             let mut seen = lock(&self.seen);
             seen.unchecked = seen.unchecked.or(earlier);
         }
         let place = self.advanced_to(version);
         self.keep(place);
-        // The write has succeeded whatever this finds. The next call repeats a proof that has failed, and returns the error.
-        let _ = self.prove(place).await;
+        // The write has succeeded whatever these find. The next read repeats what has failed, and returns the error.
+        if self.check().await.is_ok() {
+            let _ = self.prove(place).await;
+        }
     }
 
     /// Fails if a recovery has lost a version that the session has read or written.
     async fn check(&self) -> Result<(), ClientError> {
         let unchecked = lock(&self.seen).unchecked;
-        if let Some(version) = unchecked {
+        if let Some(Place { version, .. }) = unchecked {
             self.client.query_all("ASK {}", Position::AtLeast(version)).await?;
             lock(&self.seen).unchecked = None;
         }
@@ -125,7 +133,7 @@ impl Session {
 
     /// Fails if the database does not have what the session has proved before.
     async fn check_place(&self) -> Result<(), ClientError> {
-        match self.place().filter(|place| place.log.is_some()) {
+        match self.newest().filter(|place| place.log.is_some()) {
             Some(place) => self.prove(place).await,
             None => Ok(()),
         }

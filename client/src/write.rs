@@ -73,6 +73,7 @@ impl Client {
     /// As [`Client::update`]. [`ClientError::OutcomeUnknown`] also if no api node answers, because an earlier call may have
     /// succeeded, and if the key has expired; [`ClientError::BornAhead`].
     pub async fn update_as(&self, id: TransactionId, sparql: &str) -> Result<Outcome, ClientError> {
+        lock(&self.inner().unsent_ids).take(id);
         let client = self.for_one_call();
         let update = async {
             if let Some(version) = client.already_committed(id).await? {

@@ -1,7 +1,7 @@
 //! Answers clients: appends their writes to the log, and answers their queries with facts from views.
 //!
 //! An api node holds no data. It learns from DNS which log nodes and views there are, and from the views what they serve and
-//! how far they have applied the log. A query reads one version ([`version`]). A view runs it, or it becomes questions: pieces, facts and terms
+//! how far they have applied the log. A query reads one version ([`version`]). A view runs it, or it becomes questions: fragments, facts and terms
 //! ([`source`]), and each question is asked of the views that serve its points ([`beam_fanout`]): of another replica when one fails or is slow.
 //! A write becomes one entry of the log ([`transact`], [`update`]), or several if it is large ([`bulk`]), and any view can say whether it
 //! was committed ([`committed`]).

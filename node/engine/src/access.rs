@@ -11,9 +11,9 @@ use crate::plan::{Slot, Triple};
 use crate::site::Site;
 
 /// Fewer keys are found in pages before adjacency lists are checked for changes. 8 keys, with the usual size of batches.
-const ADJACENCY_KEYS_PER_BATCH: usize = 2048;
+const BATCH_ROWS_PER_ADJACENCY_KEY: usize = 2048;
 /// A view must parse and plan a fragment, so few keys or facts are looked up instead. 128, with the usual size of batches.
-const LOOKUP_KEYS_PER_BATCH: usize = 128;
+const BATCH_ROWS_PER_LOOKUP_KEY: usize = 128;
 /// The work of a key of a star, in keys of a single pattern. A key without the subject goes to all partitions.
 const STAR_KEY_WITH_SUBJECT: f64 = 1.5;
 const STAR_KEY_WITHOUT_SUBJECT: f64 = 4.0;
@@ -179,7 +179,7 @@ impl Situation {
 
     /// After a refusal, the view is asked again when the keys have doubled.
     fn has_keys_for_adjacency(&self) -> bool {
-        let keys_min = self.batch_rows.div_ceil(ADJACENCY_KEYS_PER_BATCH);
+        let keys_min = self.batch_rows.div_ceil(BATCH_ROWS_PER_ADJACENCY_KEY);
         self.adjacency.is_some_and(|count| count.keys >= keys_min.max(2 * count.refused_at))
     }
 
@@ -216,7 +216,7 @@ impl Situation {
     }
 
     fn lookup_keys(&self) -> usize {
-        self.batch_rows.div_ceil(LOOKUP_KEYS_PER_BATCH)
+        self.batch_rows.div_ceil(BATCH_ROWS_PER_LOOKUP_KEY)
     }
 }
 

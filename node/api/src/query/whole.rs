@@ -28,7 +28,7 @@ fn runs_whole_queries(view: &View) -> bool {
 }
 
 impl Queries {
-    /// Whether there is one partition. While that changes, queries run in pieces.
+    /// Whether there is one partition. While that changes, queries run in fragments.
     pub(super) fn has_whole_views(&self) -> bool {
         let table = self.sources.fanout.views().table();
         !table.is_empty() && table.iter().all(runs_whole_queries)

@@ -1,7 +1,7 @@
 //! Keeps a query or an update from reaching a third node after two were lost under it.
 //!
 //! A text that meets a bug ends every node that runs it, so hedges and retries would carry it to all replicas. Therefore a view needs
-//! one of two [`places`] before it gets the text, or a piece of it. The first call costs nothing more. Before the second place is
+//! one of two [`places`] before it gets the text, or a fragment of it. The first call costs nothing more. Before the second place is
 //! taken, the view must show that it is alive, so that one which was dead before does not count. And the client must grant the place:
 //! it is the only one that knows all api nodes that have the request, and it outlives this one.
 //!
@@ -227,7 +227,7 @@ impl Exposure {
         if places.is_exhausted() { Err(nodes_lost(places.lost())) } else { Ok(()) }
     }
 
-    /// Views have answered a piece for all its subjects.
+    /// Views have answered a fragment for all its subjects.
     pub fn answered(&self) {
         self.places().answered();
     }

@@ -3,7 +3,7 @@
 //! There are [`NODES_MAX`] places. A view takes one while it has a call of the request, and a lost view keeps its place. The first
 //! place is free to take. The client must grant the second, because it may have sent the request to another api node as well.
 //!
-//! The pieces of a query go to all partitions at once. If a piece is known to be harmless, these calls *share* a place.
+//! The fragments of a query go to all partitions at once. If a fragment is known to be harmless, these calls *share* a place.
 
 use beam_wire::Name;
 use beam_wire::message::contain::NODES_MAX;
@@ -86,7 +86,7 @@ impl Places {
         }
     }
 
-    /// Views have answered a piece. Further ones need no check only because the request is a retry.
+    /// Views have answered a fragment. Further ones need no check only because the request is a retry.
     pub fn answered(&mut self) {
         self.is_retry = false;
     }
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn harmless_pieces_share_a_place() {
+    fn harmless_fragments_share_a_place() {
         let (views, mut places) = (views(), Places::new(false));
         let calls = views.each_ref().map(|view| places.enter(view, true).unwrap());
         calls.into_iter().zip(&views).for_each(|(call, view)| places.lose(call, view));

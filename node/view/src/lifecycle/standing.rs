@@ -38,7 +38,11 @@ pub async fn find_way(env: &Env, log: &RemoteLog, place: Place, progress: &Progr
 
 fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>, refusers: &mut Refusers) -> Way {
     let log_of = |reply: &LogProveReply| reply.lineage.map(|lineage| lineage.log);
-    let refuses = |reply: &&LogProveReply| matches!(reply.standings[..], [Standing::Foreign | Standing::NotYet]);
+    // The first log that answers has refused the view, if only for being too short. A later one may just be starting.
+    let is_first = refusers.0.is_empty();
+    let refuses = |reply: &&LogProveReply| {
+        reply.standings == [Standing::Foreign] || (is_first && reply.standings == [Standing::NotYet])
+    };
     refusers.0.extend(replies.iter().filter(refuses).filter_map(log_of));
     let is_related = |standing: &Standing| !matches!(standing, Standing::Foreign | Standing::Newer);
     replies.retain(|reply| reply.standings.first().is_some_and(is_related));
@@ -117,6 +121,7 @@ mod tests {
         };
         assert_eq!(of(7, Standing::NotYet), Way::None);
         assert_eq!(of(7, Standing::Holds), Way::Follow { is_proved: false }, "it has only grown");
+        assert_eq!(of(8, Standing::NotYet), Way::None);
         assert_eq!(of(8, Standing::Holds), Way::Follow { is_proved: true });
     }
 

@@ -38,7 +38,7 @@
 //! # Damage
 //!
 //! Segments go through [`beam_disk`], which tests simulate. fjall's file system cannot be replaced, so tests truncate its
-//! journal and flip bits in its real files instead (`view/tests`). The view is then either complete at an earlier index and
+//! journal and flip bits in its real files instead (`src/tests`). The view is then either complete at an earlier index and
 //! continues from there, or reports damage and is rebuilt. No checksum of a block shows that rows are missing or are
 //! not those that were applied. A scan of all data finds these: once a day, and on `beam verify`
 //! ([`integrity::Scan`](crate::integrity::Scan)). A verdict checkpoint contains its own hash, which scans and
