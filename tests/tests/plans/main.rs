@@ -113,6 +113,7 @@ impl Cluster {
         let (queries, asked) = channel();
         let (answer, answers) = channel();
         let story = move || SimWorld::run(1, |world| serve(world, partitions, asked, answer));
+        #[allow(clippy::disallowed_methods, reason = "the simulation has a thread of its own, outside of any `Env`")]
         std::thread::spawn(move || beam_tests::with_large_stack(story));
         Cluster { queries, answers }
     }

@@ -343,7 +343,7 @@ pub fn suite(collection: &str, version: &str) -> Option<PathBuf> {
     }
     let missing = format!("there is no W3C suite at {}: set BEAM_W3C", folder.display());
     assert!(std::env::var("CI").as_deref() != Ok("true"), "{missing}");
-    writeln!(std::io::stderr(), "SKIPPED {missing}").unwrap();
+    std::io::stderr().write_all(format!("SKIPPED {missing}\n").as_bytes()).expect("stderr is open");
     None
 }
 

@@ -135,7 +135,7 @@ mod tests {
     use beam_wire::{Point, Range};
 
     fn iri(number: u64) -> Term {
-        Term::Iri(format!("http://example.com/too-long-to-lie-in-an-id/{number}").into())
+        Term::Iri(format!("http://example.com/too-long-to-lie-in-an-id/{number}"))
     }
 
     #[test]
