@@ -4,7 +4,7 @@
 //! data model, [`quic`] is the transport, [`topology`] reads `topology.toml`, and [`env`] provides clock, random numbers, sockets,
 //! DNS and tasks, real or simulated. `docs/wire.md` specifies the bytes, and `wire/golden/` has examples of each type.
 //!
-//! The message modules do not depend on tokio or sockets; `tests/tests/tidy.rs` checks that.
+//! The message modules do not depend on tokio or sockets; `tests/tests/it/tidy.rs` checks that.
 
 #![deny(missing_docs)]
 
