@@ -14,7 +14,8 @@ use std::sync::Mutex;
 
 /// A session guarantees that you read your writes, and that reads are monotonic: each call reads a version at least as new as
 /// those that the session has read or written, whichever api node or datacenter answers. Each call is followed by a short request, in which
-/// the nearest log node confirms that it has the session's very entry. Unlike [`Position::Latest`], it needs no round trip to a quorum.
+/// the nearest log node confirms that it has the session's very entry. An update or a transaction is also preceded by one.
+/// Unlike [`Position::Latest`], it needs no round trip to a quorum.
 ///
 /// ```no_run
 /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {

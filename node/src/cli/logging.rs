@@ -8,7 +8,7 @@ use tracing_subscriber::EnvFilter;
 /// The default of BEAM_LOG. Beam handles what these libraries warn of.
 const FILTER: &str = "warn,openraft=off,hickory_net=error,hickory_server=error";
 
-/// The targets of earlier releases, below `beam_node::`, and the targets that their events have now.
+/// Aliases below `beam_node::`, and the targets that each stands for.
 const MOVED: &[(&str, &[&str])] = &[
     ("api::exposure", &["beam_fanout::exposure"]),
     ("api::fanout", &["beam_fanout"]),
@@ -55,7 +55,7 @@ pub fn start(format: LogFormat) {
     }
 }
 
-/// A filter in which each target below `beam_node` also selects the events that have moved from there to other crates. They come
+/// A filter in which each target below `beam_node` also selects the targets that it is an alias of. They come
 /// first, so that a directive which names such a crate itself has the last word.
 fn translated(filter: &str) -> String {
     let mut old: Vec<_> =

@@ -1,7 +1,8 @@
 //! The sizes of batches, pages, slices and chunks.
 //!
 //! Bugs live where one batch ends and the next begins. With the usual sizes only large data gets there, so tests run with
-//! [`Sizes::tiny`], and then ask which sizes were [never reached](Sizes::never_reached). No size changes a result.
+//! [`Sizes::tiny`], and then ask which sizes were [never reached](Sizes::never_reached). No size changes a result,
+//! except the limits of files, past which an input is refused.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
