@@ -22,6 +22,7 @@ const MOVED: &[(&str, &[&str])] = &[
     ("quarantine", &["beam_quarantine"]),
     ("query", &["beam_engine"]),
     ("rdf", &["beam_rdf"]),
+    ("recovery", &["beam_log::recovery::conduct"]),
     ("remote", &["beam_remote"]),
     ("repartition", &["beam_control::repartition"]),
     ("telemetry", &["beam_control::telemetry"]),
@@ -107,6 +108,7 @@ mod tests {
     fn filters_of_earlier_releases_select_the_same_events() {
         assert_eq!(translated("warn,beam_node::http=debug"), "beam_gateway=debug,warn,beam_node::http=debug");
         assert_eq!(translated("beam_node::log::append"), "beam_log::append,beam_node::log::append");
+        assert_eq!(translated("beam_node::recovery"), "beam_log::recovery::conduct,beam_node::recovery");
         assert_eq!(translated("info,beam_node::cli=off"), "info,beam_node::cli=off");
         let all = translated("beam_node=info");
         assert!(
