@@ -39,6 +39,14 @@ const SEARCH_BYTES: usize = 64 << 10;
 /// The id of the entry that made the members what they are.
 pub(super) type MembersAt = Option<(LeaderId, LogIndex)>;
 
+/// A lineage that is not saved yet.
+enum Found {
+    /// From the log or from another member. A new member must keep it at once: as the only survivor, it would make up another.
+    Known(Lineage),
+    /// From the entry that made the members what they are.
+    MadeUp(Lineage, MembersAt),
+}
+
 /// What this node knows of where its log comes from.
 pub(super) struct Identity {
     disk: Arc<dyn Disk>,
@@ -72,12 +80,13 @@ impl Identity {
         (self.get(), members(group).0)
     }
 
-    /// Makes a lineage durable, and then known, unless the members have changed since it was found.
-    async fn decide(&self, group: &Group, lineage: Lineage, found_at: MembersAt) -> Result<(), StoreError> {
+    /// Makes a lineage durable, and then known. One that was made up from members that have changed since is dropped.
+    async fn decide(&self, group: &Group, found: Found) -> Result<(), StoreError> {
         let _deciding = self.deciding.lock().await;
-        if members(group).0 != found_at {
-            return Ok(());
-        }
+        let lineage = match found {
+            Found::MadeUp(_, at) if members(group).0 != at => return Ok(()),
+            Found::Known(lineage) | Found::MadeUp(lineage, _) => lineage,
+        };
         let disk = self.disk.clone();
         group.env.blocking(move || lineage_file::write(&*disk, &lineage)).await?;
         self.disk.settled().await?;
@@ -93,11 +102,11 @@ pub(super) async fn find(identity: Arc<Identity>, group: Group, network: Network
     while identity.get().is_none() {
         let (at, others) = members(&group);
         let found = match first_data(&group, &readiness.store).await {
-            Some((origin, _)) => Some(Lineage { log: LogIdentity(origin.boot), base: None }),
+            Some((origin, _)) => Some(Found::Known(Lineage { log: LogIdentity(origin.boot), base: None })),
             None => of_members(&network, &readiness.store, at, others).await,
         };
-        if let Some(lineage) = found
-            && let Err(e) = identity.decide(&group, lineage, at).await
+        if let Some(found) = found
+            && let Err(e) = identity.decide(&group, found).await
         {
             tracing::warn!("cannot save the identity of the log yet: {e}");
         }
@@ -132,7 +141,7 @@ pub(super) async fn first_data(group: &Group, store: &LogStore) -> Option<(Origi
     None
 }
 
-async fn of_members(network: &Network, store: &LogStore, at: MembersAt, others: Vec<(u64, Name)>) -> Option<Lineage> {
+async fn of_members(network: &Network, store: &LogStore, at: MembersAt, others: Vec<(u64, Name)>) -> Option<Found> {
     let ask = |(id, node): (u64, Name)| async move {
         let reply = network.ask(&node, &LogProve { places: Vec::new() }, REPLY_TIMEOUT).await;
         // A node with another Raft id has lost its disk, and may have any log.
@@ -142,12 +151,12 @@ async fn of_members(network: &Network, store: &LogStore, at: MembersAt, others: 
     let mut all_agree = store.state().first > 0;
     while let Some(reply) = replies.next().await {
         match reply {
-            Some(LogProveReply { lineage: Some(lineage), .. }) => return Some(lineage),
+            Some(LogProveReply { lineage: Some(lineage), .. }) => return Some(Found::Known(lineage)),
             Some(reply) => all_agree &= reply.members_at == at && reply.first > LogIndex(0),
             None => all_agree = false,
         }
     }
     let hash = blake3::hash(&codec::encode(&at.filter(|_| all_agree)?));
     let number = hash.as_bytes().first_chunk().expect("a hash has 32 bytes");
-    Some(Lineage { log: LogIdentity(u64::from_le_bytes(*number)), base: None })
+    Some(Found::MadeUp(Lineage { log: LogIdentity(u64::from_le_bytes(*number)), base: None }, at))
 }
