@@ -67,8 +67,8 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppend>) -> Re
             first = appends.first_answer(&mut pending), if !pending.is_empty() => {
                 let mut indexes = vec![first?];
                 pending_bytes -= pending.pop_front().map_or(0, |p| p.bytes);
-                // Include all other answers that are available.
-                while let Some(next) = pending.front_mut() {
+                // Include all other answers that are available. A channel that is closed without one must stay for `first_answer`.
+                while let Some(next) = pending.front_mut().filter(|next| !next.answer.is_empty()) {
                     let Ok(answer) = next.answer.try_recv() else { break };
                     indexes.push(answer?);
                     pending_bytes -= pending.pop_front().map_or(0, |p| p.bytes);
