@@ -169,7 +169,14 @@ impl BulkTransaction {
         let read = condition.map_or(self.at, |condition| condition.since);
         let transact = Condition::transact(condition, Builder::new(), self.id, read, Vec::new());
         let bulk = Command::Bulk(Bulk { transact, clears: self.clears.clone(), parts: self.parts.finish().await? });
-        Ok(client.for_one_call().append(self.id, bulk.encode(), true).await?.version)
+        let client = client.for_one_call();
+        match client.append(self.id, bulk.encode(), true).await {
+            // The recovery may have kept an earlier request of this call.
+            Err(error @ ClientError::EpochChanged { .. }) => {
+                client.committed_before_recovery(self.id).await?.1.ok_or(error)
+            }
+            appended => Ok(appended?.version),
+        }
     }
 }
 
@@ -215,11 +222,11 @@ impl Parts {
 
 /// Appends a part, and returns the indexes of its entries. An entry that is in the log twice does no harm.
 async fn append(client: Client, id: TransactionId, bodies: Vec<Bytes>) -> Result<Vec<LogIndex>, ClientError> {
-    let (deadline, mut appended) = (client.env().now() + PATIENCE, Vec::new());
+    let (deadline, mut appended) = (client.deadline_after(PATIENCE), Vec::new());
     for body in bodies {
         let version = loop {
             match client.for_one_call().append(id, body.clone(), false).await {
-                Err(error) if is_temporary(&error) && client.env().now() < deadline => {
+                Err(error) if is_temporary(&error) && client.env().now() + BATCH_PAUSE < deadline => {
                     client.env().sleep(BATCH_PAUSE).await;
                 }
                 reply => break reply?.version,

@@ -197,7 +197,12 @@ impl Client {
 
     /// The deadline of a call that starts now.
     pub(crate) fn deadline(&self) -> Instant {
-        let own = self.inner.env.now() + self.timeout;
+        self.deadline_after(self.timeout)
+    }
+
+    /// The end of a wait that starts now, or of the call that it belongs to if that is sooner.
+    pub(crate) fn deadline_after(&self, wait: Duration) -> Instant {
+        let own = self.inner.env.now() + wait;
         self.ends.map_or(own, |ends| ends.min(own))
     }
 

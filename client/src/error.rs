@@ -62,7 +62,8 @@ pub enum ClientError {
     /// A recovery from a disaster, or a restore from a backup, has lost the version that the call depends on, or later ones. Read
     /// the current data instead ([`crate::Session::forget`]). A write was not committed, with one exception: for
     /// [`crate::Client::transact`], this only refers to the last attempt, so repeat it with the same id.
-    /// [`crate::Client::write`], [`crate::Client::update`] and [`crate::Client::transaction`] handle that themselves.
+    /// [`crate::Client::write`], [`crate::Client::update`], [`crate::Client::transaction`] and the commit of a
+    /// [`crate::BulkTransaction`] handle that themselves.
     #[error("{node}: {error}")]
     EpochChanged {
         /// The api node.
