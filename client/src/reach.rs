@@ -15,6 +15,7 @@ use crate::request::Request;
 use beam_wire::error::Retry;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::{ApiProgress, ApiRetry, nodes_lost};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::quic::{Lane, NodeAddress, Peer};
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Name, Role, TransactionId};
@@ -95,7 +96,7 @@ impl Client {
         call: impl Fn(Peer, Instant) -> BoxFuture<'a, Result<T, CallError>> + Send + Sync,
     ) -> Result<T, ClientError> {
         let Inner { env, nodes: known, pace, .. } = self.inner();
-        let deadline = self.deadline();
+        let deadline = if is_planted(Bug::DeadlineIgnored) { self.deadline() + DIAL_TIMEOUT } else { self.deadline() };
         let mut failures = Failures::none(changes);
         let mut pause = BETWEEN_ROUNDS;
         // The api node that was evaluating the request shortly before the deadline.
@@ -205,7 +206,7 @@ impl Client {
                 wake = env.now();
             }
         }
-        failures.unknown |= !running.is_empty();
+        failures.unknown |= !running.is_empty() && !is_planted(Bug::UnknownTakenForFailed);
         if let Some(node) = lock(&evaluating).take() {
             failures.last = Some(Box::new((node, self.time_limit(changes))));
         }

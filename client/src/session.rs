@@ -9,13 +9,14 @@ use beam_wire::command::Builder;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiPlace, Outcome};
 use beam_wire::message::log::Place;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{Code, Position, Version};
 use std::sync::Mutex;
 
 /// A session guarantees that you read your writes, and that reads are monotonic: each call reads a version at least as new as
 /// those that the session has read or written, whichever api node or datacenter answers. Each call is followed by a short request, in which
 /// the nearest log node confirms that it has the session's very entry. An update or a transaction is also preceded by one.
-/// Unlike [`Position::Latest`], it needs no round trip to a quorum.
+/// Unlike [`Position::Latest`], it needs no round trip to a quorum. All requests of a call share the client's timeout.
 ///
 /// ```no_run
 /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
@@ -103,12 +104,12 @@ impl Session {
     }
 
     /// The session has read this version, which must include all earlier ones.
-    async fn observe_read(&self, version: Version) -> Result<(), ClientError> {
-        self.prove(self.advanced_to(version)).await
+    async fn observe_read(&self, client: &Client, version: Version) -> Result<(), ClientError> {
+        self.prove(client, self.advanced_to(version)).await
     }
 
     /// The session has written this version, which may not include earlier ones of another epoch.
-    async fn observe_write(&self, version: Version) {
+    async fn observe_write(&self, client: &Client, version: Version) {
         let earlier = self.newest().filter(|seen| seen.version.epoch < version.epoch);
         {
             let mut seen = lock(&self.seen);
@@ -117,32 +118,32 @@ impl Session {
         let place = self.advanced_to(version);
         self.keep(place);
         // The write has succeeded whatever these find. The next read repeats what has failed, and returns the error.
-        if self.check().await.is_ok() {
-            let _ = self.prove(place).await;
+        if self.check(client).await.is_ok() {
+            let _ = self.prove(client, place).await;
         }
     }
 
     /// Fails if a recovery has lost a version that the session has read or written.
-    async fn check(&self) -> Result<(), ClientError> {
+    async fn check(&self, client: &Client) -> Result<(), ClientError> {
         let unchecked = lock(&self.seen).unchecked;
         if let Some(Place { version, .. }) = unchecked {
-            self.client.query_all("ASK {}", Position::AtLeast(version)).await?;
+            client.query_all("ASK {}", Position::AtLeast(version)).await?;
             lock(&self.seen).unchecked = None;
         }
         Ok(())
     }
 
     /// Fails if the database does not have what the session has proved before.
-    async fn check_place(&self) -> Result<(), ClientError> {
+    async fn check_place(&self, client: &Client) -> Result<(), ClientError> {
         match self.newest().filter(|place| place.log.is_some()) {
-            Some(place) => self.prove(place).await,
+            Some(place) => self.prove(client, place).await,
             None => Ok(()),
         }
     }
 
     /// Has the log check a place and complete it, and keeps the result.
-    async fn prove(&self, place: Place) -> Result<(), ClientError> {
-        let asking = self.client.anywhere(Kind::ApiPlace, Changes::Nothing, |peer, deadline| {
+    async fn prove(&self, client: &Client, place: Place) -> Result<(), ClientError> {
+        let asking = client.anywhere(Kind::ApiPlace, Changes::Nothing, |peer, deadline| {
             Box::pin(async move {
                 match peer.ask(&ApiPlace { place }, deadline).await {
                     // An api node of an older release.
@@ -156,7 +157,7 @@ impl Session {
     }
 
     fn position(&self) -> Position {
-        self.seen().map_or(Position::Recent, Position::AtLeast)
+        self.seen().filter(|_| !is_planted(Bug::SessionForgets)).map_or(Position::Recent, Position::AtLeast)
     }
 
     /// As [`Client::query`], at a version that is at least as new as all that the session has read or written.
@@ -165,18 +166,18 @@ impl Session {
     /// As [`Client::query`]; [`ClientError::EpochChanged`] if a recovery or restore has lost such a version, or the log was
     /// replaced by another or by an earlier copy. The error persists until [`Session::forget`].
     pub async fn query(&self, sparql: &str) -> Result<Answer, ClientError> {
-        self.query_with(&self.client, sparql).await
+        self.query_with(&self.client.for_one_call(), sparql).await
     }
 
     async fn query_with(&self, client: &Client, sparql: &str) -> Result<Answer, ClientError> {
-        self.check().await?;
+        self.check(client).await?;
         let answer = client.query(sparql, self.position()).await;
         // The version may be ahead because the database was replaced by a shorter one.
         if matches!(&answer, Err(ClientError::Refused { error, .. }) if error.code == Code::Ahead) {
-            self.check_place().await?;
+            self.check_place(client).await?;
         }
         let answer = answer?;
-        self.observe_read(answer.version()).await?;
+        self.observe_read(client, answer.version()).await?;
         Ok(answer)
     }
 
@@ -194,10 +195,11 @@ impl Session {
     /// # Errors
     /// As [`Client::update`].
     pub async fn update(&self, sparql: &str) -> Result<Outcome, ClientError> {
-        self.check_place().await?;
-        self.check().await?;
-        let outcome = self.client.update_at_least(sparql, self.seen()).await?;
-        self.observe_write(outcome.version).await;
+        let client = &self.client.for_one_call();
+        self.check_place(client).await?;
+        self.check(client).await?;
+        let outcome = client.update_at_least(sparql, self.seen()).await?;
+        self.observe_write(client, outcome.version).await;
         Ok(outcome)
     }
 
@@ -211,8 +213,9 @@ impl Session {
         Fut: Future<Output = Result<T, E>>,
         E: From<ClientError>,
     {
-        self.check_place().await?;
-        self.check().await?;
+        let client = &self.client.for_one_call();
+        self.check_place(client).await?;
+        self.check(client).await?;
         let attempt = |transaction: Transaction| {
             let attempting = attempt(transaction.clone());
             async move {
@@ -220,13 +223,13 @@ impl Session {
                 let (seen, read) = (self.seen(), transaction.version().await);
                 // A recovery may have lost data on which the caller has based this transaction.
                 if let Some(seen) = seen.filter(|seen| read.is_some_and(|read| read.epoch > seen.epoch)) {
-                    self.client.query_all("ASK {}", Position::AtLeast(seen)).await?;
+                    client.query_all("ASK {}", Position::AtLeast(seen)).await?;
                 }
                 Ok::<T, E>(value)
             }
         };
-        let committed = self.client.transaction(attempt).await?;
-        self.observe_write(committed.version).await;
+        let committed = client.transaction(attempt).await?;
+        self.observe_write(client, committed.version).await;
         Ok(committed)
     }
 
@@ -235,8 +238,9 @@ impl Session {
     /// # Errors
     /// As [`Client::write`].
     pub async fn write(&self, facts: Builder) -> Result<Version, ClientError> {
-        let version = self.client.write(facts).await?;
-        self.observe_write(version).await;
+        let client = &self.client.for_one_call();
+        let version = client.write(facts).await?;
+        self.observe_write(client, version).await;
         Ok(version)
     }
 }

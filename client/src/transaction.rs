@@ -8,6 +8,7 @@ use crate::write::Key;
 use beam_wire::command::{AccessPath, Builder, READS_MAX, Verdict};
 use beam_wire::message::api::ApiRead;
 use beam_wire::message::options::ApiQueryWith;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::resilience::Backoff;
 use beam_wire::{Code, Position, Term, TransactionId, Version};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -283,6 +284,9 @@ impl Transaction {
             }
         };
         self.at_work(|work| {
+            if work.read && is_planted(Bug::ReadSetIncomplete) {
+                return Ok(());
+            }
             work.read = true;
             work.reads.fine.extend(&reads.fine);
             work.reads.coarse.extend(&reads.coarse);

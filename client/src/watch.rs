@@ -6,6 +6,7 @@ use crate::reach::Changes;
 use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiWatch, ApiWatchFrom, FactChange, WatchReply, Watched};
 use beam_wire::message::log::Place;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::quic::{CallOptions, Caller};
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Name, Version};
@@ -192,6 +193,9 @@ impl Watch {
     /// Handles a broken stream. Partial changes of the next version are discarded, because the next stream repeats them.
     fn interrupted(&mut self, error: CallError) -> Result<(), ClientError> {
         self.partial.clear();
+        if is_planted(Bug::WatchSkips) {
+            self.after = Place::of(Version { index: self.reached().index.next(), ..self.reached() });
+        }
         let Some(Open { node, .. }) = self.open.take() else { return Ok(()) };
         if !error.is_retryable() {
             return Err(match error.code {

@@ -16,6 +16,7 @@ use beam_disk::private;
 use beam_disk::{Disk, open_or_unavailable};
 use beam_log::consensus::options::Admission;
 use beam_log::consensus::timers::TimerSettings;
+use beam_log::storage::options::StoreOptions as LogStoreOptions;
 use beam_log::types::LogNode;
 use beam_log::{LogOptions, LogRole};
 use beam_quarantine as quarantine;
@@ -50,6 +51,8 @@ pub struct NodeOptions {
     pub listen: SocketAddr,
     /// Where the log role stores its segments; `None` without a log role.
     pub log_disk: Option<Arc<dyn Disk>>,
+    /// How it stores them.
+    pub log_store: LogStoreOptions,
     /// Where the view role stores its data.
     pub view_directory: PathBuf,
     /// How it stores it, unless the topology says otherwise.
@@ -99,6 +102,7 @@ impl NodeOptions {
             format: FORMAT,
             listen: node.bind(),
             log_disk,
+            log_store: log_options(&topology, node).store,
             view_directory: directory.join("view"),
             view_store: StoreOptions { sizes: env.sizes().clone(), ..StoreOptions::default() },
             reset_key: reset_key(env, &directory.join("reset.key"))?,
@@ -187,7 +191,7 @@ impl Node {
         }
 
         if let Some(disk) = options.log_disk {
-            let mut role_options = log_options(&topology, node);
+            let mut role_options = LogOptions { store: options.log_store, ..log_options(&topology, node) };
             let format = options.format;
             role_options.admission = Admission(Arc::new(move |who, body| upgrade::may_propose(who, body, format)));
             let genesis = genesis(&topology, format);
@@ -264,11 +268,16 @@ impl Node {
         env.tasks().join().await;
     }
 
-    /// Stops gracefully: refuses new calls, saves the view's progress, closes connections.
-    pub async fn stop(self) {
+    /// Refuses new calls, saves the view's progress, and closes the connections.
+    pub async fn close(&self) {
         self.roles.guard.running.close();
         self.env.scope(self.roles.stop()).await;
         self.endpoint.close("the node stops").await;
+    }
+
+    /// Stops gracefully.
+    pub async fn stop(self) {
+        self.close().await;
         self.kill();
         self.gone().await;
     }

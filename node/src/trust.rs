@@ -8,6 +8,7 @@ use anyhow::Result;
 use beam_certs::{Authority, CertError, Credentials, RELOAD_INTERVAL, Revocations, Validity};
 use beam_wire::env::Env;
 use beam_wire::message::node::{NodeRevocations, NodeRevocationsReply};
+use beam_wire::probe::{Branch, reached};
 use beam_wire::quic::{Endpoint, Incoming, Peer, Peers};
 use beam_wire::{CallError, Code, Name};
 use futures::future::join_all;
@@ -72,6 +73,7 @@ impl Trust {
         let used = used.map_err(|e| e.to_string()).and_then(|(tls, new)| {
             self.endpoint.set_tls(tls).map_err(|e| e.to_string())?;
             *current = new;
+            reached(Branch::CertificateReplaced);
             Ok(())
         });
         let name = current.identity().name();

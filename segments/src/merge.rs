@@ -10,6 +10,7 @@ use crate::segment::{Index, MAGIC, Segment};
 use crate::table::{Blocks, LocalKey, TableWriter, join, split};
 use crate::texts::{self, TextReader};
 use crate::{Order, TOMBSTONE};
+use beam_wire::probe::{Bug, is_planted};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::collections::binary_heap::PeekMut;
@@ -155,7 +156,7 @@ impl<'a> Merged<'a> {
     }
 
     fn hides_a_row(&self, order: Order, cursor: &Cursor<'_>) -> Result<bool> {
-        if self.older.is_empty() {
+        if self.older.is_empty() || is_planted(Bug::TombstoneLost) {
             return Ok(false);
         }
         let [a, b, c, d] = cursor.blocks.block.row(cursor.position).map(|local| cursor.blocks.segment.term_id(local));

@@ -3,11 +3,9 @@
 //! [`SimCluster`] runs the nodes of a topology in one thread on virtual time. Its network is in memory, with latency and packet
 //! loss; its logs, and the tiny segments of its views, lose unsynced writes when they crash.
 
-pub mod appends;
 pub mod checked;
-pub mod model;
 pub mod recover;
-mod segment_disks;
+pub mod view_disks;
 
 use anyhow::{Context, Result};
 use beam_certs::{Authority, days};
@@ -15,7 +13,7 @@ use beam_client::{Client, ClientOptions};
 use beam_disk::budget::Budget;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::demo::checks;
-use beam_node::node::{Ending, Node, NodeOptions};
+use beam_node::node::{Ending, Node, NodeOptions, log_options};
 use beam_remote::log::RemoteLog;
 use beam_testbed::{TopologyBuilder, eventually};
 use beam_view::storage::StoreOptions;
@@ -26,12 +24,12 @@ use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, No
 use beam_wire::topology::{self, Topology};
 use beam_wire::{ClientRole, Identity, LogIndex, Name, Role};
 use futures::FutureExt;
-use segment_disks::SegmentDisks;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
+use view_disks::ViewDisks;
 
 pub use beam_wire::env::sim::seeds;
 
@@ -50,7 +48,7 @@ pub struct SimCluster {
     authority: Authority,
     disks: BTreeMap<Name, Arc<SimDisk>>,
     views: tempfile::TempDir,
-    segments: Arc<SegmentDisks>,
+    segments: Arc<ViewDisks>,
     running: BTreeMap<Name, Node>,
     /// How long new certificates are valid.
     pub lifetime: Duration,
@@ -96,7 +94,7 @@ impl SimCluster {
             topology: Arc::new(topology),
             disks: BTreeMap::new(),
             views: tempfile::tempdir()?,
-            segments: Arc::new(SegmentDisks::new(world.env("segments"))),
+            segments: Arc::new(ViewDisks::new(world.env("segments"))),
             running: BTreeMap::new(),
             formats: BTreeMap::new(),
             lifetime: CERTIFICATE_LIFETIME,
@@ -161,19 +159,27 @@ impl SimCluster {
 
     /// Starts a node with the data on its disks.
     pub async fn start_node(&mut self, name: &Name) -> Result<()> {
-        let node = self.topology.node(name).with_context(|| format!("no node {name}"))?;
         let env = self.world.env(name.as_str());
+        let options = self.node_options(name, &env)?;
+        let started = env.scope(Node::start(env.clone(), options)).await?;
+        self.running.insert(name.clone(), started);
+        Ok(())
+    }
+
+    /// What a node starts with. Its certificate is new, by the clock of `issuer`.
+    pub fn node_options(&self, name: &Name, issuer: &Env) -> Result<NodeOptions> {
+        let node = self.topology.node(name).with_context(|| format!("no node {name}"))?;
         // Derived from the name, because it must survive restarts.
         let mut reset_key = [0; 64];
         for (byte, letter) in reset_key.iter_mut().zip(name.as_str().bytes().cycle()) {
             *byte = letter;
         }
-        let credentials = self.authority.issue(&env, &self.topology.identity(node), self.lifetime)?;
+        let credentials = self.authority.issue(issuer, &self.topology.identity(node), self.lifetime)?;
         let certs = self.certs.as_ref().map(|certs| certs.join(name.as_str()));
         if let Some(certs) = &certs {
             credentials.save(certs)?;
         }
-        let options = NodeOptions {
+        Ok(NodeOptions {
             topology: self.topology.clone(),
             name: name.clone(),
             credentials,
@@ -183,13 +189,11 @@ impl SimCluster {
             format: self.formats.get(name).copied().unwrap_or(FORMAT),
             listen: node.address,
             log_disk: self.disks.get(name).map(|disk| disk.clone() as Arc<dyn beam_disk::Disk>),
+            log_store: log_options(&self.topology, node).store,
             view_directory: self.view_directory(name),
             view_store: self.store_options(),
             reset_key,
-        };
-        let started = env.scope(Node::start(env.clone(), options)).await?;
-        self.running.insert(name.clone(), started);
-        Ok(())
+        })
     }
 
     /// The certificate authority.
@@ -251,6 +255,13 @@ impl SimCluster {
     /// Adds a node that is in DNS but not in the topology of running nodes. Its address is assigned here.
     pub async fn join_node(&mut self, node: topology::Node, loss: f64) -> Result<()> {
         let name = node.name.clone();
+        self.add_node(node, loss);
+        self.start_node(&name).await
+    }
+
+    /// As [`SimCluster::join_node`], without starting it.
+    pub fn add_node(&mut self, node: topology::Node, loss: f64) {
+        let name = node.name.clone();
         let mut topology = Topology::clone(&self.topology);
         self.joined += 1;
         let address = address(self.place(&node.datacenter), 2, self.joined);
@@ -261,7 +272,6 @@ impl SimCluster {
         self.topology = Arc::new(topology);
         self.set_links(loss);
         self.publish_dns();
-        self.start_node(&name).await
     }
 
     /// Whether a node is running.
@@ -308,37 +318,6 @@ impl SimCluster {
                 self.start_node(&name).await?;
             }
         }
-        Ok(())
-    }
-
-    /// Injects one random fault and repairs it: a datacenter is partitioned off or lost, or a node is killed.
-    pub async fn inject_fault(&mut self, loss: Loss) -> Result<()> {
-        let env = self.env();
-        let ms = |below: usize| Duration::from_millis(env.random_below(below) as u64);
-        let datacenters = &self.topology.datacenters;
-        let datacenter = datacenters[env.random_below(datacenters.len())].clone();
-        match env.random_below(6) {
-            0 => {
-                self.cut_off(&datacenter);
-                env.sleep(ms(3500)).await;
-                self.world.net().heal();
-            }
-            1 => {
-                self.lose_datacenter(&datacenter, loss).await;
-                env.sleep(ms(2000)).await;
-                self.return_datacenter(&datacenter).await?;
-            }
-            role => {
-                let role = ["log", "view", "api", "api"][role - 2];
-                let names = self.topology.nodes.iter().map(|n| &n.name).filter(|n| n.as_str().starts_with(role));
-                let names: Vec<Name> = names.cloned().collect();
-                let node = &names[env.random_below(names.len())];
-                self.kill_node(node, Loss::Unsynced).await;
-                env.sleep(ms(1500)).await;
-                self.start_node(node).await?;
-            }
-        }
-        env.sleep(ms(1500)).await;
         Ok(())
     }
 

@@ -16,6 +16,8 @@ pub mod fact;
 pub mod identity;
 pub mod ids;
 pub mod message;
+#[doc(hidden)]
+pub mod probe;
 pub mod quic;
 pub mod resilience;
 pub mod set_hash;

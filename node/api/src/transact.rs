@@ -13,6 +13,7 @@ use beam_wire::error::Retry;
 use beam_wire::message::api::{ApiTransact, TransactReply};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::view::ViewVerdict;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Range, TransactionId, Version};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -63,6 +64,9 @@ impl Transactions {
         is_admin: bool,
         deadline: Instant,
     ) -> Result<TransactReply, CallError> {
+        if is_planted(Bug::TaskLeaked) {
+            self.env.tasks().serve("api.leak", std::future::pending()).detach();
+        }
         let (checked, write) = check(&request.command)?;
         self.settings.check(write, is_admin).await?;
         self.versions.hold_back().await?;

@@ -208,6 +208,7 @@ async fn back_up_running<V: Views + Clone>(
         let missing = held_by_nobody(env, views.clone(), first, idle);
         let begun = Bootstrap::begin(env.clone(), me, views, base.clone(), &EVERYTHING, first);
         let bootstrap = tokio::select! {
+            biased;
             begun = begun => begun?,
             () = missing => return Err(DatabaseError::NoViews),
         };

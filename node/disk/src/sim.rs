@@ -63,6 +63,7 @@ impl SimDisk {
             syncs: 0,
             opened: 0,
             crash_at: None,
+            slower: Duration::ZERO,
             syncs_fail: false,
             unwritten: BTreeSet::new(),
             hangs_after: None,
@@ -108,6 +109,11 @@ impl SimDisk {
 
     pub fn is_on(&self) -> bool {
         self.lock().on
+    }
+
+    /// Makes each further sync take this much longer, on a disk whose syncs take time.
+    pub fn slow_down(&self, by: Duration) {
+        self.lock().slower = by;
     }
 
     /// Makes all further syncs hang, or lets them end.
@@ -225,7 +231,7 @@ impl SimDisk {
                 let unlucky = self.options.stall_one_in > 0 && state.draw().is_multiple_of(self.options.stall_one_in);
                 let stall = if unlucky { self.options.stall.as_micros() as u64 } else { 0 };
                 let stall = Duration::from_micros(if stall > 0 { state.draw() % stall } else { 0 });
-                let ends = state.busy_until.unwrap_or(now).max(now) + self.options.sync + stall;
+                let ends = state.busy_until.unwrap_or(now).max(now) + self.options.sync + state.slower + stall;
                 state.busy_until = Some(ends);
                 state.journal.push(Op::Sync { target, ends });
             }

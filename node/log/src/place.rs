@@ -17,6 +17,7 @@ use beam_wire::message::log::{
     EpochStart, LeaderId, LogIdentity, LogProve, LogProveReply, LogTail, PLACES_MAX, Place, Proposed, Standing,
     shared_up_to,
 };
+use beam_wire::probe::{Bug, is_planted};
 use openraft::async_runtime::WatchReceiver;
 use std::pin::pin;
 use std::sync::Arc;
@@ -180,6 +181,9 @@ impl Places {
 }
 
 fn standing(place: &Place, held: &Held) -> Standing {
+    if is_planted(Bug::NewLogUnderOldViews) && place.version.epoch == held.epoch {
+        return Standing::Holds;
+    }
     let Version { epoch, index } = place.version;
     let same_leader = place.leader.zip(held.leader).map(|(theirs, ours)| theirs == ours);
     let is_same_entry = same_leader == Some(true) && !held.has_other_proposal;

@@ -7,6 +7,7 @@ use beam_wire::error::{CallError, Code};
 use beam_wire::ids::LogIndex;
 use beam_wire::message::Call;
 use beam_wire::message::log::{Entries, Followed, LeaderId, LogFollow, LogRead};
+use beam_wire::probe;
 use beam_wire::quic::Handle;
 use futures::FutureExt;
 use futures::future::FusedFuture;
@@ -70,6 +71,7 @@ where
         if let Some(last) = last.filter(|last| next <= *last) {
             readiness.superseded.check()?;
             let (leader, entries) = entries(store, next, last.0.min(next.0 + FRAME_ENTRIES_MAX - 1)).await?;
+            probe::served(epoch, first, &entries);
             next = LogIndex(next.0 + entries.len() as u64);
             sent = Some(log);
             let entries = Entries { epoch, committed, first, entries };

@@ -15,6 +15,7 @@ use beam_wire::error::CallError;
 use beam_wire::ids::{Name, Version};
 use beam_wire::message::log::LogTail;
 use beam_wire::message::raft::{RaftBytes, RaftHeartbeat};
+use beam_wire::probe::{self, Branch};
 use futures::stream::{FuturesUnordered, StreamExt};
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::RaftError;
@@ -72,7 +73,10 @@ impl Tail {
     /// The newest index, by the leader's lease or by the voters. None if neither is possible.
     async fn newest(&self) -> Option<u64> {
         match self.lease.read_index() {
-            Some(index) => self.commits.reach(index).await.then_some(index),
+            Some(index) => {
+                probe::reached(Branch::ReadFromLease);
+                self.commits.reach(index).await.then_some(index)
+            }
             None => self.agreed().await,
         }
     }
@@ -119,6 +123,7 @@ impl Tail {
         let confirm = LinearizerOption::new(Some(Duration::ZERO), true).with_wait_timeout(CONFIRM_WITHIN);
         match group.raft.get_read_linearizer(confirm).await {
             Ok(read) => {
+                probe::reached(Branch::ReadConfirmedByLeader);
                 let index = read.read_log_id().index().max(last);
                 let reached = group.env.timeout(CONFIRM_WITHIN, self.commits.reach(index)).await;
                 if reached == Ok(true) { readiness.version(index).map(Some) } else { Ok(None) }

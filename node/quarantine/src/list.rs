@@ -6,6 +6,7 @@
 use super::suspects::{Suspects, is_quarantined};
 use beam_disk::private;
 use beam_wire::env::Env;
+use beam_wire::env::Watched;
 use beam_wire::message::contain::{Incident, NodeSuspects, QueryText, Suspect};
 use beam_wire::quic::{Incoming, Peer, Peers};
 use beam_wire::{CallError, Code, Name, codec};
@@ -14,7 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::sync::{Notify, watch};
+use tokio::sync::Notify;
 
 /// How often a node looks for new connections, to pass the list on.
 const SPREAD_INTERVAL: Duration = Duration::from_millis(500);
@@ -39,7 +40,7 @@ pub struct Quarantine {
     /// The revision that is in the file. It is locked while the file is written.
     saved: Mutex<u64>,
     /// The node has just started, and waits for the list of another one.
-    is_waiting: watch::Sender<bool>,
+    is_waiting: Watched<bool>,
 }
 
 #[derive(Default)]
@@ -62,22 +63,22 @@ impl Quarantine {
                 Err(error) => tracing::warn!("{} is ignored: {error}", file.display()),
             }
         }
-        let is_waiting = watch::Sender::new(file.is_some());
+        let is_waiting = Watched::new(file.is_some());
         let (state, changed, saved) = (Mutex::new(state), Notify::new(), Mutex::new(0));
         Arc::new(Quarantine { file, state, changed, saved, is_waiting })
     }
 
     /// Refuses a quarantined query. Right after the start of the node, it first waits for the list of another one.
     pub async fn check(&self, fingerprint: u64) -> Result<(), CallError> {
-        if *self.is_waiting.borrow() {
-            Box::pin(self.is_waiting.subscribe().wait_for(|is_waiting| !is_waiting)).await.expect("this is its sender");
+        if self.is_waiting.read(bool::clone) {
+            Box::pin(self.is_waiting.wait_for(|is_waiting| (!is_waiting).then_some(()))).await;
         }
         self.state().suspects.check(fingerprint)
     }
 
     /// Lets queries run with the list as it is: another node has sent its own, or none will.
     pub fn stop_waiting(&self) {
-        self.is_waiting.send_if_modified(std::mem::take);
+        self.is_waiting.update(|is_waiting| *is_waiting = false);
     }
 
     /// The queries that are refused.
@@ -139,7 +140,7 @@ impl Quarantine {
             if env.now() - began >= FIRST_TIMEOUT {
                 self.stop_waiting();
             }
-            let is_waiting = *self.is_waiting.borrow();
+            let is_waiting = self.is_waiting.read(bool::clone);
             let (list, revision) = {
                 let state = self.state();
                 (NodeSuspects { suspects: state.suspects.to_vec() }, state.revision)

@@ -2,6 +2,8 @@
 //! is nearly gone, serving views stop applying entries, too, but still answer. Both resume by themselves once there is
 //! space again.
 
+use crate::storage::Disks;
+use beam_disk::DiskSpace;
 use std::path::Path;
 
 /// Space that must stay free.
@@ -29,26 +31,21 @@ impl Reserve {
 
     /// Whether the disk of a directory has more free space than that. True if the system does not report free space:
     /// writes then fail when the disk is full.
-    pub fn is_left_at(self, directory: &Path) -> bool {
-        space(directory).is_none_or(|(free, total)| self.is_left(free, total))
+    pub fn is_left_at(self, disks: &dyn Disks, directory: &Path) -> bool {
+        disks.space(directory).is_none_or(|space| self.is_left(space.free_bytes, space.total_bytes))
     }
-}
-
-/// Free space on the disk of a directory, in bytes; none if the system does not report it, or the file system has no
-/// limit.
-pub fn free_bytes(directory: &Path) -> Option<u64> {
-    space(directory).map(|(free, _)| free)
 }
 
 /// The free bytes of a directory's disk above all reserves.
 pub fn room(directory: &Path) -> u64 {
-    space(directory).map_or(u64::MAX, |(free, total)| free.saturating_sub(Reserve::Copying.of(total)))
+    space(directory).map_or(u64::MAX, |space| space.free_bytes.saturating_sub(Reserve::Copying.of(space.total_bytes)))
 }
 
-fn space(directory: &Path) -> Option<(u64, u64)> {
+/// The space of a directory's file system; none if the system does not report it, or the file system has no limit.
+pub fn space(directory: &Path) -> Option<DiskSpace> {
     let found = rustix::fs::statvfs(directory).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
-    (found.f_blocks > 0).then(|| (bytes(found.f_bavail), bytes(found.f_blocks)))
+    (found.f_blocks > 0).then(|| DiskSpace { free_bytes: bytes(found.f_bavail), total_bytes: bytes(found.f_blocks) })
 }
 
 #[cfg(test)]

@@ -49,7 +49,6 @@ mod status;
 pub mod stopped;
 pub mod storage;
 pub mod verdicts;
-mod watched;
 
 pub use error::ViewError;
 pub use lifecycle::options::{ClusterContext, ViewOptions};

@@ -3,8 +3,8 @@
 use super::apply::Applied;
 use super::error::ViewError;
 use super::refusal::Refusal;
-use super::watched::Watched;
 use beam_wire::env::Env;
+use beam_wire::env::Watched;
 use beam_wire::message::log::Place;
 use beam_wire::message::view::{
     Rollback, Served, ViewLoadReply, ViewProblem, ViewRulesReply, ViewState, ViewStatusReply,

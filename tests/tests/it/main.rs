@@ -23,7 +23,6 @@ mod repartition;
 mod retries;
 mod sdk;
 mod sessions;
-mod simulation;
 mod sizes;
 mod status;
 mod survivors;

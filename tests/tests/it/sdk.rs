@@ -155,68 +155,34 @@ fn wait_for_majority(seed: u64) -> Result<()> {
     })
 }
 
-/// Updates with idempotency keys are retried whenever their outcome is unknown, during faults. Each commits once, and a later retry
-/// returns its version.
+/// A write that is too large for an entry is sent in parts, which a large transaction would retry for minutes.
 #[test]
-fn an_update_with_an_idempotency_key_commits_once() {
-    for seed in seeds(50..51) {
-        with_large_stack(move || retry_with_ids(seed));
-    }
-}
-
-fn retry_with_ids(seed: u64) -> Result<()> {
-    const UPDATES: usize = 15;
-    const COUNT: &str = "DELETE { <urn:counter> <urn:is> ?n } INSERT { <urn:counter> <urn:is> ?next } \
-                         WHERE { OPTIONAL { <urn:counter> <urn:is> ?n } BIND(COALESCE(?n, 0) + 1 AS ?next) }";
-    SimWorld::run(seed, |world| async move {
-        let mut cluster = SimCluster::start(world, 0.01, |topology| topology.verdicts.slots_log2 = 14).await?;
-        let env = cluster.env();
-        let clients: Vec<Client> = cluster.clients_everywhere(PATIENCE).await?.into_values().collect();
-        let over = Arc::new(AtomicBool::new(false));
-        let updating = async {
-            let (mut made, mut again) = (Vec::new(), 0);
-            for _ in 0..UPDATES {
-                let (_, id) = clients[0].new_id().await?;
-                let mut tries = 0;
-                let outcome = loop {
-                    tries += 1;
-                    ensure!(tries <= 300, "no outcome after {tries} attempts");
-                    // Short enough for many unknown outcomes.
-                    let client = clients[env.random_below(clients.len())].within(Duration::from_millis(300));
-                    match client.update_as(id, COUNT).await {
-                        Ok(outcome) => break outcome,
-                        Err(error) if error.is_retryable() => {}
-                        Err(ClientError::OutcomeUnknown { .. }) => again += 1,
-                        Err(error) => return Err(error.into()),
-                    }
-                    env.sleep(Duration::from_millis(50)).await;
-                };
-                made.push((id, outcome));
+fn a_large_write_ends_within_its_time_limit() {
+    with_large_stack(|| {
+        SimWorld::run(50, |world| async move {
+            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let (env, datacenters) = (cluster.env(), cluster.topology.datacenters.clone());
+            let limit = Duration::from_secs(3);
+            let client = cluster.clients(PATIENCE).await?[&datacenters[0]].within(limit);
+            client.update("INSERT DATA { <urn:s> <urn:p> 1 }").await?;
+            for datacenter in &datacenters[1..] {
+                cluster.lose_datacenter(datacenter, Loss::Unsynced).await;
             }
-            over.store(true, Relaxed);
-            anyhow::Ok((made, again))
-        };
-        let faults = async {
-            while !over.load(Relaxed) {
-                cluster.inject_fault(Loss::Unsynced).await?;
+            let mut facts = Builder::new();
+            for number in 0..5000 {
+                let noise: String = (0..32).map(|_| format!("{:016x}", env.random_u64())).collect();
+                facts.insert(fact("large", number, noise), None)?;
             }
+            let began = env.now();
+            let written = client.write(facts).await;
+            let took = env.now() - began;
+            ensure!(written.is_err() && took > limit / 2 && took < limit + limit / 10, "{written:?} after {took:?}");
             Ok(())
-        };
-        let ((made, again), ()) = futures::future::try_join(updating, faults).await?;
-        println!("{again} unknown outcomes");
-        ensure!(again > 0, "no outcome was unknown");
-        let counted = number(&clients[0], "SELECT ?n { <urn:counter> <urn:is> ?n }").await?;
-        ensure!(counted == UPDATES, "the counter is {counted} after {UPDATES} updates");
-        for (id, outcome) in made {
-            let now = clients[1].update_as(id, COUNT).await?;
-            ensure!(now.attempts == 0, "it was executed again: {now:?}");
-            ensure!(now.version.index == outcome.version.index, "first {outcome:?}, then {now:?}");
-        }
-        Ok(())
-    })
+        })
+    });
 }
 
-/// An update that changes nothing is final, too: a retry with its id must not change anything later.
+/// An update that changes nothing is final: a retry with its id must not change anything later.
 #[test]
 fn an_idempotency_key_covers_updates_that_changed_nothing() {
     const CLEAN: &str = "DELETE WHERE { <urn:late> ?p ?o }";

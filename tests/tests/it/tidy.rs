@@ -165,6 +165,30 @@ fn clock_and_chance_come_from_env() {
     );
 }
 
+/// Otherwise tokio draws the order of the branches, and the same seed no longer gives the same run.
+#[test]
+fn every_select_is_biased() {
+    let is_biased = |(_, rest): (&str, &str)| rest.trim_start().starts_with("biased;");
+    let has_unbiased =
+        |text: &str| text.split("tokio::select!").skip(1).any(|select| !select.split_once('{').is_some_and(is_biased));
+    let files = product()
+        .into_iter()
+        .filter(|(name, _)| !name.starts_with("node/gateway") && !name.starts_with("node/src/cli"));
+    let before_tests = |text: &str| text.split("mod tests {").next().unwrap_or_default().to_owned();
+    assert_none(
+        "select! is biased",
+        files.filter(|(_, text)| has_unbiased(&before_tests(text))).map(|(name, _)| name).collect(),
+    );
+}
+
+#[test]
+fn only_the_simulator_turns_probes_on() {
+    for directory in FLOORS.concat().into_iter().chain([".", "bench", "tests", "tests/testbed"]) {
+        let manifest = fs::read_to_string(root().join(directory).join("Cargo.toml")).unwrap();
+        assert!(!manifest.contains("probe\""), "{directory} would put the code of planted bugs into a release");
+    }
+}
+
 #[test]
 fn only_rdf_and_the_engine_use_oxigraph_crates() {
     let words = ["oxrdf", "oxttl", "oxrdfio", "spargebra", "spareval", "sparesults"];

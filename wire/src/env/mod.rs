@@ -19,6 +19,7 @@ mod sizes;
 pub mod sockets;
 pub mod tasks;
 pub mod wan;
+mod watched;
 
 pub use control::Control;
 pub use dns::{Dns, DnsError, SrvAnswer, SrvTarget};
@@ -27,11 +28,13 @@ pub use sockets::{Sockets, UdpSockets};
 #[allow(deprecated, reason = "released programs use the old name")]
 pub use tasks::Ended;
 pub use tasks::{Task, TaskExit, Tasks};
+pub use watched::Watched;
 
 use futures::future::{FutureExt, lazy};
 use random::RandomSource;
 use rustls::crypto::CryptoProvider;
 use rustls::time_provider::TimeProvider;
+use sim::{SimHost, Work};
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -62,7 +65,7 @@ struct Inner {
 }
 
 /// The source of the wall clock time. Instants always come from the clock of tokio, which a simulation pauses.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Clock {
     System,
     /// `unix` is the Unix time at the instant `start`. From there on, the wall clock runs `rate` times as fast as the monotonic one.
@@ -70,6 +73,7 @@ pub(crate) enum Clock {
         start: Instant,
         unix: Duration,
         rate: u32,
+        host: SimHost,
     },
 }
 
@@ -125,7 +129,8 @@ impl Env {
             (RandomSource::from_os(), i.crypto.clone())
         };
         let name = if i.name.is_empty() { name.to_owned() } else { format!("{}/{name}", i.name) };
-        let child = Env::build(&name, i.clock, random, i.sockets.clone(), i.dns.clone(), crypto, i.sizes.clone());
+        let child =
+            Env::build(&name, i.clock.clone(), random, i.sockets.clone(), i.dns.clone(), crypto, i.sizes.clone());
         i.tasks.adopt(&child.inner);
         child
     }
@@ -229,10 +234,10 @@ impl Env {
         &self.inner.tasks
     }
 
-    /// Runs a blocking closure in the thread pool of tokio; in a simulation inline, because virtual time needs a single thread. A
+    /// Runs a blocking closure in the thread pool of tokio; in a simulation on its only thread ([`SimHost::set_work`]). A
     /// panic of the closure propagates to the caller.
     pub async fn blocking<T: Send + 'static>(&self, f: impl FnOnce() -> T + Send + 'static) -> T {
-        if self.is_simulated() { f() } else { tasks::blocking(f).await }
+        if self.is_simulated() { self.simulate(|work| work.usual, f).await } else { tasks::blocking(f).await }
     }
 
     /// As [`Env::blocking`], for a future that computes for long between its pauses. If the result is dropped, so is the future at its
@@ -243,7 +248,27 @@ impl Env {
 
     /// As [`Env::blocking`], on a low-priority thread, for background work. The process does not wait for it at exit.
     pub async fn blocking_aside<T: Send + 'static>(&self, f: impl FnOnce() -> T + Send + 'static) -> T {
-        if self.is_simulated() { f() } else { tasks::blocking_aside(f).await }
+        if self.is_simulated() { self.simulate(|work| work.aside, f).await } else { tasks::blocking_aside(f).await }
+    }
+
+    /// Like a thread, the work goes on if its caller stops waiting.
+    async fn simulate<T: Send + 'static>(
+        &self,
+        longest: fn(Work) -> Duration,
+        f: impl FnOnce() -> T + Send + 'static,
+    ) -> T {
+        let Some(times) = self.host().and_then(|host| host.draw_work(longest)) else { return f() };
+        let (send, result) = tokio::sync::oneshot::channel();
+        // Boxed, so that the task is compiled once, and not for each closure of the program.
+        tasks::simulate_blocking(self, times, Box::new(move || drop(send.send(f())))).await;
+        result.await.expect("the work has ended")
+    }
+
+    fn host(&self) -> Option<&SimHost> {
+        match &self.inner.clock {
+            Clock::System => None,
+            Clock::Virtual { host, .. } => Some(host),
+        }
     }
 
     /// It was a hint to keep the thread awake, and is now ignored.
@@ -262,11 +287,11 @@ impl Env {
 
     /// The wall clock, for TLS.
     pub fn time_provider(&self) -> Arc<dyn TimeProvider> {
-        Arc::new(self.inner.clock)
+        Arc::new(self.clock())
     }
 
     pub(crate) fn clock(&self) -> Clock {
-        self.inner.clock
+        self.inner.clock.clone()
     }
 
     /// Runs `future` with this environment as [`Env::current`]. All tasks of [`Tasks`] run this way.
@@ -280,6 +305,11 @@ impl Env {
     /// Outside of [`Env::scope`].
     pub fn current() -> Env {
         CURRENT.get()
+    }
+
+    /// As [`Env::current`]; none outside of [`Env::scope`].
+    pub fn try_current() -> Option<Env> {
+        CURRENT.try_with(Env::clone).ok()
     }
 }
 
@@ -295,10 +325,12 @@ fn now() -> Instant {
 }
 
 impl Clock {
-    fn unix_time(self) -> Duration {
+    fn unix_time(&self) -> Duration {
         match self {
             Clock::System => system_time(),
-            Clock::Virtual { start, unix, rate } => unix + now().saturating_duration_since(start) * rate,
+            Clock::Virtual { start, unix, rate, host } => {
+                host.shown(*unix + now().saturating_duration_since(*start) * *rate)
+            }
         }
     }
 }

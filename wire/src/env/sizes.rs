@@ -15,6 +15,11 @@ macro_rules! sizes {
             $($(#[$doc])+ $name,)+
         }
 
+        impl Size {
+            /// All sizes.
+            pub const ALL: &[Size] = &[$(Size::$name,)+];
+        }
+
         /// Each size with its usual and its tiny value.
         const TABLE: &[(Size, usize, usize)] = &[$((Size::$name, $usual, $tiny),)+];
     };

@@ -6,9 +6,12 @@ use futures::future::BoxFuture;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, Weak};
+use std::task::Poll;
+use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinHandle};
@@ -131,7 +134,12 @@ impl Tasks {
         // The task cannot be removed before it is inserted, because the state is locked.
         let handle = spawn(async move {
             let _leave = leave;
-            env.scope(task).await
+            let mut task = pin!(env.scope(task));
+            poll_fn(|cx| match env.host().map(|host| host.poll_running(cx)) {
+                Some(Poll::Pending) => Poll::Pending,
+                _ => task.as_mut().poll(cx),
+            })
+            .await
         });
         state.running.insert(id, handle.abort_handle());
         if state.killed {
@@ -185,6 +193,14 @@ impl Tasks {
         for child in children.iter().filter_map(Weak::upgrade) {
             Box::pin(child.tasks.join()).await;
         }
+    }
+
+    /// The number of tasks that run, including those of child environments.
+    pub fn count(&self) -> usize {
+        let state = self.shared.state();
+        let (own, children) = (state.running.len(), state.children.clone());
+        drop(state);
+        own + children.iter().filter_map(Weak::upgrade).map(|child| child.tasks.count()).sum::<usize>()
     }
 
     /// The number of tasks and calls that have panicked.
@@ -278,6 +294,21 @@ pub(super) async fn blocking<T: Send + 'static>(f: impl FnOnce() -> T + Send + '
     ended(tokio::task::spawn_blocking(f)).await
 }
 
+/// Runs `work` in a task of a simulated host, between two waits.
+pub(super) async fn simulate_blocking(env: &Env, [before, after]: [Duration; 2], work: Box<dyn FnOnce() + Send>) {
+    let clock = env.clone();
+    let task = env.tasks().spawn_raw(async move {
+        if !before.is_zero() {
+            clock.sleep(before).await;
+        }
+        work();
+        if !after.is_zero() {
+            clock.sleep(after).await;
+        }
+    });
+    ended(task).await
+}
+
 /// See [`Env::on_thread`](super::Env::on_thread).
 pub(super) async fn on_thread<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
     let (_waiting, abandoned) = tokio::sync::oneshot::channel::<()>();
@@ -334,7 +365,6 @@ mod tests {
     use super::*;
     use crate::env::sim::SimWorld;
     use std::convert::Infallible;
-    use std::time::Duration;
 
     #[test]
     fn the_end_of_a_critical_task_is_reported() {

@@ -4,8 +4,8 @@ use super::Tls;
 use super::congestion::CongestionConfig;
 use super::duplication::{DuplicatingSocket, LOOK_EVERY};
 use super::frame::reason;
-use crate::env::Env;
 use crate::env::sockets::TransmitBy;
+use crate::env::{Env, Watched};
 use crate::identity::Identity;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{AsyncUdpSocket, VarInt};
@@ -13,7 +13,6 @@ use rustls::pki_types::CertificateDer;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tokio::sync::watch;
 
 /// The TLS server name of all connections. Identities are in certificates, not in host names.
 const SERVER_NAME: &str = "beam";
@@ -102,8 +101,8 @@ struct Shared {
     address: SocketAddr,
     options: EndpointOptions,
     tls: Mutex<Current>,
-    /// Counts the changes of `tls`.
-    changes: watch::Sender<u64>,
+    /// Its version counts the changes of `tls`.
+    changes: Watched<()>,
 }
 
 /// The configuration of new connections.
@@ -135,7 +134,7 @@ impl Endpoint {
         let quinn =
             quinn::Endpoint::new_with_abstract_socket(config, server, socket.clone(), runtime).map_err(bound)?;
         let tls = Mutex::new(Current { tls, client });
-        let changes = watch::Sender::new(0);
+        let changes = Watched::new(());
         Ok(Endpoint { shared: Arc::new(Shared { env: env.clone(), quinn, socket, address, options, tls, changes }) })
     }
 
@@ -164,7 +163,7 @@ impl Endpoint {
         let server = server_config(&s.env, &tls, &s.options)?;
         s.quinn.set_server_config(server);
         *s.tls.lock().expect("assigning does not panic") = Current { tls, client };
-        s.changes.send_modify(|count| *count += 1);
+        s.changes.update(|()| {});
         Ok(())
     }
 
@@ -172,9 +171,9 @@ impl Endpoint {
         self.shared.options.connections_max
     }
 
-    /// Changes of the TLS configuration from now on.
-    pub(super) fn changes(&self) -> watch::Receiver<u64> {
-        self.shared.changes.subscribe()
+    /// The changes of the TLS configuration.
+    pub(super) fn changes(&self) -> &Watched<()> {
+        &self.shared.changes
     }
 
     /// Checks the certificate of an open connection against the current TLS configuration.

@@ -331,7 +331,7 @@ impl Peers {
     /// Waits until a certificate of the connection is no longer valid, and returns the reason.
     async fn invalid(&self, peer: &Peer) -> (VarInt, String) {
         let Inner { env, endpoint, .. } = &*self.inner;
-        let mut changes = endpoint.changes();
+        let mut seen = endpoint.changes().version();
         let certificate = match certificate(peer.connection()) {
             Ok(certificate) => certificate,
             Err(refusal) => return (reason::REFUSED, refusal.to_string()),
@@ -348,7 +348,8 @@ impl Peers {
             }
             tokio::select! {
                 biased;
-                Ok(()) = changes.changed() => {
+                () = endpoint.changes().changed_since(seen) => {
+                    seen = endpoint.changes().version();
                     if endpoint.certified().1 > peer.lifetime().ends() {
                         peer.lifetime().renewed(env.unix_time());
                     }

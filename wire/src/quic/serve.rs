@@ -8,6 +8,7 @@ use crate::env::Env;
 use crate::error::{CallError, Code};
 use crate::message::hello::Hello;
 use crate::message::{Call, Kind, allow};
+use crate::probe::{Bug, is_planted};
 use crate::text::TextTooLong;
 use bytes::{Buf, Bytes};
 use futures::FutureExt;
@@ -321,7 +322,7 @@ async fn open(env: &Env, peer: &PeerInfo, reader: &mut FrameReader) -> Result<Op
     let kind = Kind::from_number(header.kind).ok_or_else(|| {
         CallError::never(Code::UnknownKind, format!("this release does not support calls of kind {}", header.kind))
     })?;
-    if !allow::may(&peer.identity, kind) {
+    if !allow::may(&peer.identity, kind) && !is_planted(Bug::RoleUnchecked) {
         return Err(CallError::never(
             Code::Denied,
             format!("permission denied: {} may not call {kind:?}", peer.identity),

@@ -8,6 +8,7 @@
 //! are under way at once.
 
 use beam_wire::env::Env;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, Version};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
@@ -76,10 +77,13 @@ impl Latest {
             {
                 // From here on, readers join the next question.
                 let mut state = lock(&shared);
-                state.next = None;
+                state.next.take_if(|_| !is_planted(Bug::ReadIndexReused));
                 state.last_sent = Some(env.now());
             }
             let answer = ask().await;
+            if is_planted(Bug::ReadIndexReused) {
+                lock(&shared).next = None;
+            }
             lock(&shared).error = answer.as_ref().err().cloned();
             answer
         };

@@ -12,6 +12,7 @@ use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
 use beam_wire::message::contain::Suspect;
 use beam_wire::message::health::ApiHealthReply;
 use beam_wire::message::log::LogStatusReply;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{Name, Role};
 use std::cmp::Reverse;
@@ -111,6 +112,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     let single_node = single_node(reports);
     match single_node {
         Some(node) => survival::accept_single_node(&mut findings, node),
+        None if is_planted(Bug::StatusIgnoresVoters) => {}
         None => survival::add_finding(&mut findings, unexplained, &log),
     }
     datacenters::merge_findings(&mut findings, reports, views.serve_everything(), &losses);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::time::Duration;
 use tokio::time::Instant;
 
 const SECTOR_BYTES: usize = 512;
@@ -35,6 +36,8 @@ pub struct State {
     pub syncs: u64,
     pub opened: u64,
     pub crash_at: Option<u64>,
+    /// What each sync takes in addition.
+    pub slower: Duration,
     pub syncs_fail: bool,
     /// The files that show writes which a failed sync has given up.
     pub unwritten: BTreeSet<u64>,

@@ -4,6 +4,7 @@
 //! themselves know it sooner: [`chosen`] counts the same facts. docs/log.md has the argument.
 
 use crate::types::{LogId, Vote};
+use beam_wire::probe::{Bug, is_planted};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +39,8 @@ pub fn chosen(me: u64, flushed: &BTreeMap<u64, Flushed>, since: u64, voters: &[B
     for set in voters {
         let mut indexes: Vec<Option<u64>> = set.iter().map(held).collect();
         indexes.sort_unstable_by(|a, b| b.cmp(a));
-        newest = newest.min((*indexes.get(set.len() / 2)?)?);
+        let last_of_majority = if is_planted(Bug::AckBeforeQuorum) { 0 } else { set.len() / 2 };
+        newest = newest.min((*indexes.get(last_of_majority)?)?);
     }
     // Before, other voters were in force.
     (newest >= since && !voters.is_empty()).then_some(newest)

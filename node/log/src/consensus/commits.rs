@@ -15,6 +15,7 @@ use beam_wire::env::Task;
 use beam_wire::error::CallError;
 use beam_wire::ids::Name;
 use beam_wire::message::raft::RaftHeartbeat;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::quic::CallOptions;
 use openraft::async_runtime::{WatchReceiver, WatchSender as _};
 use openraft::type_config::TypeConfigExt;
@@ -76,10 +77,7 @@ impl Commits {
     }
 
     fn raise(&self, index: Option<u64>) {
-        debug_assert!(
-            index <= self.store.state().last.map(|id| id.index),
-            "the log ends before the committed {index:?}"
-        );
+        assert!(index <= self.store.state().last.map(|id| id.index), "the log ends before the committed {index:?}");
         self.newest.send_if_modified(|newest| {
             let newer = index > *newest;
             if newer {
@@ -94,6 +92,7 @@ impl Commits {
 pub(crate) async fn follow(commits: Arc<Commits>) {
     let raft = &commits.group.raft;
     let (mut flushed, mut committed) = (raft.watch_log_progress(), commits.store.watch_committed());
+    let mut decided = raft.watch_commit_progress();
     loop {
         if let Some(point) = flushed.get() {
             commits.hear(commits.group.id(), Flushed { vote: point.vote, last: point.last_log_id });
@@ -101,9 +100,13 @@ pub(crate) async fn follow(commits: Arc<Commits>) {
         // The borrow ends first: the store holds its own lock while it sends.
         let saved = committed.borrow_and_update().map(|id| id.index);
         commits.raise(saved);
+        if is_planted(Bug::CommitBeforeStore) {
+            commits.raise(decided.get().map(|id| id.index));
+        }
         let runs = tokio::select! { biased;
             changed = flushed.changed() => changed.is_ok(),
             changed = committed.changed() => changed.is_ok(),
+            changed = decided.changed(), if is_planted(Bug::CommitBeforeStore) => changed.is_ok(),
         };
         if !runs {
             return;

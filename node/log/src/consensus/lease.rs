@@ -28,6 +28,7 @@ use beam_wire::codec;
 use beam_wire::env::{Env, Task};
 use beam_wire::error::CallError;
 use beam_wire::message::raft::RaftHeartbeat;
+use beam_wire::probe::{Bug, is_planted};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -210,6 +211,7 @@ impl Lease {
             }
         }
         if !theirs.differs {
+            let lasts = if is_planted(Bug::LeaseOfOwnTimers) { self.group.options.lease() } else { lasts };
             let until = asked + (lasts - lasts / DRIFT);
             let newest = received.until.entry(id).or_insert(until);
             *newest = until.max(*newest);

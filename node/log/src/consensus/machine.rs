@@ -12,6 +12,7 @@ use crate::types::{
     WatchSender,
 };
 use beam_wire::ids::LogIndex;
+use beam_wire::probe::{Branch, reached};
 use futures::{Stream, StreamExt};
 use openraft::async_runtime::WatchSender as _;
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -170,6 +171,7 @@ impl RaftStateMachine<LogTypes> for Machine {
         };
         self.store.set_machine(Arc::new(self.state.clone()))?;
         self.store.save().await?;
+        reached(Branch::LogSnapshotInstalled);
         let snapshot = Snapshot { meta: meta.clone(), snapshot: data };
         *self.built.lock().unwrap_or_else(PoisonError::into_inner) = Some(snapshot);
         self.publish();

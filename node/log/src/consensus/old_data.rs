@@ -10,6 +10,7 @@ use super::network::Network;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{LogIndex, Name};
 use beam_wire::message::view::{ViewPlace, ViewPlaces, ViewState};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::quic::CallOptions;
 use futures::future::join_all;
 use std::collections::BTreeSet;
@@ -56,7 +57,7 @@ impl OldData {
                 Answer::Starting | Answer::Unknown => awaited.push(node.clone()),
             }
         }
-        if !self.with_data.is_empty() {
+        if !self.with_data.is_empty() && !is_planted(Bug::NewLogUnderOldViews) {
             return Err(Blocker::ViewsHaveData(self.with_data.iter().cloned().collect()));
         }
         if awaited.is_empty() { Ok(()) } else { Err(Blocker::WaitingForViews(awaited)) }

@@ -7,6 +7,7 @@ use crate::types::LogNode;
 use beam_wire::error::CallError;
 use beam_wire::identity::Identity;
 use beam_wire::ids::Name;
+use beam_wire::probe::{Bug, is_planted};
 use openraft::{Config, ConfigError, SnapshotPolicy};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -150,7 +151,7 @@ impl LogOptions {
             election_timeout_max: ms(self.election_max),
             // A restarted leader that lost its unflushed tail would write other entries at the indexes of acknowledged
             // ones.
-            enable_leader_restore: Some(self.leader_restore),
+            enable_leader_restore: Some(self.leader_restore || is_planted(Bug::LeaderRestored)),
             // A node that comes back does not disturb a healthy leader.
             enable_pre_vote: Some(true),
             // A snapshot takes a round trip, and a flush at the member.

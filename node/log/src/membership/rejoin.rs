@@ -18,6 +18,7 @@ use beam_disk::Disk;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::Name;
 use beam_wire::message::log::{Apply, Change, LogChange, LogInfo, LogInfoReply, LogTail, Member};
+use beam_wire::probe::{Branch, reached};
 use futures::future::join_all;
 use std::sync::Arc;
 use std::time::Duration;
@@ -114,6 +115,7 @@ impl Rejoin {
         }
         let apply = Some(Apply { seen: plan.at, force: false });
         if self.network.ask(leader, &LogChange { apply, ..call }, CHANGE_WITHIN).await?.done.is_some() {
+            reached(Branch::VoterRejoined);
             tracing::warn!("this node had lost its log, and is a member again under the Raft id {:x}", self.group.id());
         }
         Ok(())

@@ -24,6 +24,7 @@ use beam_wire::env::Env;
 use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{LogIndex, Name};
 use beam_wire::message::log::{LogWitness, LogWitnessReply, OLDER_DISK, Promised};
+use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use futures::future::join_all;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
@@ -216,11 +217,12 @@ async fn compare(network: &Network, node: &Name) -> Result<(), CallError> {
         answer => answer?,
     };
     // Taken after the answer, so that it includes all that the answer can know of.
-    let forgotten = witness.holding_for(node).lacks(&known);
+    let forgotten = witness.holding_for(node).lacks(&known).filter(|_| !is_planted(Bug::OlderDiskUnnoticed));
     let mut state = witness.state();
     if let Some(forgotten) = forgotten.filter(|_| state.loss.is_none()) {
         let loss = Loss { witness: node.clone(), forgotten };
         tracing::error!("this log node has lost data: {loss}");
+        reached(Branch::OlderDiskNoticed);
         state.loss = Some(loss);
     }
     state.met.insert(node.clone());

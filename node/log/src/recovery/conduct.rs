@@ -12,6 +12,7 @@ use beam_remote::view;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Apply, Change, LogRecover, LogStatusReply, Place, RecoverOrder, RecoverPart};
 use beam_wire::message::view::ViewPlace;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, Epoch, Name};
 use futures::future::join_all;
 use std::fmt;
@@ -76,6 +77,9 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
             Ok(views) => survey.views.extend(views.into_iter().filter_map(|view| view_data(&node, view))),
             Err(_) => survey.silent_views.push(node),
         }
+    }
+    if is_planted(Bug::RecoveryIgnoresViews) || is_planted(Bug::RecoveryKeepsOtherReaders) {
+        survey = Survey::default();
     }
     let places: Vec<Place> = survey.views.iter().map(|view| view.place).collect();
     let deadline = env.now() + REPLY_TIMEOUT;

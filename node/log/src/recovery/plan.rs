@@ -16,6 +16,7 @@ use crate::types::LogNode;
 use beam_wire::codec;
 use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::log::{Base, EpochStart, LogEnd, LogIdentity, Member, RecoverOrder, RecoverPart, shared_up_to};
+use beam_wire::probe::{Bug, is_planted};
 use serde::Serialize;
 use std::collections::BTreeSet;
 
@@ -64,7 +65,7 @@ pub enum Source {
 pub enum Warning {
     /// Acknowledged entries after this one are lost, if there are any.
     EntriesLost { after: LogIndex },
-    /// The last entries are kept without knowing whether they were committed.
+    /// The last entries are kept without knowing whether they were committed. A later leader may have acknowledged others in their place.
     MaybeUncommitted { count: u64, last: LogIndex },
     /// These views have acknowledged entries up to `applied` that the views of other ranges lack. They go back to `kept`.
     ViewsGoBack { views: Vec<Name>, applied: LogIndex, kept: LogIndex },
@@ -185,6 +186,7 @@ impl Planner<'_> {
         let (first, last) = (newest.info().first, newest.info().last.unwrap_or_default());
         let (epoch, committed) = (self.new_epoch(newest, None), self.copies.committed);
         let part = match newest.state.proof {
+            Some(_) if is_planted(Bug::RecoveryKeepsOtherReaders) => RecoverPart::Continue { epoch, committed: last },
             Some(_) => RecoverPart::Continue { epoch, committed },
             None => RecoverPart::Refound { epoch },
         };

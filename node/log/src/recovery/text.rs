@@ -110,12 +110,13 @@ impl Display for Warning {
             ),
             Warning::MaybeUncommitted { count: 1, last } => write!(
                 f,
-                "Entry {last} is kept, although it may not have been committed: its client may have got an error."
+                "Entry {last} is kept, although it may not have been committed: its client may have got an error. If another \
+                 entry was acknowledged in its place, that one is lost."
             ),
             Warning::MaybeUncommitted { count, last } => write!(
                 f,
                 "The last {count} entries, up to {last}, are kept, although some may not have been committed: their \
-                 clients may have got errors."
+                 clients may have got errors. If other entries were acknowledged in their place, those are lost."
             ),
             Warning::OlderEntries { node, first, chosen, chosen_first } => write!(
                 f,

@@ -91,6 +91,7 @@ impl<V: Views, T: Target> Bootstrap<V, T> {
     /// Copies all that is missing. Afterwards the target is as if it had applied the log up to the returned index.
     pub async fn finish(self) -> Result<LogIndex, BootstrapError<T::Error>> {
         tokio::select! {
+            biased;
             copied = self.copy_all() => copied?,
             never = self.keep_readable() => match never {},
         }

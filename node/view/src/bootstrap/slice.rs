@@ -11,6 +11,7 @@ use beam_remote::copy::intervals::{Intervals, contains};
 use beam_segments::keys::{ID_BYTES, Key, Order, read_past_key};
 use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::{CopiedFact, CopiedTerm, CopyChunk, KeyInterval};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Point, Range, Space, TermId};
 use bytes::Bytes;
 use std::iter::Peekable;
@@ -77,7 +78,8 @@ impl Slice {
             let mut points = PointFilter::new(wanted.range);
             let begin = self.records.partition_point(|record| record.key[..] < interval.from[..]);
             for record in self.records[begin..].iter().take_while(|record| contains(&interval, &record.key)) {
-                if record.inserted > wanted.at || !points.contain(&record.key) {
+                let is_skipped = is_planted(Bug::CopyOffByOne) && record.inserted == wanted.at;
+                if record.inserted > wanted.at || is_skipped || !points.contain(&record.key) {
                     continue;
                 }
                 if sizes.is_reached(Size::CopyChunkBytes, bytes) {

@@ -13,7 +13,6 @@
 use super::log_entries::Follower;
 use super::run::{Data, Lifecycle};
 use crate::apply::{ApplyError, Pace};
-use crate::disk_space::{Reserve, free_bytes};
 use crate::error::{FailedEntries, ViewError, caught};
 use crate::maintenance::verify::look_for_damage;
 use crate::storage::Store;
@@ -21,6 +20,7 @@ use crate::verdicts::JudgeError;
 use beam_wire::env::Task;
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::{ViewProblem, ViewState};
+use beam_wire::probe::{Branch, reached};
 use beam_wire::{CallError, LogIndex, Name};
 use futures::Stream;
 use std::time::Duration;
@@ -74,12 +74,13 @@ impl Lifecycle {
                     tracing::error!("this view applies no entries, and will try again by itself: {error}");
                 }
                 self.report(problem);
+                reached(Branch::ViewDiskFailed);
                 let was_freed = self.wait_before_retry().await?;
                 if !was_freed && self.status.problem() == Some(ViewProblem::DiskFull) {
                     self.evict_stored_parts().await?;
                 }
                 // Files that are open stay so while the disk is full: it may not be possible to open them again.
-                match Reserve::Applying.is_left_at(&self.options.directory) {
+                match self.options.has_room() {
                     true => self.reopen().await,
                     false => self.resume(Pace::Runs).await,
                 }
@@ -161,9 +162,7 @@ impl Lifecycle {
                 ViewProblem::CannotApply { index: *index, why }
             }
             // The engine does not say why its background thread has failed.
-            _ if error.is_disk_full() || !Reserve::Applying.is_left_at(&self.options.directory) => {
-                ViewProblem::DiskFull
-            }
+            _ if error.is_disk_full() || !self.options.has_room() => ViewProblem::DiskFull,
             _ => ViewProblem::DiskFailed { why },
         }
     }
@@ -178,18 +177,17 @@ impl Lifecycle {
 
     /// Waits until another attempt may succeed, and returns whether space was freed. Fails if a call finds damage meanwhile.
     async fn wait_before_retry(&self) -> Result<bool, ViewError> {
-        let directory = &self.options.directory;
         let is_full = self.status.problem() == Some(ViewProblem::DiskFull);
-        let enough = free_bytes(directory).filter(|_| is_full).map(|free| free + FREED_BYTES_MIN);
+        let enough = self.options.free_bytes().filter(|_| is_full).map(|free| free + FREED_BYTES_MIN);
         let retry_at = self.env.now() + RETRY_AFTER;
         loop {
             self.env.sleep(CHECK_EVERY).await;
             if let Some(damage) = self.status.take_failure().filter(|why| why.is_damage()) {
                 return Err(ViewError::Reported(damage));
             }
-            let was_freed = enough.is_some_and(|enough| free_bytes(directory) >= Some(enough));
+            let was_freed = enough.is_some_and(|enough| self.options.free_bytes() >= Some(enough));
             let only_answers = self.service.get().is_some() && self.usable_store().is_none();
-            let must_stay_open = only_answers && !Reserve::Applying.is_left_at(directory);
+            let must_stay_open = only_answers && !self.options.has_room();
             if !must_stay_open && (was_freed || self.env.now() >= retry_at) {
                 return Ok(was_freed);
             }

@@ -14,6 +14,7 @@ use beam_remote::log::RemoteLog;
 use beam_remote::view::{RemoteViews, View, Views};
 use beam_wire::LogIndex;
 use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::probe::{Branch, reached};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use std::fmt;
@@ -115,6 +116,7 @@ impl Lifecycle {
             };
             match copied.await {
                 Ok(at) => {
+                    reached(Branch::ViewCopiedRows);
                     tracing::info!("this view has copied version {at} from replicas");
                     return Ok(store);
                 }
@@ -179,6 +181,7 @@ impl Lifecycle {
             };
             match copied.await {
                 Ok(at) => {
+                    reached(Branch::ViewCopiedFiles);
                     tracing::info!("this view has copied the files of {} at version {at}", source.node);
                     return Ok(store);
                 }

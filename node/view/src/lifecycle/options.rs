@@ -1,6 +1,7 @@
 //! The options of a view, and its access to the rest of the cluster.
 
 use crate::apply::{CHECKPOINT_INDEXES, HISTORY};
+use crate::disk_space::Reserve;
 use crate::storage::StoreOptions;
 use beam_quarantine::Guard;
 use beam_remote::log::RemoteLog;
@@ -76,6 +77,16 @@ impl ViewOptions {
             scan_every: Some(SCAN_EVERY),
             guard: Guard::default(),
         }
+    }
+
+    /// Free space on the view's disk, in bytes, if it is known.
+    pub(crate) fn free_bytes(&self) -> Option<u64> {
+        self.store.disks.space(&self.directory).map(|space| space.free_bytes)
+    }
+
+    /// Whether the view's disk has enough free space for applying entries.
+    pub(crate) fn has_room(&self) -> bool {
+        Reserve::Applying.is_left_at(&*self.store.disks, &self.directory)
     }
 }
 

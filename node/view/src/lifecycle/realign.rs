@@ -14,6 +14,7 @@ use crate::verdicts::checkpoint;
 use beam_wire::LogIndex;
 use beam_wire::message::log::Base;
 use beam_wire::message::view::{ViewProblem, ViewState};
+use beam_wire::probe::{Branch, reached};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,6 +41,7 @@ impl Lifecycle {
                     );
                     let store = store.clone();
                     self.env.blocking(move || rebase(&store, &base)).await?;
+                    reached(Branch::ViewRebased);
                     break;
                 }
                 Way::GoBack { kept, .. } => return self.set_aside(store, kept).await,
@@ -91,6 +93,7 @@ impl Lifecycle {
             "it has applied entries up to {}, and the log was recovered or restored with those up to {kept}",
             store.progress().applied
         );
+        reached(Branch::ViewSetAside);
         tracing::warn!("this view is being rebuilt, and keeps its old files until it serves again: {why}");
         self.status.set_problem(Some(ViewProblem::Diverged { why }));
         drop(store);

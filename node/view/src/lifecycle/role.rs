@@ -7,13 +7,12 @@
 use super::holdings::Holdings;
 use super::instance::Instance;
 use super::options::{ClusterContext, ViewOptions};
-use crate::disk_space::free_bytes;
 use crate::error::ViewError;
 use crate::serve;
 use crate::status::{WATCH_EVERY, WATCH_PAUSE};
 use crate::storage::{OpenError, StorageError, Store};
-use crate::watched::Watched;
 use beam_wire::env::Env;
+use beam_wire::env::Watched;
 use beam_wire::message::Kind;
 use beam_wire::message::view::{
     self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem, ViewProblems, ViewProblemsReply,
@@ -209,7 +208,7 @@ impl ViewRole {
             let (status, copied) = (instance.status(), instance.copied());
             instances.push(view::Instance { number, status, copied, disk_bytes });
         }
-        let free_bytes = if sizes { free_bytes(&self.options.directory) } else { None };
+        let free_bytes = if sizes { self.options.free_bytes() } else { None };
         ViewInstancesReply { instances, topology: sorted(self.options.serves.clone()), free_bytes }
     }
 

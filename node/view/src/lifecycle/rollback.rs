@@ -16,6 +16,7 @@ use beam_remote::view;
 use beam_remote::view::Views;
 use beam_wire::env::Task;
 use beam_wire::message::view::{Rollback, Served, ViewPlace, ViewProblem, ViewState};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Name};
 use std::time::Duration;
 
@@ -74,7 +75,7 @@ impl Lifecycle {
             }
             let Way::GoBack { kept, is_base } = self.way(old).await? else { continue };
             let has_verdicts = is_base || (checkpoint <= kept && checkpoint.next() >= first);
-            if oldest > kept || !has_verdicts {
+            if oldest > kept || !has_verdicts || is_planted(Bug::RecoveryIgnoresViews) {
                 return Ok(Refill::Elsewhere);
             }
             self.status.set_rollback(Rollback::Able);

@@ -25,6 +25,7 @@ use crate::storage::{HeldRanges, OpenError, StorageError, Store};
 use crate::verdicts::checkpoint;
 use beam_wire::env::{Env, Task};
 use beam_wire::message::log::Entries;
+use beam_wire::probe::{Branch, reached};
 use beam_wire::{CallError, Code, LogIndex, Name};
 use futures::Stream;
 use std::path::PathBuf;
@@ -133,6 +134,7 @@ impl Lifecycle {
             drop(beside);
             match ended {
                 Err(ViewError::Log { from, why }) if why.code == Code::Discarded && self.cluster.is_some() => {
+                    reached(Branch::ViewOvertaken);
                     tracing::warn!("this view needs entry {from}, but {why}");
                     let found = self.after_truncation(store, ViewError::Log { from, why }, &mut log_node).await;
                     data = self.or_damaged(found)?;
@@ -189,6 +191,7 @@ impl Lifecycle {
     /// Stops answering, and keeps the damaged data until the view can be rebuilt. With `scan`, the replicas must scan
     /// their disks first.
     async fn wait_for_rebuild(&self, why: Arc<ViewError>, scan: bool) -> RebuildSource {
+        reached(Branch::ViewDamaged);
         tracing::error!("this view stops answering, to be rebuilt: {why}");
         self.service.replace(None);
         self.status.set_damaged(why);

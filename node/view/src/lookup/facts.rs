@@ -12,6 +12,7 @@ use beam_segments::keys::{Key, Order};
 use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::message::view::KeyInterval;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, Fact, LogIndex, Point, Range, Space, TermId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -340,7 +341,8 @@ impl Lookup {
     fn cached(&self) -> Option<Arc<CachedFacts>> {
         let (plan, history) = (&self.plans[self.current], self.history.as_ref()?);
         let cached = self.row_cache.get(plan.order, &plan.prefix)?;
-        (!plan.may_be_written_after(history, self.index.min(cached.at))).then_some(cached)
+        let is_current = !plan.may_be_written_after(history, self.index.min(cached.at));
+        (is_current || is_planted(Bug::RowCacheStale)).then_some(cached)
     }
 
     /// Opens the past versions for the current pattern, or goes on to the next pattern if none can match.
@@ -388,7 +390,8 @@ impl Lookup {
             past.fact = Some(fact);
             past.steps = 0;
         }
-        if deleted > self.index && inserted <= self.index {
+        let is_deleted_later = deleted > self.index || (is_planted(Bug::PastOffByOne) && deleted == self.index);
+        if is_deleted_later && inserted <= self.index {
             let found = plan.pattern.matches(&fact);
             return Ok((found && self.in_range(&fact)).then_some(fact));
         }

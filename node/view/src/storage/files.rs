@@ -7,6 +7,7 @@ use super::error::StorageError;
 use beam_disk::{Disk, DiskFile};
 use beam_segments::{ReadAt, SegmentError};
 use beam_wire::message::view::FileHashes;
+use beam_wire::probe::{Bug, is_planted};
 use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
@@ -159,7 +160,7 @@ impl BlockWriter<'_> {
 
     fn finish(&mut self) -> io::Result<()> {
         self.write_block()?;
-        self.file.sync_data()
+        if is_planted(Bug::SegmentNotSynced) { Ok(()) } else { self.file.sync_data() }
     }
 }
 

@@ -18,6 +18,7 @@ use crate::disk_space::Reserve;
 use beam_segments::keys;
 use beam_segments::keys::Key;
 use beam_segments::{Builder, Holders, Segment};
+use beam_wire::probe::{self, Branch};
 use std::ops::Range;
 use std::sync::{Arc, MutexGuard};
 
@@ -191,7 +192,10 @@ impl Written {
         let mut writer = self.job.store.writer();
         let mut layers: Layers = writer.layers();
         match &self.job.work {
-            Work::Fold(..) => {
+            Work::Fold(snapshot, _) => {
+                if probe::IS_ON && snapshot.progress().applied < self.job.store.progress().applied {
+                    probe::reached(Branch::FoldOverlapped);
+                }
                 layers.segments.extend(self.segment);
                 writer.state.fold_from = self.rest;
                 if self.rest.is_none() {
@@ -199,6 +203,7 @@ impl Written {
                 }
             }
             Work::Merge(segments, inputs) => {
+                probe::reached(Branch::SegmentsMerged);
                 // Older segments may have been merged meanwhile.
                 let first = layers.segments.iter().position(|s| Arc::ptr_eq(&s.content, &segments[inputs.start]));
                 let first = first.expect("no other job has these inputs");

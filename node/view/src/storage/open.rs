@@ -187,6 +187,7 @@ fn open_store(directory: &Path, serves: &[Served], options: &StoreOptions) -> Re
     }));
     store.check_journal()?;
     // The engine has synced the journal that it recovered.
+    options.disks.note_synced(directory);
     store.snapshot().layers().remove_others(&store.db, &store.files)?;
     Ok(store)
 }

@@ -1,8 +1,8 @@
 //! How much memory a store takes, when it makes segments, and where it keeps them.
 
-use crate::disk_space::room;
+use crate::disk_space::{room, space};
 use beam_disk::budget::Budget;
-use beam_disk::{Directory, Disk};
+use beam_disk::{Directory, Disk, DiskSpace};
 use beam_wire::env::Sizes;
 use std::fmt::Debug;
 use std::io;
@@ -74,15 +74,24 @@ impl StoreOptions {
     }
 }
 
-/// Opens the directories of segments: real ones, or simulated ones.
+/// The disks of views: real ones, or simulated ones.
 pub trait Disks: Debug + Send + Sync {
-    /// Creates the directory if it is missing.
+    /// Opens a directory of segments, and creates it if it is missing.
     fn open(&self, directory: &Path) -> io::Result<Arc<dyn Disk>>;
 
     /// Renames a file or a directory, with all segments below it. Does nothing if it does not exist.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         if from.exists() { std::fs::rename(from, to) } else { Ok(()) }
     }
+
+    /// The space of the disk that has a view's directory; none if it is unknown, or has no limit.
+    fn space(&self, directory: &Path) -> Option<DiskSpace> {
+        space(directory)
+    }
+
+    /// The engine in a view's directory has synced its journal. It always writes real files, so a simulation must know how much of
+    /// them survives a power cut.
+    fn note_synced(&self, _directory: &Path) {}
 }
 
 #[derive(Debug)]

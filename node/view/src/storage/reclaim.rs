@@ -5,7 +5,6 @@
 
 use super::error::StorageError;
 use super::store::Store;
-use crate::disk_space::free_bytes;
 use fjall::Keyspace;
 use std::time::Duration;
 
@@ -17,7 +16,7 @@ const FLUSH_PAUSE: Duration = Duration::from_millis(5);
 impl Store {
     /// Rewrites the tables of the verdict checkpoint, if that frees space and the disk has room for the new ones.
     pub fn reclaim_space(&self) -> Result<(), StorageError> {
-        let free = free_bytes(&self.directory).unwrap_or(u64::MAX);
+        let free = self.options.disks.space(&self.directory).map_or(u64::MAX, |space| space.free_bytes);
         if free < GAIN_BYTES_MIN {
             // Any write may fail, and the engine with it.
             return Ok(());
@@ -53,6 +52,8 @@ impl Store {
             self.check_engine()?;
             std::thread::sleep(FLUSH_PAUSE);
         }
+        // The engine syncs its journal before it writes a table.
+        self.options.disks.note_synced(&self.directory);
         Ok(())
     }
 }

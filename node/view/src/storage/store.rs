@@ -163,7 +163,9 @@ impl Store {
     pub fn persist(&self) -> Result<(), StorageError> {
         #[cfg(test)]
         self.note_sync();
-        Ok(self.db.persist(PersistMode::SyncData)?)
+        self.db.persist(PersistMode::SyncData)?;
+        self.options.disks.note_synced(&self.directory);
+        Ok(())
     }
 
     /// Fails once the engine has failed to write anything. A commit that waits for the engine's worker would wait
@@ -189,7 +191,7 @@ impl Store {
 
     /// Whether its disk has more free space than the reserve.
     pub fn has_room(&self, reserve: Reserve) -> bool {
-        reserve.is_left_at(&self.directory)
+        reserve.is_left_at(&*self.options.disks, &self.directory)
     }
 
     /// The size on disk, in bytes.

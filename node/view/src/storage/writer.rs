@@ -7,6 +7,7 @@ use super::layers::Layers;
 use super::snapshot::Committed;
 use super::store::{META_BATCH, META_MANIFEST, Store};
 use beam_segments::keys::Key;
+use beam_wire::probe::{Bug, is_planted};
 use std::sync::{Arc, MutexGuard};
 
 /// fjall starts a new journal only when it writes a table, and generations are often dropped before that. So a table is
@@ -46,7 +47,8 @@ impl Store {
         let files = take_unshared(&mut writer.state.retired_files);
         let generations = take_unshared(&mut writer.state.retired_generations);
         drop(writer);
-        if !files.is_empty() || !generations.is_empty() {
+        let has_retired = !files.is_empty() || !generations.is_empty();
+        if has_retired && !is_planted(Bug::RemovedBeforeSync) {
             self.persist()?;
         }
         files.iter().try_for_each(|file| self.files.disk.remove(&file.record.name))?;

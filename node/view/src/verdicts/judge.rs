@@ -17,6 +17,7 @@ use beam_wire::command::{
 };
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::log::Entry;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Point, SetHash, Term, TermId, TransactionId};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
@@ -362,7 +363,8 @@ impl VerdictState {
             return Some(verdict);
         }
         let written = reads.iter().map(|hash| self.history.last_write(*hash));
-        written.into_iter().find(|with| with > read_index).map(|with| Verdict::Conflict { with })
+        let seen = if is_planted(Bug::ConflictOffByOne) { read_index.next() } else { *read_index };
+        written.into_iter().find(|with| *with > seen).map(|with| Verdict::Conflict { with })
     }
 
     /// The verdict on an entry whose transaction cannot be committed any more, or not yet.
@@ -373,7 +375,8 @@ impl VerdictState {
         if index.0 - id.born.0 > rules.window || id.born < self.known_from {
             return Some(Verdict::Expired);
         }
-        self.ids.get(id).map(|of| Verdict::Duplicate { of: *of })
+        let is_forgotten = |of: &&LogIndex| is_planted(Bug::IdForgotten) && of.0 + 3 < index.0;
+        self.ids.get(id).filter(|of| !is_forgotten(of)).map(|of| Verdict::Duplicate { of: *of })
     }
 
     fn commit(&mut self, index: LogIndex, transact: Transact, ids: Vec<TermId>) -> WrittenFacts {
@@ -390,7 +393,7 @@ impl VerdictState {
 
     fn commit_bulk(&mut self, index: LogIndex, bulk: Bulk, ids: Vec<TermId>, deletes: bool) -> CommittedBulk {
         let Bulk { transact, clears, parts } = bulk;
-        if !clears.is_empty() {
+        if !clears.is_empty() && !is_planted(Bug::ClearWithoutConflict) {
             self.hash -= hash_clear(self.history.cleared());
             self.hash += hash_clear(index);
             self.history.clear(index);

@@ -1,15 +1,17 @@
 //! Deterministic simulation: virtual time, seeded random numbers, an in-memory network with delay, loss and duplication, DNS from a
-//! table, and hosts that can be killed and restarted.
+//! table, and hosts that can be killed, restarted and paused.
 //!
 //! Everything runs in one thread on tokio's paused clock: when all tasks wait, time jumps to the next timer. So minutes of
 //! virtual time take milliseconds, and the same seed gives the same packets at the same times, which [`SimNet::trace`] verifies.
 //!
-//! Not simulated: bandwidth, so packets never queue, and computing time.
+//! Links have no limit of bandwidth, and computing takes no time, unless [`SimNet::limit`] and [`SimHost::set_work`] say otherwise.
 
+mod host;
 mod net;
 mod seeds;
 
-pub use net::{Link, SimNet, Trace};
+pub use host::{Pause, SimHost, Work};
+pub use net::{Bottleneck, Link, SimNet, Trace};
 pub use seeds::{Seeds, seeds};
 
 use super::Sizes;
@@ -38,13 +40,14 @@ struct World {
     rate: u32,
     net: SimNet,
     dns: Arc<SimDns>,
-    hosts: Mutex<BTreeMap<String, Host>>,
+    processes: Mutex<BTreeMap<String, Process>>,
+    hosts: Mutex<BTreeMap<String, SimHost>>,
     sizes: Mutex<Sizes>,
     _driver: Task,
 }
 
-/// A simulated host. `starts` is the number of restarts.
-struct Host {
+/// The newest process of a host. `starts` is the number of restarts.
+struct Process {
     env: Env,
     starts: u64,
 }
@@ -76,10 +79,20 @@ impl SimWorld {
         let start = now();
         let dns = Arc::new(SimDns::default());
         let net = SimNet::new(seed, start);
-        let network = host_env(seed, (start, rate), "network", 0, &net, &dns, Sizes::default());
+        let clock = Clock::Virtual { start, unix: BEGINNING, rate, host: SimHost::new([0; 32]) };
+        let network = host_env(seed, clock, "network", 0, &net, &dns, Sizes::default());
         let driver = network.tasks().serve("sim.net", net.clone().drive());
-        let inner =
-            World { seed, start, rate, net, dns, hosts: Mutex::default(), sizes: Mutex::default(), _driver: driver };
+        let inner = World {
+            seed,
+            start,
+            rate,
+            net,
+            dns,
+            processes: Mutex::default(),
+            hosts: Mutex::default(),
+            sizes: Mutex::default(),
+            _driver: driver,
+        };
         SimWorld { inner: Arc::new(inner) }
     }
 
@@ -102,21 +115,29 @@ impl SimWorld {
     /// The environment of a host, which is started if it does not run. After each restart, it has other random numbers.
     pub fn env(&self, host: &str) -> Env {
         let i = &self.inner;
-        let mut hosts = i.hosts();
-        let starts = match hosts.get(host) {
+        let mut processes = i.processes();
+        let starts = match processes.get(host) {
             Some(found) if found.env.tasks().is_killed() => found.starts + 1,
             Some(found) => return found.env.clone(),
             None => 0,
         };
-        let env = host_env(i.seed, (i.start, i.rate), host, starts, &i.net, &i.dns, self.sizes());
-        hosts.insert(host.to_owned(), Host { env: env.clone(), starts });
+        let clock = Clock::Virtual { start: i.start, unix: BEGINNING, rate: i.rate, host: self.host(host) };
+        let env = host_env(i.seed, clock, host, starts, &i.net, &i.dns, self.sizes());
+        processes.insert(host.to_owned(), Process { env: env.clone(), starts });
         env
+    }
+
+    /// The machine of a host, whether or not a process runs on it.
+    pub fn host(&self, host: &str) -> SimHost {
+        let new = || SimHost::new(*blake3::hash(format!("{} {host}", self.inner.seed).as_bytes()).as_bytes());
+        let mut hosts = self.inner.hosts.lock().expect("no panic while it is locked");
+        hosts.entry(host.to_owned()).or_insert_with(new).clone()
     }
 
     /// Kills a host immediately: all its tasks are aborted and its sockets closed, without notice to its peers. No effect if it
     /// does not run.
     pub fn kill(&self, host: &str) {
-        if let Some(found) = self.inner.hosts().get(host) {
+        if let Some(found) = self.inner.processes().get(host) {
             self.inner.net.unplug(host);
             found.env.tasks().kill();
         }
@@ -139,26 +160,18 @@ impl SimWorld {
 }
 
 impl World {
-    fn hosts(&self) -> MutexGuard<'_, BTreeMap<String, Host>> {
-        self.hosts.lock().expect("no panic while it is locked")
+    fn processes(&self) -> MutexGuard<'_, BTreeMap<String, Process>> {
+        self.processes.lock().expect("no panic while it is locked")
     }
 }
 
-fn host_env(
-    seed: u64,
-    (start, rate): (Instant, u32),
-    host: &str,
-    starts: u64,
-    net: &SimNet,
-    dns: &Arc<SimDns>,
-    sizes: Sizes,
-) -> Env {
+fn host_env(seed: u64, clock: Clock, host: &str, starts: u64, net: &SimNet, dns: &Arc<SimDns>, sizes: Sizes) -> Env {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&seed.to_le_bytes()).update(&starts.to_le_bytes()).update(host.as_bytes());
     let random = RandomSource::seeded(*hasher.finalize().as_bytes());
     let crypto = seeded_crypto(&random);
     let sockets = Arc::new(HostSockets::new(net, host));
-    Env::build(host, Clock::Virtual { start, unix: BEGINNING, rate }, random, sockets, dns.clone(), crypto, sizes)
+    Env::build(host, clock, random, sockets, dns.clone(), crypto, sizes)
 }
 
 /// DNS with answers from a table, without delay.

@@ -14,6 +14,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
+use xxhash_rust::xxh3::Xxh3;
 
 /// The receive buffer of a socket. Further packets are dropped, as with a real one.
 const SOCKET_BYTES_MAX: usize = 4 << 20;
@@ -53,6 +54,15 @@ impl Default for Link {
     }
 }
 
+/// A router with a slow link behind it. Packets wait in its queue, and are dropped when that is full.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bottleneck {
+    /// The speed of the link.
+    pub bytes_per_second: u64,
+    /// The longest time that a packet waits.
+    pub queue: Duration,
+}
+
 /// A summary of all packets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trace {
@@ -84,6 +94,9 @@ struct State {
     link: Link,
     links: BTreeMap<Direction, Link>,
     cut: BTreeSet<Direction>,
+    /// Each with the time at which its queue is empty.
+    bottlenecks: BTreeMap<Direction, (Bottleneck, Instant)>,
+    overflows: u64,
     /// Until when an address neither sends nor receives.
     stalled: BTreeMap<SocketAddr, Instant>,
     /// The arrival time of the last packet in each direction: later packets that may not overtake it arrive after it.
@@ -92,7 +105,7 @@ struct State {
     in_flight: BTreeMap<(Instant, u64), Packet>,
     sockets: BTreeMap<SocketAddr, Port>,
     next: u64,
-    hash: blake3::Hasher,
+    hash: Xxh3,
     packets: u64,
     lost: u64,
 }
@@ -121,12 +134,14 @@ impl SimNet {
             link: Link::default(),
             links: BTreeMap::new(),
             cut: BTreeSet::new(),
+            bottlenecks: BTreeMap::new(),
+            overflows: 0,
             stalled: BTreeMap::new(),
             last: BTreeMap::new(),
             in_flight: BTreeMap::new(),
             sockets: BTreeMap::new(),
             next: 0,
-            hash: blake3::Hasher::new(),
+            hash: Xxh3::new(),
             packets: 0,
             lost: 0,
         };
@@ -143,6 +158,20 @@ impl SimNet {
         let mut state = self.state();
         state.links.insert((a, b), link);
         state.links.insert((b, a), link);
+    }
+
+    /// Limits the bandwidth from one address to another, or ends the limit.
+    pub fn limit(&self, from: SocketAddr, to: SocketAddr, bottleneck: Option<Bottleneck>) {
+        let bottlenecks = &mut self.state().bottlenecks;
+        match bottleneck {
+            Some(bottleneck) => bottlenecks.entry((from, to)).or_insert((bottleneck, now())).0 = bottleneck,
+            None => drop(bottlenecks.remove(&(from, to))),
+        }
+    }
+
+    /// The number of packets that were dropped because the queue of a bottleneck was full.
+    pub fn overflows(&self) -> u64 {
+        self.state().overflows
     }
 
     /// Drops all packets from one address to another, including those in flight. The other direction is not affected.
@@ -177,9 +206,7 @@ impl SimNet {
     /// A summary of all packets so far. Two identical runs have the same trace.
     pub fn trace(&self) -> Trace {
         let state = self.state();
-        let hash = state.hash.finalize();
-        let hash = u64::from_le_bytes(hash.as_bytes()[..8].try_into().expect("eight bytes"));
-        Trace { hash, packets: state.packets, lost: state.lost }
+        Trace { hash: state.hash.digest(), packets: state.packets, lost: state.lost }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -240,8 +267,13 @@ impl State {
         let link = *self.links.get(&direction).unwrap_or(&self.link);
         // The same number of random numbers for each packet, so that runs with other link properties stay comparable.
         let [lose, double, overtake, delay] = [(); 4].map(|()| self.rng.random::<f64>());
-        let lost = lose < link.loss || self.cut.contains(&direction) || packet.bytes.len() > PACKET_BYTES_MAX;
-        let mut arrival = self.running_at(direction.0, now) + link.latency + link.jitter.mul_f64(delay);
+        let waits = self.enqueue(direction, packet.bytes.len(), now);
+        let lost = waits.is_none()
+            || lose < link.loss
+            || self.cut.contains(&direction)
+            || packet.bytes.len() > PACKET_BYTES_MAX;
+        let mut arrival =
+            self.running_at(direction.0, now) + waits.unwrap_or_default() + link.latency + link.jitter.mul_f64(delay);
         if overtake >= link.reorder {
             let last = self.last.entry(direction).or_insert(arrival);
             arrival = arrival.max(*last);
@@ -252,11 +284,25 @@ impl State {
             return false;
         }
         let first = self.in_flight.first_key_value().is_none_or(|((at, _), _)| arrival < *at);
-        for _ in 0..if double < link.duplicate { 2 } else { 1 } {
+        if double < link.duplicate {
             let id = self.next_id();
             self.in_flight.insert((arrival, id), packet.clone());
         }
+        let id = self.next_id();
+        self.in_flight.insert((arrival, id), packet);
         first
+    }
+
+    /// How long a packet waits at the bottleneck of its direction; none if it is dropped there.
+    fn enqueue(&mut self, direction: Direction, bytes: usize, now: Instant) -> Option<Duration> {
+        let Some((bottleneck, empty_at)) = self.bottlenecks.get_mut(&direction) else { return Some(Duration::ZERO) };
+        if empty_at.saturating_duration_since(now) > bottleneck.queue {
+            self.overflows += 1;
+            return None;
+        }
+        let sending = Duration::from_micros(bytes as u64 * 1_000_000 / bottleneck.bytes_per_second);
+        *empty_at = now.max(*empty_at) + sending;
+        Some(*empty_at - now)
     }
 
     /// The time from which on an address sends and receives, now or later.

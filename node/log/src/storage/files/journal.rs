@@ -14,6 +14,7 @@ use crate::storage::format::record::{BLOCK_BYTES, Checksum, Record, decode_recor
 use crate::storage::read_budget::entry_bytes;
 use crate::types::Entry;
 use beam_disk::{Disk, DiskFile};
+use beam_wire::probe::{Bug, is_planted};
 use bytes::Bytes;
 use redb::StorageBackend;
 use std::io;
@@ -150,7 +151,9 @@ impl JournalFile {
         }
         self.is_clear = false;
         named(self.file.write(u64::from(self.next) * BLOCK_BYTES as u64, &bytes))?;
-        named(self.file.sync_data())?;
+        if !is_planted(Bug::JournalNotSynced) {
+            named(self.file.sync_data())?;
+        }
         (self.next, self.previous) = (next, previous);
         Ok(true)
     }

@@ -6,6 +6,7 @@ use crate::storage::files::change::Change;
 use crate::storage::read_budget::entry_bytes;
 use crate::types::{Entry, IoFlushed, LogId, LogTypes, Vote};
 use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::probe::{Branch, reached};
 use futures::{Stream, StreamExt, stream};
 use openraft::OptionalSend;
 use openraft::storage::{LogState, RaftLogReader, RaftLogStorage};
@@ -156,6 +157,7 @@ impl RaftLogStorage<LogTypes> for LogStore {
         if self.state().last.is_none_or(|last| last.index < from) {
             return Ok(());
         }
+        reached(Branch::LogTailReplaced);
         self.change(|state| {
             state.cache.remove_from(from);
             state.leaders.remove_from(from);

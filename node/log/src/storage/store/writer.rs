@@ -10,6 +10,7 @@ use crate::storage::files::write_queue::{Progress, WriteQueue};
 use crate::storage::read_budget::entry_bytes;
 use crate::types::IoFlushed;
 use beam_wire::env::Env;
+use beam_wire::probe::{Branch, queued, reached};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -115,6 +116,7 @@ pub async fn write(
                     break Ok(bytes);
                 }
                 Ok((Progress::WaitsForSpace, bytes)) => {
+                    reached(Branch::LogDiskFull);
                     shared.set_written(&queue, bytes);
                     if !std::mem::replace(&mut full, true) {
                         tracing::warn!(
@@ -123,6 +125,7 @@ pub async fn write(
                             queue.reserve() >> 20
                         );
                     }
+                    queued("log.writer", reports.len());
                     if let Err(e) = wait_for_space(&env, &mut queue, &mut requests, &mut reports).await {
                         break Err(e);
                     }
@@ -198,6 +201,7 @@ async fn wait_for_space(
 /// The first request and all that have arrived since, up to a limit.
 fn group(first: Request, requests: &mut mpsc::UnboundedReceiver<Request>) -> (Vec<Change>, Reports) {
     let (mut changes, mut reports, mut bytes) = (Vec::new(), Vec::new(), 0);
+    queued("log.writer", requests.len());
     let mut next = Some(first);
     while let Some(request) = next {
         let last = matches!(request.change, Change::Close);

@@ -1,0 +1,96 @@
+//! One run in a process of its own. So runs share nothing, and one that aborts or spins is a finding like any other.
+
+use crate::Args;
+use crate::check::{Checker, Violation};
+use crate::run::{self, Outcome};
+use crate::scenario::Scenario;
+use anyhow::{Context, Result};
+use beam_wire::probe::Bug;
+use rustix::process::{Resource, Rlimit, setrlimit};
+use std::path::Path;
+use std::process::{Command, ExitCode};
+use std::time::{Duration, Instant};
+
+/// Without optimisation, the future of a whole cluster needs a large stack.
+const STACK_BYTES: usize = 256 << 20;
+/// A run that computes for longer than this is spinning: virtual time advances only while all tasks wait.
+const PROCESSOR_SECONDS_MAX: u64 = if cfg!(debug_assertions) { 1800 } else { 300 };
+/// A whole cluster with its few thousand facts needs a fraction of this.
+const MEMORY_KIB_MAX: u64 = 2 << 20;
+
+/// What to run.
+#[derive(Clone)]
+pub struct Order {
+    pub seed: u64,
+    /// The numbers of the events that happen; by default all.
+    pub only: Option<Vec<usize>>,
+    pub planted: Vec<Bug>,
+}
+
+impl Order {
+    pub fn scenario(&self) -> Scenario {
+        let mut scenario = Scenario::draw(self.seed);
+        scenario.events.retain(|event| self.only.as_ref().is_none_or(|only| only.contains(&event.number)));
+        scenario
+    }
+
+    /// The arguments with which the simulator repeats this run.
+    pub fn arguments(&self) -> Vec<String> {
+        let mut arguments = vec!["--seeds".to_owned(), self.seed.to_string()];
+        arguments.extend(self.planted.iter().flat_map(|bug| ["--plant".to_owned(), format!("{bug:?}")]));
+        if let Some(only) = &self.only {
+            arguments.push("--only".into());
+            arguments
+                .extend((!only.is_empty()).then(|| only.iter().map(usize::to_string).collect::<Vec<_>>().join(",")));
+        }
+        arguments
+    }
+
+    /// Also returns the real time that it took.
+    #[allow(clippy::disallowed_methods, reason = "this measures the simulator itself")]
+    pub fn run(&self) -> Result<(Outcome, Duration)> {
+        // Views sync real files thousands of times, which costs nothing in memory.
+        let in_memory = Some(Path::new("/dev/shm")).filter(|_| std::env::var_os("TMPDIR").is_none());
+        let directory =
+            in_memory.and_then(|memory| tempfile::tempdir_in(memory).ok()).map_or_else(tempfile::tempdir, Ok)?;
+        let mut command = Command::new(std::env::current_exe()?);
+        command.arg("--child").args(self.arguments()).current_dir(&directory).env("TMPDIR", directory.path());
+        let began = Instant::now();
+        let output = command.output().context("cannot start the process of a run")?;
+        let outcome = if output.status.success() {
+            serde_json::from_slice(&output.stdout)?
+        } else {
+            let text = format!(
+                "the process has ended with {}: {}",
+                output.status,
+                String::from_utf8_lossy(&output.stderr).trim()
+            );
+            Outcome {
+                violation: Some(Violation { checker: Checker::Panic, at: Duration::ZERO, text }),
+                ..Outcome::default()
+            }
+        };
+        Ok((outcome, began.elapsed()))
+    }
+}
+
+/// What that process does.
+pub fn serve(args: &Args) -> Result<ExitCode> {
+    setrlimit(Resource::Cpu, Rlimit { current: Some(PROCESSOR_SECONDS_MAX), maximum: Some(PROCESSOR_SECONDS_MAX) })?;
+    let order = Order { seed: args.seeds[0].start, only: args.only.clone(), planted: args.plant.clone() };
+    let thread =
+        std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || run::run(order.scenario(), order.planted))?;
+    let mut outcome = thread.join().map_err(|_| anyhow::anyhow!("the simulator has panicked"))??;
+    if let Some(kib) = peak_memory_kib().filter(|kib| *kib > MEMORY_KIB_MAX) {
+        let text = format!("the cluster has taken {} MiB of memory", kib >> 10);
+        outcome.violation.get_or_insert(Violation { checker: Checker::Resources, at: outcome.simulated, text });
+    }
+    println!("{}", serde_json::to_string(&outcome)?);
+    Ok(ExitCode::SUCCESS)
+}
+
+/// None on systems other than Linux.
+fn peak_memory_kib() -> Option<u64> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?.split_whitespace().next()?.parse().ok()
+}

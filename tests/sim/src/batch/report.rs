@@ -1,0 +1,107 @@
+//! What the simulator prints.
+
+use super::child::Order;
+use crate::check::{Checker, Seen};
+use crate::operator::repair::HEALTHY_WITHIN;
+use crate::recorder::Line;
+use crate::run::Outcome;
+use crate::scenario::Kind;
+use beam_wire::probe::Branch;
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::time::Duration;
+
+/// The lines of a timeline that are shown before a violation, and the characters of each. `--timeline` shows all.
+const LINES_MAX: usize = 80;
+const CHARACTERS_MAX: usize = 200;
+
+#[derive(Default)]
+pub struct Totals {
+    pub runs: usize,
+    simulated: Duration,
+    took: Duration,
+    slowest_healing: Duration,
+    counters: BTreeMap<String, u64>,
+}
+
+impl Totals {
+    pub fn add(&mut self, outcome: &Outcome, took: Duration) {
+        self.runs += 1;
+        self.simulated += outcome.simulated;
+        self.took += took;
+        self.slowest_healing = self.slowest_healing.max(outcome.healed_in);
+        outcome.counters.iter().for_each(|(name, count)| *self.counters.entry(name.clone()).or_default() += count);
+    }
+
+    pub fn never_reached(&self) -> Vec<String> {
+        required().into_iter().flat_map(|(_, names)| names).filter(|name| !self.counters.contains_key(name)).collect()
+    }
+
+    pub fn print(&self, with_counters: bool) {
+        for (title, names) in required().into_iter().filter(|_| with_counters) {
+            println!("\n{title}");
+            for row in names.chunks(4) {
+                let cell = |name: &String| format!("{:>8} {name:<22}", self.counters.get(name).unwrap_or(&0));
+                println!("{}", row.iter().map(cell).collect::<String>().trim_end());
+            }
+        }
+        let (hours, rate) = (self.simulated.as_secs_f64() / 3600.0, self.simulated.div_duration_f64(self.took));
+        println!("\nSeeds: {}. Simulated: {hours:.2} cluster-hours, {rate:.0} for each core-hour.", self.runs);
+        println!("Slowest healing: {} s, of at most {} s.", self.slowest_healing.as_secs(), HEALTHY_WITHIN.as_secs());
+    }
+}
+
+fn required() -> [(&'static str, Vec<String>); 3] {
+    fn names(all: &[impl Debug]) -> Vec<String> {
+        all.iter().map(|each| format!("{each:?}")).collect()
+    }
+    [("Events", names(Kind::ALL)), ("Rare branches", names(Branch::ALL)), ("Outcomes", names(Seen::ALL))]
+}
+
+/// One line for a run, after its timeline if that is wanted.
+pub fn run(order: &Order, outcome: &Outcome, with_timeline: bool) {
+    let timeline = if with_timeline { lines(&outcome.timeline, usize::MAX).concat() } else { String::new() };
+    let result = match &outcome.violation {
+        Some(violation) => {
+            format!("VIOLATION of {:?} at {:.3} s: {}", violation.checker, violation.at.as_secs_f64(), violation.text)
+        }
+        None => format!("{:016x}  {}", outcome.packets_hash, order.scenario()),
+    };
+    println!("{timeline}seed {}: {result}", order.seed);
+}
+
+pub fn failure(order: &Order, outcome: &Outcome) {
+    let Some(violation) = &outcome.violation else { return };
+    let scenario = order.scenario();
+    println!("\nSeed {}: {scenario}", order.seed);
+    println!("A node is named by its datacenter and its roles: l for log, v for view, a for api.\n\nEvents");
+    for event in &scenario.events {
+        let fired = outcome.timeline.iter().find(|line| line.text.starts_with(&format!("{event}:")));
+        println!(
+            "{}",
+            fired.map_or(format!("{:>9}  {event} has not fired", ""), |line| format!(
+                "{:>9.3}  {}",
+                line.at.as_secs_f64(),
+                line.text
+            ))
+        );
+    }
+    let before = outcome.timeline.partition_point(|line| line.at <= violation.at);
+    let lines = lines(&outcome.timeline[..before], CHARACTERS_MAX);
+    let shown = &lines[lines.len().saturating_sub(LINES_MAX)..];
+    println!("\nTimeline in seconds: the last {} of {} lines\n{}", shown.len(), lines.len(), shown.concat());
+    println!("VIOLATION of {:?} at {:.3} s: {}", violation.checker, violation.at.as_secs_f64(), violation.text);
+    let how = if violation.checker == Checker::Determinism { "--twice" } else { "--no-shrink" };
+    println!("\nTo repeat it: cargo run --release -p beam-sim -- {} --timeline {how}", order.arguments().join(" "));
+}
+
+/// Leaves out a line if its node has said the same just before.
+fn lines(timeline: &[Line], characters_max: usize) -> Vec<String> {
+    let mut last: BTreeMap<&str, &str> = BTreeMap::new();
+    let new =
+        timeline.iter().filter(|line| line.text == "starts" || last.insert(&line.by, &line.text) != Some(&line.text));
+    new.map(|Line { at, by, text }| {
+        format!("{:>9.3}  {by:<9} {}\n", at.as_secs_f64(), text.chars().take(characters_max).collect::<String>())
+    })
+    .collect()
+}

@@ -1,0 +1,126 @@
+//! The checks that look at the running cluster.
+
+use super::{Checker, Seen};
+use crate::chance::Chance;
+use crate::operator::repair;
+use crate::site::network::Effect;
+use crate::site::{Machine, Site};
+use crate::work::data::Query;
+use crate::work::{Worker, read_latest, write_once};
+use beam_control::verify::verify;
+use beam_disk::sim::Loss;
+use beam_wire::{Name, Role};
+use futures::future::join_all;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// A node never has more tasks than this. It has a few for each connection, and one for each call that it serves.
+const TASKS_MAX: usize = 2000;
+/// Connections to processes that have died, and those that were made with old certificates, end within this time.
+const AT_REST_WITHIN: Duration = Duration::from_secs(90);
+/// A healthy cluster answers within this time, also right after it has lost a datacenter.
+const ANSWERS_WITHIN: Duration = Duration::from_secs(20);
+
+pub async fn watch_tasks(site: Rc<Site>) {
+    loop {
+        site.env.sleep(Duration::from_secs(1)).await;
+        check_tasks(&site, |_| TASKS_MAX);
+    }
+}
+
+fn check_tasks(site: &Site, limit: impl Fn(&Machine) -> usize) {
+    for machine in site.machines_that(|machine| machine.tasks() > limit(machine)) {
+        let text =
+            format!("{} has {} tasks, and should have at most {}", machine.name, machine.tasks(), limit(&machine));
+        site.recorder.violate(Checker::Resources, text);
+    }
+}
+
+async fn check_leaks(site: &Site) {
+    let (limit, give_up) = (|machine: &Machine| tasks_at_rest(site, machine), site.env.now() + AT_REST_WITHIN);
+    while site.env.now() < give_up && site.machines().iter().any(|machine| machine.tasks() > limit(machine)) {
+        site.env.sleep(Duration::from_secs(1)).await;
+    }
+    check_tasks(site, limit);
+}
+
+/// At rest, each role has some tasks of its own, and a few for each other node and each client. Log nodes have several connections
+/// to one another.
+fn tasks_at_rest(site: &Site, machine: &Machine) -> usize {
+    let peers = site.machines().len() + site.clients.len() + 3;
+    let log_nodes = site.machines_that(|machine| machine.has(Role::Log)).len();
+    let own = [(Role::Log, 25 + 14 * log_nodes), (Role::View, 25), (Role::Api, 25)];
+    own.into_iter().filter(|(role, _)| machine.has(*role)).map(|(_, own)| own + 4 * peers).sum()
+}
+
+/// As `beam verify`. Returns whether all views were compared, and none has found its data damaged.
+pub async fn compare_views(site: &Site, scan: bool) -> bool {
+    let report = verify(&site.env, &site.operator.views(), scan, site.env.now() + ANSWERS_WITHIN).await;
+    // Whether a view may be damaged is judged when it finds that.
+    if let Some(finding) = report.findings.iter().find(|finding| !finding.is_damage()) {
+        site.recorder.violate(Checker::Checksums, format!("{finding}").replace('\n', " "));
+    }
+    report.all_agree() && report.missing.is_empty()
+}
+
+/// The cluster is healthy, and the clients have ended.
+pub async fn at_the_end(site: &Rc<Site>) {
+    for attempt in 1.. {
+        if compare_views(site, true).await {
+            break;
+        }
+        // A scan has found a bit that had rotted, or a view is not connected yet.
+        if let Err(why) = repair::until_healthy(site).await {
+            return site.recorder.violate(Checker::Healing, format!("after a scan, the cluster {why}"));
+        }
+        if attempt == 5 {
+            return site
+                .recorder
+                .violate(Checker::Checksums, "the cluster is healthy, but its views cannot be compared");
+        }
+    }
+    work_everywhere(site, None, Checker::Healing).await;
+    check_leaks(site).await;
+    if site.topology().datacenters.len() >= 3 {
+        lose_a_datacenter(site).await;
+    }
+}
+
+async fn lose_a_datacenter(site: &Rc<Site>) {
+    if let Err(why) = repair::until_healthy(site).await {
+        return site.recorder.violate(Checker::Healing, format!("at rest, the cluster {why}"));
+    }
+    let chance = Chance::new(site.scenario.seed, "the last datacenter");
+    let topology = site.topology();
+    let log_nodes = |datacenter: &&Name| topology.nodes_in(datacenter).filter(|node| node.has_role(Role::Log)).count();
+    let lost = match chance.below(3) {
+        0 => chance.pick(&topology.datacenters),
+        1 => site.leader(&chance).await.datacenter.clone(),
+        _ => topology.datacenters.iter().max_by_key(log_nodes).expect("there are datacenters").clone(),
+    };
+    site.recorder.note("fault", format!("the status is HEALTHY, and datacenter {lost} is lost"));
+    site.recorder.count(Seen::DatacenterLostWhileHealthy);
+    let _cut = site.disturb(site.around(&site.addresses_in(&lost)), Effect::Cut);
+    let machines = site.machines_that(|machine| machine.datacenter == lost);
+    let _holds = join_all(machines.iter().map(|machine| machine.cut_power(site, Loss::Unsynced))).await;
+    work_everywhere(site, Some(&lost), Checker::Survival).await;
+}
+
+/// Writes, and reads all facts, from each datacenter but one.
+async fn work_everywhere(site: &Site, except: Option<&Name>, checker: Checker) {
+    for (datacenter, client) in site.clients.iter().filter(|(datacenter, _)| Some(datacenter) != except) {
+        let worker = Worker::new(site, format!("{checker:?}@{datacenter}").to_lowercase(), client);
+        // The read comes first, so that the write has an id of the newest epoch.
+        let worked = async {
+            read_latest(&worker, Query::Marks, ANSWERS_WITHIN).await?;
+            write_once(&worker, ANSWERS_WITHIN).await?;
+            read_latest(&worker, Query::Everything, ANSWERS_WITHIN).await
+        };
+        if let Err(error) = worked.await {
+            site.recorder.violate(
+                checker,
+                format!("the status was HEALTHY, but a client in datacenter {datacenter} fails: {error}"),
+            );
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! The committed log, as log nodes have served it to any reader.
+//!
+//! A recovery or a restore begins an epoch, which keeps the beginning of an earlier one. So the epochs form a tree, and each has a
+//! log of its own. In the log of epoch 7 below, entries 1 to 3 are those of epoch 1:
+//!
+//! ```text
+//! epoch 1   1 2 3 4 5      4 and 5 are lost
+//! epoch 7        └ 4 5 6
+//! ```
+
+use beam_wire::message::log::Entry;
+use beam_wire::{Epoch, LogIndex, Version};
+use std::collections::BTreeMap;
+
+/// Where an epoch comes from, as its plan has announced.
+#[derive(Clone, Copy, Debug)]
+pub struct Origin {
+    pub parent: Epoch,
+    /// The last entry before the epoch begins.
+    pub kept: LogIndex,
+    /// Acknowledged entries after this one may be lost.
+    pub lost_after: LogIndex,
+    /// No log has the entry that begins the epoch, and views forget what verdicts depend on.
+    pub is_from_views: bool,
+}
+
+/// What an index of a log stands for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    Entry(Entry),
+    /// A recovery from views begins this epoch.
+    Rebase(Epoch),
+}
+
+#[derive(Default)]
+pub struct Logs {
+    served: BTreeMap<Version, Entry>,
+    origins: BTreeMap<Epoch, Origin>,
+    /// The epochs in the order in which they first served an entry.
+    epochs: Vec<Epoch>,
+}
+
+impl Logs {
+    /// Fails with the index of an entry that differs from the one that was served there before.
+    pub fn add(&mut self, epoch: Epoch, first: LogIndex, entries: &[Entry]) -> Result<(), LogIndex> {
+        if !self.epochs.contains(&epoch) {
+            self.epochs.push(epoch);
+        }
+        for (index, entry) in (first.0..).map(LogIndex).zip(entries) {
+            if self.served.entry(Version { epoch, index }).or_insert_with(|| entry.clone()) != entry {
+                return Err(index);
+            }
+        }
+        Ok(())
+    }
+
+    pub fn announce(&mut self, epoch: Epoch, origin: Origin) {
+        self.origins.insert(epoch, origin);
+    }
+
+    /// The epoch in which the database goes on.
+    pub fn newest(&self) -> Epoch {
+        self.epochs.last().copied().unwrap_or(Epoch(1))
+    }
+
+    pub fn epochs(&self) -> impl Iterator<Item = Epoch> {
+        [Epoch(1)].into_iter().chain(self.origins.keys().copied())
+    }
+
+    /// The log of an epoch from index 1 on, as far as it was served without a gap.
+    pub fn of(&self, epoch: Epoch) -> Vec<Step> {
+        (1..).map_while(|index| self.step(Version { epoch, index: LogIndex(index) })).collect()
+    }
+
+    /// Whether the newest epoch must have a version: no plan on the way to it has given the version up.
+    pub fn must_keep(&self, version: Version) -> bool {
+        let mut epoch = self.newest();
+        while epoch != version.epoch {
+            match self.origins.get(&epoch) {
+                Some(origin) if version.index <= origin.lost_after => epoch = origin.parent,
+                _ => return false,
+            }
+        }
+        true
+    }
+
+    fn step(&self, version: Version) -> Option<Step> {
+        let origin = self.origins.get(&version.epoch);
+        if origin.is_some_and(|origin| origin.is_from_views && version.index == origin.kept.next()) {
+            return Some(Step::Rebase(version.epoch));
+        }
+        let inherited =
+            || self.step(Version { epoch: origin.filter(|origin| version.index <= origin.kept)?.parent, ..version });
+        self.served.get(&version).cloned().map(Step::Entry).or_else(inherited)
+    }
+}

@@ -1,0 +1,88 @@
+//! The checkers. All of them run in every run.
+//!
+//! The [`log`] is recorded as its readers get it, and a [`model`] computes the database at each of its versions. [`history`] compares
+//! every call of every client with that. [`cluster`] has the checks that look at the running nodes.
+
+pub mod cluster;
+pub mod history;
+pub mod log;
+mod model;
+
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+/// The promise that a violation breaks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Checker {
+    /// All readers get the same entry at an index.
+    OneLog,
+    /// Each answer and each change set is that of the model at its version.
+    Answers,
+    /// A write has the effect that it would have alone at its version, and versions follow real time.
+    Serializability,
+    /// Sessions, watches and queries get the versions that they have asked for.
+    Positions,
+    /// A write is committed at most once, and not at all if it has failed.
+    ExactlyOnce,
+    /// What was acknowledged or synced is never lost, unless the plan of a recovery has said so.
+    Durability,
+    /// Replicas have equal checksums at equal versions.
+    Checksums,
+    /// The cluster becomes healthy in time.
+    Healing,
+    /// A healthy cluster survives the loss of a datacenter.
+    Survival,
+    /// Clients get only errors that a fault explains.
+    Errors,
+    /// No call outlasts its time limit.
+    Deadline,
+    /// Nothing panics, and no node ends by itself.
+    Panic,
+    /// Tasks, queues and memory stay bounded, and no task is left behind.
+    Resources,
+    /// The same seed gives the same packets.
+    Determinism,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Violation {
+    pub checker: Checker,
+    pub at: Duration,
+    pub text: String,
+}
+
+/// What the simulator sees by itself, and a batch must see at least once.
+#[derive(Clone, Copy, Debug)]
+pub enum Seen {
+    TornWrites,
+    ViewLostUnsynced,
+    QueueOverflowed,
+    Repartitioned,
+    FormatUpgraded,
+    RecoveredFromLog,
+    RecoveredFromViews,
+    AcknowledgedAndLost,
+    SessionLostItsVersion,
+    OutcomeUnknown,
+    Conflict,
+    Duplicate,
+    DatacenterLostWhileHealthy,
+}
+
+impl Seen {
+    pub const ALL: &[Seen] = &[
+        Seen::TornWrites,
+        Seen::ViewLostUnsynced,
+        Seen::QueueOverflowed,
+        Seen::Repartitioned,
+        Seen::FormatUpgraded,
+        Seen::RecoveredFromLog,
+        Seen::RecoveredFromViews,
+        Seen::AcknowledgedAndLost,
+        Seen::SessionLostItsVersion,
+        Seen::OutcomeUnknown,
+        Seen::Conflict,
+        Seen::Duplicate,
+        Seen::DatacenterLostWhileHealthy,
+    ];
+}

@@ -1,0 +1,189 @@
+//! Losses that the cluster does not survive by itself, and what the operator does then.
+//!
+//! Each new epoch is announced to the checkers with what its plan says is lost. They excuse nothing else.
+
+use super::PATIENCE;
+use super::operations::{BACKUP, back_up};
+use crate::chance::Chance;
+use crate::check::Seen;
+use crate::check::log::Origin;
+use crate::scenario::Event;
+use crate::site::network::{Effect, addresses, between};
+use crate::site::{Hold, Machine, Site, names};
+use anyhow::{Context, Result, ensure};
+use beam_backup::database::{check, log_in};
+use beam_backup::fill::fill;
+use beam_backup::restore::{Target, restore};
+use beam_control::health::Severity;
+use beam_disk::sim::Loss;
+use beam_log::recovery::conduct::{add_voters, carry_out, survey};
+use beam_log::recovery::plan::{Plan, Source, Warning, plan};
+use beam_log::types::LogNode;
+use beam_node::node::{begin_body, log_options};
+use beam_wire::{LogIndex, Name, Role};
+use futures::future::join_all;
+use std::path::Path;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// For how long the operator tries to recover, before the lost machines turn up again.
+const RECOVER_WITHIN: Duration = Duration::from_secs(60);
+
+/// All datacenters but one or two are lost, often while a surviving log node is cut off or down. Later they return, with or without
+/// their disks.
+pub async fn lose_majority(site: &Site, event: &Event, chance: &Chance) -> Result<()> {
+    site.has_had_disaster.set(true);
+    let has_views =
+        |machine: &Machine| site.topology().nodes_in(&machine.datacenter).any(|node| node.has_role(Role::View));
+    let any = chance.pick(&site.machines_that(|machine| machine.has(Role::Log) && has_views(machine)));
+    let survivor =
+        Some(site.leader(chance).await).filter(|leader| has_views(leader) && !chance.one_in(3)).unwrap_or(any);
+    let log_nodes = site.machines_that(|machine| machine.has(Role::Log));
+    let second = Some(chance.pick(&log_nodes)).filter(|_| log_nodes.len() > 4);
+    let is_kept = |machine: &Machine| {
+        [Some(&survivor), second.as_ref()].into_iter().flatten().any(|kept| kept.name == machine.name)
+    };
+    let lost = site.machines_that(|machine| {
+        !is_kept(machine) && (machine.has(Role::Log) || machine.datacenter != survivor.datacenter)
+    });
+
+    site.rush(chance).await;
+    let (mut cut, mut hold) = (None, None);
+    let prelude = match chance.below(5) {
+        0 => "nothing happens",
+        1 => {
+            hold = Some(survivor.cut_power(site, Loss::Unsynced).await);
+            "it is down"
+        }
+        2 => {
+            cut = Some(site.disturb(site.around(&site.addresses_in(&survivor.datacenter)), Effect::Cut));
+            "its datacenter is cut off"
+        }
+        _ => {
+            cut = Some(site.disturb(between(&[survivor.address], &addresses(&log_nodes)), Effect::Cut));
+            "it is cut from the other log nodes"
+        }
+    };
+    site.recorder.note("fault", format!("{event}: {} will survive, and until then {prelude}", survivor.name));
+    site.env.sleep(chance.ms(200..=6000)).await;
+    site.fire(event, format!("{} are lost", names(&lost)));
+    let _holds = cut_power(site, &lost).await;
+    drop((cut, hold));
+
+    recover_despite_faults(site, &lost).await?;
+    site.env.sleep(event.lasts).await;
+    // New machines replace the old ones only if the cluster does not need their disks.
+    let is_whole = site.operator.health(site).await.is_ok_and(|health| health.severity() < Some(Severity::Unavailable));
+    let are_replaced = chance.one_in(2) && is_whole;
+    for machine in lost.iter().filter(|_| are_replaced) {
+        machine.wipe_log(site);
+        machine.wipe_views(site);
+    }
+    site.recorder.note(
+        "fault",
+        format!("{event}: the lost nodes return {} their disks", if are_replaced { "without" } else { "with" }),
+    );
+    Ok(())
+}
+
+/// All log nodes start with empty disks. No other fault happens meanwhile: if they reach no view, they begin another database.
+pub async fn lose_log_disks(site: &Site, event: &Event) -> Result<()> {
+    ensure!(!site.has_had_disaster.replace(true), "there was another disaster");
+    let health = site.operator.health(site).await?;
+    ensure!(health.is_fully_replicated, "the views may not hold everything");
+    let log_nodes = site.machines_that(|machine| machine.has(Role::Log));
+    site.fire(event, names(&log_nodes));
+    let holds = cut_power(site, &log_nodes).await;
+    log_nodes.iter().for_each(|machine| machine.wipe_log(site));
+    log_nodes.iter().for_each(|machine| machine.start());
+    drop(holds);
+    site.env.sleep(event.lasts).await;
+    recover_despite_faults(site, &[]).await
+}
+
+/// All disks are lost, and the backup is restored up to any of its entries, as docs/backup.md describes.
+pub async fn restore_backup(site: &Site, event: &Event, chance: &Chance) -> Result<()> {
+    let backup = Path::new(BACKUP);
+    if check(backup).is_err() || chance.one_in(2) {
+        back_up(site).await?;
+    }
+    site.env.sleep(event.lasts).await;
+    let (_, base, manifest) = check(backup)?;
+    let to = LogIndex(manifest.end().0 - chance.below(1 + (manifest.end().0 - base.at.index.0) as usize) as u64);
+    site.has_had_disaster.set(true);
+    site.fire(event, format!("all disks are lost, and the backup is restored up to entry {to}"));
+    let machines = site.machines();
+    let _holds = cut_power(site, &machines).await;
+    for machine in &machines {
+        machine.wipe_log(site);
+        machine.wipe_views(site);
+    }
+    let topology = site.topology();
+    let founder = topology.nodes_with(Role::Log).next().context("there is no log node")?;
+    let target = Target {
+        disk: site.cluster.borrow().disk(&founder.name).context("it has no disk")?,
+        options: log_options(&topology, founder).store,
+        node: LogNode { node: founder.name.clone(), datacenter: founder.datacenter.clone() },
+        body: begin_body,
+    };
+    let restored = restore(&site.env, &log_in(backup), Some(to), target, |_| {}).await?;
+    let origin = Origin { parent: manifest.epoch(), kept: to, lost_after: to, is_from_views: false };
+    site.recorder.logs.borrow_mut().announce(restored.epoch, origin);
+    // The other views copy from these.
+    for view in topology.nodes_in(&founder.datacenter).filter(|node| node.has_role(Role::View)) {
+        let directory = site.machine(&view.name).context("it has no machine")?.view_directory();
+        fill(&site.env, backup, &topology.cluster, &view.serves, &directory, |_, _| {}).await?;
+    }
+    Ok(())
+}
+
+async fn cut_power(site: &Site, machines: &[Rc<Machine>]) -> Vec<Hold> {
+    join_all(machines.iter().map(|machine| machine.cut_power(site, Loss::Torn))).await
+}
+
+async fn recover_despite_faults(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
+    let give_up = site.env.now() + RECOVER_WITHIN;
+    loop {
+        site.env.sleep(Duration::from_secs(3)).await;
+        match recover(site, dead).await {
+            Err(error) if site.env.now() < give_up => {
+                site.recorder.note("operator", format!("no recovery yet: {error:#}"))
+            }
+            ended => return ended,
+        }
+    }
+}
+
+/// As `beam log recover --apply`. As its plan demands, the operator goes on only if all log nodes that do not respond are `dead`.
+pub(super) async fn recover(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
+    let (env, log, topology) = (&site.env, &site.operator.log, site.topology());
+    let nodes: Vec<Name> = topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
+    let plan = plan(&topology.cluster, &survey(env, log, &nodes).await)?;
+    for (node, why) in plan.unreachable.iter().filter(|_| plan.source != Source::Begun) {
+        ensure!(dead.iter().any(|machine| machine.name == *node), "{node} may still run: {why}");
+    }
+    plan.to_string().lines().for_each(|line| site.recorder.note("operator", line));
+    if let Some(origin) = origin(&plan) {
+        site.recorder.count(if origin.is_from_views { Seen::RecoveredFromViews } else { Seen::RecoveredFromLog });
+        site.recorder.logs.borrow_mut().announce(plan.epoch, origin);
+    }
+    let report = |step| site.recorder.note("operator", step);
+    carry_out(env, log, &plan, env.now() + PATIENCE, report).await?;
+    Ok(add_voters(env, log, &plan, PATIENCE, report).await?)
+}
+
+/// What a plan says about its new epoch, if it begins one.
+fn origin(plan: &Plan) -> Option<Origin> {
+    let (parent, kept) = match plan.source {
+        Source::Log { last, .. } => (plan.orders.first()?.seen.epoch?, last),
+        Source::Views { version, .. } => (version.epoch, version.index),
+        Source::Begun => return None,
+    };
+    let announced = |warning: &Warning| match warning {
+        Warning::EntriesLost { after } => Some(*after),
+        Warning::MaybeUncommitted { count, last } => Some(LogIndex(last.0 - count)),
+        _ => None,
+    };
+    let lost_after = plan.warnings.iter().filter_map(announced).min().unwrap_or(LogIndex(u64::MAX));
+    Some(Origin { parent, kept, lost_after, is_from_views: matches!(plan.source, Source::Views { .. }) })
+}

@@ -1,0 +1,182 @@
+//! What happens in a run: its timeline, its counters, the entries that the log has served, and the first violation.
+
+use crate::check::log::Logs;
+use crate::check::{Checker, Violation};
+use beam_wire::env::Env;
+use beam_wire::env::sim::SimWorld;
+use beam_wire::message::log::Entry;
+use beam_wire::probe::{self, Branch, Bug, Observer};
+use beam_wire::{Epoch, LogIndex, Name, Role};
+use serde::{Deserialize, Serialize};
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{Debug, Display, Write};
+use std::panic::PanicHookInfo;
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tracing::field::Field;
+use tracing::{Event, Level, Metadata, Subscriber};
+use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
+use tracing_subscriber::util::SubscriberInitExt;
+
+/// No queue may get longer. All clients of a run have some dozen calls in flight.
+const QUEUE_MAX: usize = 2000;
+
+thread_local! {
+    static CURRENT: OnceCell<Rc<Recorder>> = const { OnceCell::new() };
+}
+
+/// A line of the timeline.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Line {
+    pub at: Duration,
+    /// A node, a client, `fault` or `operator`.
+    pub by: String,
+    pub text: String,
+}
+
+pub struct Recorder {
+    world: SimWorld,
+    planted: Vec<Bug>,
+    pub timeline: RefCell<Vec<Line>>,
+    pub counters: RefCell<BTreeMap<String, u64>>,
+    pub logs: RefCell<Logs>,
+    /// The nodes and roles whose stored data a fault has damaged. All others must never find damage.
+    damaged: RefCell<BTreeSet<(String, Role)>>,
+    violation: RefCell<Option<Violation>>,
+    violated: Notify,
+}
+
+impl Recorder {
+    /// Records the probes, the log lines and the panics of this process.
+    pub fn install(world: &SimWorld, planted: Vec<Bug>) -> Rc<Recorder> {
+        let recorder = Rc::new(Recorder {
+            world: world.clone(),
+            planted,
+            timeline: RefCell::default(),
+            counters: RefCell::default(),
+            logs: RefCell::default(),
+            damaged: RefCell::default(),
+            violation: RefCell::default(),
+            violated: Notify::new(),
+        });
+        CURRENT.with(|current| assert!(current.set(recorder.clone()).is_ok(), "a process has one run"));
+        probe::observe(recorder.clone());
+        let is_wanted = |about: &Metadata<'_>| {
+            about.is_event() && *about.level() <= Level::INFO && about.target().starts_with("beam")
+        };
+        tracing_subscriber::registry().with(LogLines.with_filter(filter_fn(is_wanted))).init();
+        let print = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |panic| match CURRENT.with(|current| current.get().cloned()) {
+            Some(recorder) if Env::try_current().is_some() => recorder.panicked(panic),
+            _ => {
+                print(panic);
+                std::process::abort()
+            }
+        }));
+        recorder
+    }
+
+    pub fn now(&self) -> Duration {
+        self.world.elapsed()
+    }
+
+    pub fn note(&self, by: impl Display, text: impl Display) {
+        self.timeline.borrow_mut().push(Line { at: self.now(), by: by.to_string(), text: text.to_string() });
+    }
+
+    pub fn count(&self, what: impl Debug) {
+        *self.counters.borrow_mut().entry(format!("{what:?}")).or_default() += 1;
+    }
+
+    pub fn note_damage(&self, node: &Name, role: Role) {
+        self.damaged.borrow_mut().insert((node.to_string(), role));
+    }
+
+    pub fn is_damaged(&self, node: &str, role: Role) -> bool {
+        self.damaged.borrow().contains(&(node.to_owned(), role))
+    }
+
+    /// Ends the run, unless an earlier violation has.
+    pub fn violate(&self, checker: Checker, text: impl Display) {
+        self.violation.borrow_mut().get_or_insert_with(|| Violation {
+            checker,
+            at: self.now(),
+            text: text.to_string(),
+        });
+        self.violated.notify_one();
+    }
+
+    pub async fn violated(&self) {
+        self.violated.notified().await
+    }
+
+    pub fn violation(&self) -> Option<Violation> {
+        self.violation.borrow().clone()
+    }
+
+    fn panicked(&self, panic: &PanicHookInfo<'_>) {
+        let host = current_host();
+        // redb panics on some damaged pages. The log catches that, and reports the damage.
+        let is_in_redb = panic.location().is_some_and(|at| at.file().contains("/redb-"));
+        if !(is_in_redb && self.is_damaged(&host, Role::Log)) {
+            self.violate(Checker::Panic, format!("{host} {panic}").replace('\n', " "));
+        }
+    }
+}
+
+impl Observer for Recorder {
+    fn is_planted(&self, bug: Bug) -> bool {
+        self.planted.contains(&bug)
+    }
+
+    fn reached(&self, branch: Branch) {
+        self.count(branch);
+        let (role, what) = match branch {
+            Branch::ViewDamaged => (Role::View, "its view damaged"),
+            Branch::OlderDiskNoticed => (Role::Log, "that its log has lost data"),
+            _ => return,
+        };
+        if !self.is_damaged(&current_host(), role) {
+            self.violate(Checker::Durability, format!("{} finds {what}, although its disk is sound", current_host()));
+        }
+    }
+
+    fn served(&self, epoch: Epoch, first: LogIndex, entries: &[Entry]) {
+        if let Err(index) = self.logs.borrow_mut().add(epoch, first, entries) {
+            let text =
+                format!("{} serves another entry at {epoch}.{index} than readers have got before", current_host());
+            self.violate(Checker::OneLog, text);
+        }
+    }
+
+    fn queued(&self, queue: &'static str, length: usize) {
+        if length > QUEUE_MAX {
+            self.violate(Checker::Resources, format!("the queue {queue} of {} has {length} items", current_host()));
+        }
+    }
+}
+
+fn current_host() -> String {
+    let env = Env::try_current();
+    env.as_ref().and_then(|env| env.name().split('/').next()).unwrap_or_default().to_owned()
+}
+
+/// Puts what nodes log into the timeline.
+struct LogLines;
+
+impl<S: Subscriber> Layer<S> for LogLines {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        let mut text = String::new();
+        event.record(&mut |field: &Field, value: &dyn Debug| {
+            let written = match field.name() {
+                "message" => write!(text, "{value:?}"),
+                name => write!(text, " {name}={value:?}"),
+            };
+            written.expect("a string takes any text");
+        });
+        CURRENT.with(|current| current.get().inspect(|recorder| recorder.note(current_host(), text)).map(drop));
+    }
+}

@@ -1,0 +1,97 @@
+//! One run: a healthy cluster, then work and events at the same time, then healing, then the last checks.
+
+use crate::check::{self, Checker, Violation};
+use crate::operator::{operations, repair};
+use crate::recorder::{Line, Recorder};
+use crate::scenario::{Event, Scenario};
+use crate::site::Site;
+use crate::{faults, work};
+use beam_wire::env::sim::SimWorld;
+use beam_wire::probe::Bug;
+use futures::future::join_all;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+use tokio::task::LocalSet;
+
+/// What a run has found.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Outcome {
+    pub violation: Option<Violation>,
+    pub simulated: Duration,
+    /// From the end of the last event until the cluster was healthy.
+    pub healed_in: Duration,
+    /// A hash of the time and the content of every packet.
+    pub packets_hash: u64,
+    pub packets: u64,
+    pub counters: BTreeMap<String, u64>,
+    pub timeline: Vec<Line>,
+}
+
+impl Outcome {
+    pub fn has_violated(&self, checker: Checker) -> bool {
+        self.violation.as_ref().is_some_and(|violation| violation.checker == checker)
+    }
+}
+
+/// Runs a scenario. Views keep their files in the current directory. A process can do this once.
+pub fn run(scenario: Scenario, planted: Vec<Bug>) -> anyhow::Result<Outcome> {
+    SimWorld::run(scenario.seed, async |world| {
+        let recorder = Recorder::install(&world, planted);
+        let tasks = LocalSet::new();
+        let site = tasks.run_until(Site::build(&world, scenario, recorder.clone())).await?;
+        let mut healed_in = Duration::ZERO;
+        tokio::select! {
+            biased;
+            () = recorder.violated() => {}
+            () = tasks.run_until(Box::pin(story(&site, &mut healed_in))) => {}
+        }
+        // A wrong answer says more than what has followed from it.
+        let in_history = check::history::check(&site.history.borrow(), &recorder).err();
+        let violation = in_history.into_iter().chain(recorder.violation()).min_by_key(|violation| violation.at);
+        let (trace, simulated) = (world.net().trace(), world.elapsed());
+        let (counters, timeline) = (recorder.counters.take(), recorder.timeline.take());
+        Ok(Outcome {
+            violation,
+            simulated,
+            healed_in,
+            packets_hash: trace.hash,
+            packets: trace.packets,
+            counters,
+            timeline,
+        })
+    })
+}
+
+async fn story(site: &Rc<Site>, healed_in: &mut Duration) {
+    site.spawn(check::cluster::watch_tasks(site.clone()));
+    if let Err(why) = repair::until_healthy(site).await {
+        return site.recorder.violate(Checker::Healing, format!("the new cluster {why}"));
+    }
+    let began = site.env.now();
+    site.heals_at.set(began + site.scenario.length);
+    let events = site.scenario.events.iter().map(|event| async move {
+        site.env.sleep_until(began + event.at).await;
+        Box::pin(happen(site, event)).await
+    });
+    let events_then_healing = async {
+        join_all(events).await;
+        site.env.sleep_until(site.heals_at.get()).await;
+        site.recorder.note("fault", "everything heals");
+        let healing = site.env.now();
+        let healed = Box::pin(repair::until_healthy(site)).await;
+        *healed_in = site.env.now() - healing;
+        site.is_work_over.set(true);
+        site.woken.notify_waiters();
+        if let Err(why) = healed {
+            site.recorder.violate(Checker::Healing, format!("the cluster {why}"));
+        }
+    };
+    tokio::join!(biased; work::run(site), events_then_healing);
+    Box::pin(check::cluster::at_the_end(site)).await;
+}
+
+async fn happen(site: &Rc<Site>, event: &Event) {
+    if event.kind.is_fault() { faults::inject(site, event).await } else { operations::carry_out(site, event).await }
+}

@@ -1,0 +1,102 @@
+//! The kinds of events, and when they happen. An event chooses its victims only then, since it may want the leader.
+
+use crate::chance::Chance;
+use std::fmt;
+use std::time::Duration;
+
+/// Each of them is followed by up to two more. Longer lists would take hours to shrink.
+const FIRST_FAULTS_MAX: usize = 40;
+
+macro_rules! kinds {
+    (faults: $($fault:ident),+; operations: $($operation:ident),+;) => {
+        /// What happens. [`crate::faults`] and [`crate::operator::operations`] say what each kind does.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Kind {
+            $($fault,)+
+            $($operation,)+
+        }
+
+        impl Kind {
+            const FAULTS: &[Kind] = &[$(Kind::$fault),+];
+            pub const ALL: &[Kind] = &[$(Kind::$fault,)+ $(Kind::$operation),+];
+        }
+    };
+}
+
+kinds! {
+    faults:
+        Restart, Kill, PowerCut, PowerCutAfterKill, DatacenterPowerCut, Blackout, Pause, SlowNode, ClockJump,
+        SlowDisk, HungDisk, FailingDisk, FullDisk, WipedDisk, BitRot, OlderDisk,
+        NodeCutOff, DatacenterCutOff, LeaderCutOff, LinkCut, Split, RandomCuts, LossBursts, Duplicates, FullQueues,
+        DnsFailure, DnsLies;
+    operations:
+        Truncate, Verify, MoveLeader, Drain, AddVoter, RemoveVoter, Repartition, Backup, Upgrade, RenewCertificates,
+        LostMajority, LostLogDisks, Restore;
+}
+
+impl Kind {
+    pub fn is_fault(self) -> bool {
+        Kind::FAULTS.contains(&self)
+    }
+
+    /// The share of the scenarios that have an operation, as one in so many, and how often it happens there at most.
+    fn frequency(self) -> (usize, usize) {
+        match self {
+            Kind::Truncate => (1, 6),
+            Kind::Verify => (2, 2),
+            // It happens only where more than three voters are sound.
+            Kind::RemoveVoter => (2, 2),
+            Kind::MoveLeader => (3, 4),
+            Kind::Repartition => (4, 2),
+            Kind::LostMajority => (4, 1),
+            Kind::LostLogDisks | Kind::Restore => (12, 1),
+            _ => (6, 1),
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Event {
+    /// Its place among all events of the seed.
+    pub number: usize,
+    pub kind: Kind,
+    /// Since the cluster was first healthy.
+    pub at: Duration,
+    pub lasts: Duration,
+}
+
+pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
+    let any_time = || length.mul_f64(chance.below(1000) as f64 / 1000.0);
+    let mut events = Vec::new();
+    let mut add = |kind, at, lasts| events.push(Event { number: 0, kind, at, lasts });
+
+    let rarity = chance.pick(&[2, 4, 8]);
+    let mut faults: Vec<Kind> = Kind::FAULTS.iter().copied().filter(|_| chance.one_in(rarity)).collect();
+    faults.push(chance.pick(Kind::FAULTS));
+    let longest_ms = 100_000.max(length.as_millis() as u64 / 2);
+    let first_faults = length.div_duration_f64(chance.ms(3000..=12_000)) as usize;
+    for _ in 0..first_faults.min(FIRST_FAULTS_MAX) {
+        // A fault is often followed by others, while the cluster is still reacting to it.
+        let mut at = any_time();
+        for _ in 0..chance.pick(&[1, 1, 2, 3]) {
+            let lasts = if chance.one_in(12) { chance.ms(30_000..=longest_ms) } else { chance.ms(100..=10_000) };
+            add(chance.pick(&faults), at, lasts);
+            at += chance.ms(1..=3000);
+        }
+    }
+    for kind in Kind::ALL.iter().copied().filter(|kind| !kind.is_fault()) {
+        let (one_in, times_max) = kind.frequency();
+        for _ in 0..if chance.one_in(one_in) { 1 + chance.below(times_max) } else { 0 } {
+            let at = if kind == Kind::RenewCertificates { chance.ms(1000..=15_000) } else { any_time() };
+            add(kind, at, chance.ms(1000..=10_000));
+        }
+    }
+    events.sort_by_key(|event| event.at);
+    events.into_iter().enumerate().map(|(number, event)| Event { number, ..event }).collect()
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "#{} {:?}", self.number, self.kind)
+    }
+}

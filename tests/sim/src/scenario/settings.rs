@@ -1,0 +1,73 @@
+//! The sizes, timers and speeds of one node. They differ from node to node, as during a rolling change of the settings.
+
+use crate::chance::Chance;
+use beam_disk::sim::SimDiskOptions;
+use beam_node::node::NodeOptions;
+use beam_wire::Name;
+use beam_wire::env::sim::Work;
+use beam_wire::env::{Size, Sizes};
+use std::sync::Arc;
+use std::time::Duration;
+
+pub struct Settings {
+    pub sizes: Sizes,
+    pub work: Work,
+    pub log_disk: SimDiskOptions,
+    /// The longest election timeout, unless the node derives it from the round trips.
+    election: Option<Duration>,
+    segment_bytes: u64,
+    journal_bytes: u64,
+    entry_cache_bytes: usize,
+    history: u64,
+    checkpoint: u64,
+    fold_rows: u64,
+    block_bytes: u32,
+}
+
+impl Settings {
+    pub fn draw(seed: u64, node: &Name) -> Settings {
+        let chance = Chance::new(seed, node.as_str());
+        let (tiny, usual) = (Sizes::tiny(), Sizes::default());
+        let draw =
+            |size| chance.scaled(tiny.get(size) as u64..=usual.get(size).min(1000 * tiny.get(size)) as u64) as usize;
+        // Limits of files are no matter of speed: they refuse input.
+        let sizes = Size::ALL.iter().filter(|size| tiny.get(**size) < usual.get(**size));
+        Settings {
+            sizes: sizes
+                .fold(Sizes::tiny(), |sizes, size| sizes.with(*size, draw(*size)))
+                .with(Size::DirectRows, chance.scaled(16..=300) as usize),
+            work: Work { usual: chance.ms(1..=20), aside: chance.ms(20..=2000) },
+            log_disk: SimDiskOptions {
+                sync: chance.ms(1..=8),
+                stall_one_in: chance.pick(&[0, 200]),
+                stall: chance.ms(10..=300),
+            },
+            election: chance.one_in(3).then(|| chance.ms(600..=4000)),
+            segment_bytes: chance.scaled(4 << 10..=1 << 20),
+            journal_bytes: chance.pick(&[32 << 10, 256 << 10, 256 << 10]),
+            entry_cache_bytes: chance.scaled(1 << 10..=1 << 20) as usize,
+            history: chance.scaled(100..=10_000),
+            checkpoint: chance.scaled(8..=100),
+            fold_rows: chance.scaled(100..=2000),
+            block_bytes: chance.scaled(1 << 10..=64 << 10) as u32,
+        }
+    }
+
+    pub fn apply(&self, options: &mut NodeOptions) {
+        let topology = Arc::make_mut(&mut options.topology);
+        topology.log.election = self.election.map(|longest| (longest * 5 / 7, longest));
+        topology.view.history = Some(self.history);
+        topology.view.checkpoint = Some(self.checkpoint);
+        let (log, view) = (&mut options.log_store, &mut options.view_store);
+        log.segment_bytes = self.segment_bytes;
+        log.journal_bytes = self.journal_bytes;
+        log.cache_bytes = self.entry_cache_bytes;
+        log.reserve_bytes = 256 << 10;
+        view.sizes = self.sizes.clone();
+        view.fold_rows = self.fold_rows;
+        view.block_bytes = self.block_bytes;
+        // The engine writes full memtables on a thread of its own, which no seed controls. So they never fill.
+        view.memtable_bytes = 1 << 30;
+        view.write_bytes = 8 << 30;
+    }
+}

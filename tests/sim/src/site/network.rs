@@ -1,0 +1,106 @@
+//! The network between the machines, under disturbances that overlap and end in any order.
+
+use super::{Machine, Site};
+use beam_wire::Name;
+use beam_wire::env::sim::{Bottleneck, Link};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// From which address to which.
+pub type Directions = BTreeSet<(SocketAddr, SocketAddr)>;
+
+#[derive(Clone, Copy, Debug)]
+pub enum Effect {
+    Cut,
+    /// This fraction of the packets is lost.
+    Loss(f64),
+    /// This fraction of the packets arrives twice, and packets overtake one another by up to this time.
+    Disorder(f64, Duration),
+    Queue(Bottleneck),
+}
+
+/// The disturbances in effect.
+#[derive(Default)]
+pub struct Network(RefCell<Vec<Rc<(Directions, Effect)>>>);
+
+/// A disturbance ends when this is dropped.
+pub struct Disturbance<'a>(&'a Site, Rc<(Directions, Effect)>);
+
+impl Site {
+    pub fn disturb(&self, directions: Directions, effect: Effect) -> Disturbance<'_> {
+        let disturbance = Rc::new((directions, effect));
+        self.network.0.borrow_mut().push(disturbance.clone());
+        self.set_links(&disturbance.0);
+        Disturbance(self, disturbance)
+    }
+
+    /// The addresses of the nodes and the clients of a datacenter.
+    pub fn addresses_in(&self, datacenter: &Name) -> Vec<SocketAddr> {
+        self.cluster.borrow().addresses(datacenter)
+    }
+
+    pub fn all_addresses(&self) -> Vec<SocketAddr> {
+        self.topology().datacenters.iter().flat_map(|datacenter| self.addresses_in(datacenter)).collect()
+    }
+
+    /// Both directions between these addresses and all others.
+    pub fn around(&self, inside: &[SocketAddr]) -> Directions {
+        let outside: Vec<_> = self.all_addresses().into_iter().filter(|address| !inside.contains(address)).collect();
+        between(inside, &outside)
+    }
+
+    pub(super) fn set_all_links(&self) {
+        self.set_links(&towards(&self.all_addresses(), &self.all_addresses()));
+    }
+
+    fn set_links(&self, directions: &Directions) {
+        let (net, topology, disturbances) = (self.world.net(), self.topology(), self.network.0.borrow());
+        let homes: Vec<_> =
+            topology.datacenters.iter().map(|datacenter| (datacenter, self.addresses_in(datacenter))).collect();
+        let home = |address| homes.iter().find(|(_, all)| all.contains(address)).map(|(datacenter, _)| *datacenter);
+        for (from, to) in directions {
+            let mut link = match home(from).zip(home(to)).and_then(|(a, b)| topology.round_trip(a, b)) {
+                Some(round_trip) => {
+                    Link { jitter: round_trip / 60, loss: self.scenario.loss, ..Link::of(round_trip / 2) }
+                }
+                None => Link::default(),
+            };
+            let mut bottleneck = None;
+            net.mend(*from, *to);
+            for (_, effect) in disturbances.iter().map(Rc::as_ref).filter(|(where_, _)| where_.contains(&(*from, *to)))
+            {
+                match *effect {
+                    Effect::Cut => net.cut(*from, *to),
+                    Effect::Loss(loss) => link.loss = loss.max(link.loss),
+                    Effect::Disorder(duplicate, jitter) => link = Link { duplicate, jitter, reorder: 0.5, ..link },
+                    Effect::Queue(queue) => bottleneck = Some(queue),
+                }
+            }
+            net.set_link(*from, *to, link);
+            net.limit(*from, *to, bottleneck);
+        }
+    }
+}
+
+impl Drop for Disturbance<'_> {
+    fn drop(&mut self) {
+        let Disturbance(site, ended) = self;
+        site.network.0.borrow_mut().retain(|other| !Rc::ptr_eq(other, ended));
+        site.set_links(&ended.0);
+    }
+}
+
+pub fn addresses(machines: &[Rc<Machine>]) -> Vec<SocketAddr> {
+    machines.iter().map(|machine| machine.address).collect()
+}
+
+pub fn towards(from: &[SocketAddr], to: &[SocketAddr]) -> Directions {
+    from.iter().flat_map(|from| to.iter().map(|to| (*from, *to))).filter(|(from, to)| from != to).collect()
+}
+
+pub fn between(these: &[SocketAddr], those: &[SocketAddr]) -> Directions {
+    &towards(these, those) | &towards(those, these)
+}

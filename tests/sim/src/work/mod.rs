@@ -1,0 +1,184 @@
+//! What the clients do through the SDK. They judge nothing but errors and deadlines: they record their calls for the checkers.
+
+pub mod data;
+mod reads;
+mod writes;
+
+pub use reads::read_latest;
+pub use writes::write_once;
+
+use crate::chance::Chance;
+use crate::check::history::Call;
+use crate::check::{Checker, Seen};
+use crate::site::Site;
+use beam_client::{Client, ClientError};
+use beam_wire::Code;
+use futures::future::join_all;
+use std::time::Duration;
+
+/// A call may return this much after its deadline: timers round up.
+const LATE_MAX: Duration = Duration::from_millis(50);
+
+/// What one program does, again and again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Job {
+    /// Writes without conditions.
+    Write,
+    /// Queries at any position.
+    Query,
+    /// Writes, and at once reads the latest version in another datacenter, where another query is under way.
+    Relay,
+    /// Interactive transactions on a few registers, which conflict.
+    Transact,
+    /// SPARQL updates.
+    Update,
+    /// Writes with an idempotency key and little patience, repeated until their outcome is known.
+    Retry,
+    /// Transactions of several entries, which may clear a graph.
+    Bulk,
+    /// Many transactions in flight.
+    Load,
+    Session,
+    Watch,
+    /// A client that may only read tries to write.
+    Trespass,
+}
+
+impl Job {
+    pub const ALL: &[Job] = &[
+        Job::Write,
+        Job::Query,
+        Job::Relay,
+        Job::Transact,
+        Job::Update,
+        Job::Retry,
+        Job::Bulk,
+        Job::Load,
+        Job::Session,
+        Job::Watch,
+        Job::Trespass,
+    ];
+
+    /// How much longer its pauses are than the usual ones.
+    pub fn rarity(self) -> f64 {
+        match self {
+            Job::Query => 0.5,
+            Job::Bulk => 6.0,
+            Job::Load | Job::Trespass => 20.0,
+            _ => 1.0,
+        }
+    }
+}
+
+/// One program in one datacenter.
+pub struct Worker<'a> {
+    site: &'a Site,
+    name: String,
+    client: Client,
+    chance: Chance,
+    pause: Duration,
+    /// Whether it calls without long pauses during a [rush](Site::rush).
+    joins_rushes: bool,
+}
+
+/// Runs the scenario's jobs until the work is over.
+pub async fn run(site: &Site) {
+    let working = site.scenario.jobs.iter().copied().enumerate().map(|(number, (job, home, pause))| async move {
+        let (datacenter, client) = &site.clients[home];
+        let joins_rushes = job.rarity() <= 1.0;
+        let worker = Worker {
+            pause,
+            joins_rushes,
+            ..Worker::new(site, format!("{job:?}{number}@{datacenter}").to_lowercase(), client)
+        };
+        worker.rest(pause.mul_f64(worker.chance.below(1000) as f64 / 1000.0)).await;
+        match job {
+            Job::Session => Box::pin(reads::in_sessions(&worker)).await,
+            Job::Watch => Box::pin(reads::watch(&worker)).await,
+            _ => {
+                while worker.goes_on().await {
+                    match job {
+                        Job::Query => Box::pin(reads::query(&worker)).await,
+                        Job::Relay => Box::pin(reads::relay(&worker)).await,
+                        _ => Box::pin(writes::write(&worker, job)).await,
+                    }
+                }
+            }
+        }
+    });
+    join_all(working).await;
+}
+
+impl<'a> Worker<'a> {
+    pub fn new(site: &'a Site, name: String, client: &Client) -> Worker<'a> {
+        let chance = Chance::new(site.scenario.seed, &name);
+        Worker { site, name, client: client.clone(), chance, pause: Duration::ZERO, joins_rushes: false }
+    }
+
+    /// Pauses before the next call. Calls come in bursts, so that they meet one another and short faults.
+    async fn goes_on(&self) -> bool {
+        let factor = if self.chance.one_in(3) { 3.0 } else { 0.05 };
+        self.rest(self.pause.mul_f64(factor * self.chance.below(2000) as f64 / 1000.0)).await;
+        !self.site.is_work_over.get()
+    }
+
+    async fn rest(&self, pause: Duration) {
+        let until = self.site.env.now() + pause;
+        let Site { env, rush_ends_at, woken, is_work_over, .. } = self.site;
+        while env.now() < until && !is_work_over.get() {
+            if self.joins_rushes && env.now() < rush_ends_at.get() {
+                return env.sleep(self.chance.ms(20..=400)).await;
+            }
+            tokio::select! { biased; () = woken.notified() => {}, () = env.sleep_until(until) => {} }
+        }
+    }
+
+    fn any_limit(&self) -> Duration {
+        self.chance.ms(500..=20_000)
+    }
+
+    /// Awaits a call of the SDK that was given a time limit.
+    async fn call<T>(
+        &self,
+        what: &str,
+        limit: Duration,
+        call: impl Future<Output = Result<T, ClientError>>,
+    ) -> (Call, Result<T, ClientError>) {
+        let recorder = &self.site.recorder;
+        let began = recorder.now();
+        let Ok(result) = self.site.env.timeout(limit + LATE_MAX, call).await else {
+            recorder.violate(
+                Checker::Deadline,
+                format!("{}: {what} has not returned within its limit of {limit:?}", self.name),
+            );
+            return std::future::pending().await;
+        };
+        if let Err(error) = &result {
+            self.judge(what, error);
+        }
+        (self.ended(began), result)
+    }
+
+    fn ended(&self, began: Duration) -> Call {
+        Call { by: self.name.clone(), began, ended: self.site.recorder.now() }
+    }
+
+    /// Faults excuse only errors that tell the caller what to do.
+    fn judge(&self, what: &str, error: &ClientError) {
+        let Site { recorder, has_had_disaster, .. } = self.site;
+        let is_excused = match error.code() {
+            _ if error.is_retryable() => true,
+            Some(Code::OutcomeUnknown | Code::TooOld | Code::Deadline) => true,
+            // Two nodes were lost while they ran a query, so it goes to no third one.
+            Some(Code::Internal) => error.to_string().contains("stopped responding while they ran this request"),
+            Some(Code::WrongEpoch | Code::Ahead | Code::Rejected) => has_had_disaster.get(),
+            _ => false,
+        };
+        if matches!(error, ClientError::OutcomeUnknown { .. }) {
+            recorder.count(Seen::OutcomeUnknown);
+        }
+        if !is_excused {
+            recorder.violate(Checker::Errors, format!("{}: {what} fails with {:?}: {error}", self.name, error.code()));
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! Queries, sessions and watches.
+
+use super::data::Query;
+use super::{Worker, writes};
+use crate::check::Seen;
+use crate::check::history::{Changes, Read};
+use beam_client::{ClientError, LogIndex, Position, QueryResult, Version};
+use std::time::Duration;
+
+/// A query at any position. An earlier version is one that some client has seen, or lies shortly before it.
+pub(super) async fn query(worker: &Worker<'_>) {
+    let (chance, limit) = (&worker.chance, worker.any_limit());
+    let newest = worker.site.history.borrow().newest;
+    let earlier = |seen: Version| Version {
+        index: LogIndex(seen.index.0.saturating_sub(chance.scaled(1..=100) - 1).max(1)),
+        ..seen
+    };
+    let position = match (chance.below(8), newest) {
+        (0, _) => Position::Recent,
+        (1, Some(seen)) => Position::AtLeast(seen),
+        (2 | 3, Some(seen)) => Position::Exact(earlier(seen)),
+        _ => Position::Latest,
+    };
+    let (query, client) = (Query::draw(chance), worker.client.within(limit));
+    drop(record(worker, limit, &query, position, Vec::new(), client.query_all(&query.sparql(), position)).await);
+}
+
+/// A stale answer shows only if its query began after a newer write had ended. Independent programs rarely follow each other so closely.
+pub(super) async fn relay(worker: &Worker<'_>) {
+    let Worker { site, chance, .. } = worker;
+    let (limit, (_, client)) = (worker.any_limit(), chance.pick(&site.clients));
+    let read = async || {
+        let (query, client) = (Query::Register(0), client.within(limit));
+        let sparql = query.sparql();
+        drop(
+            record(worker, limit, &query, Position::Latest, Vec::new(), client.query_all(&sparql, Position::Latest))
+                .await,
+        );
+    };
+    let write_and_read = async {
+        if writes::write_once(worker, limit).await.is_ok() {
+            read().await;
+        }
+    };
+    tokio::join!(biased; read(), write_and_read);
+}
+
+pub async fn read_latest(worker: &Worker<'_>, query: Query, limit: Duration) -> Result<Version, ClientError> {
+    let client = worker.client.within(limit);
+    record(worker, limit, &query, Position::Latest, Vec::new(), client.query_all(&query.sparql(), Position::Latest))
+        .await
+}
+
+/// `includes` has the versions that the answer must include, besides that of its position.
+async fn record(
+    worker: &Worker<'_>,
+    limit: Duration,
+    query: &Query,
+    position: Position,
+    includes: Vec<Version>,
+    asking: impl Future<Output = Result<QueryResult, ClientError>>,
+) -> Result<Version, ClientError> {
+    let (call, result) = worker.call("a query", limit, asking).await;
+    let QueryResult { version, mut rows, .. } = result?;
+    rows.sort();
+    let mut history = worker.site.history.borrow_mut();
+    history.newest = history.newest.max(Some(version));
+    history.reads.push(Read { call, query: query.clone(), position, includes, version, rows });
+    Ok(version)
+}
+
+/// Reads and writes in a session, which now and then moves to another datacenter.
+pub(super) async fn in_sessions(worker: &Worker<'_>) {
+    let Worker { site, chance, .. } = worker;
+    let mut limit = worker.any_limit();
+    let mut session = worker.client.within(limit).session();
+    // The newest version of each epoch that the session has read or written.
+    let mut seen: Vec<Version> = Vec::new();
+    while worker.goes_on().await {
+        if let Some(place) = session.place().filter(|place| chance.one_in(4) && Some(place.version) == session.seen()) {
+            limit = worker.any_limit();
+            session = chance.pick(&site.clients).1.within(limit).resume_session(place);
+        }
+        if chance.one_in(2) {
+            seen.extend(writes::in_session(worker, &session, limit).await.ok());
+        }
+        let query = Query::draw(chance);
+        match record(worker, limit, &query, Position::Recent, seen.clone(), session.query_all(&query.sparql())).await {
+            Ok(version) => seen.push(version),
+            Err(ClientError::EpochChanged { .. }) => {
+                site.recorder.count(Seen::SessionLostItsVersion);
+                session.forget();
+                seen.clear();
+            }
+            Err(_) => {}
+        }
+        seen.sort_by(|a, b| b.cmp(a));
+        seen.dedup_by_key(|version| version.epoch);
+    }
+}
+
+/// Follows all changes. The program cancels its calls, stops, and resumes elsewhere. If its place is gone, it starts from the newest.
+pub(super) async fn watch(worker: &Worker<'_>) {
+    let Worker { site, chance, .. } = worker;
+    while worker.goes_on().await {
+        let Ok(mut after) = read_latest(worker, Query::Marks, worker.any_limit()).await else { continue };
+        let mut watch = worker.client.watch(after);
+        while !site.is_work_over.get() {
+            let began = site.recorder.now();
+            match site.env.timeout(chance.ms(100..=3000), watch.next()).await {
+                Ok(Ok(set)) => {
+                    let version = set.version;
+                    site.history.borrow_mut().changes.push(Changes { call: worker.ended(began), after, set });
+                    after = version;
+                }
+                Ok(Err(error)) if error.is_retryable() => {}
+                Ok(Err(error)) => {
+                    worker.judge("a watch", &error);
+                    break;
+                }
+                Err(_) if chance.one_in(20) => {
+                    let place = watch.place();
+                    watch = chance.pick(&site.clients).1.resume_watch(place);
+                    site.env.sleep(chance.ms(10..=5000)).await;
+                }
+                Err(_) => {}
+            }
+        }
+    }
+}

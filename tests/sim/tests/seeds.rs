@@ -1,0 +1,76 @@
+//! The simulator on fixed seeds, for about three minutes in a build without optimisation.
+
+use std::process::Command;
+
+/// The arguments of runs that have found faults of the product.
+const REGRESSIONS: &[&str] = &[
+    // A large transaction was reported as failed, although a recovery had kept it.
+    "--seeds 20",
+    // A new voter had not saved the identity of the log, and made up another as the only survivor. The seed also renews certificates,
+    // which woke connections in random order.
+    "--seeds 1084 --twice",
+];
+
+/// The same for runs that take minutes without optimisation.
+const LONG_REGRESSIONS: &[&str] = &[
+    // A stream of appends panicked when a proposal behind an answered one had been dropped.
+    "--seeds 1062",
+];
+
+/// Runs the simulator, and returns its exit code and its output.
+fn simulate(arguments: &str) -> (i32, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_beam-sim")).args(arguments.split(' ')).output().unwrap();
+    let text = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap()).concat();
+    (output.status.code().unwrap(), text)
+}
+
+fn assert_no_violation(runs: &[&str]) {
+    for arguments in runs {
+        let (code, text) = simulate(&format!("{arguments} --no-shrink"));
+        assert_eq!(code, 0, "{text}");
+    }
+}
+
+/// These short seeds draw every kind of event between them. They are too few to reach every branch, which the batch must say.
+#[test]
+fn a_batch_has_no_violation_and_names_what_it_has_not_reached() {
+    let (code, text) = simulate("--seeds 70,432,581,783,935,952 --no-shrink");
+    assert_eq!(code, 3, "{text}");
+    assert!(text.contains("No violation, but this batch has never reached"), "{text}");
+}
+
+#[test]
+fn seeds_that_have_found_faults_pass() {
+    assert_no_violation(REGRESSIONS);
+}
+
+#[test]
+#[ignore = "takes minutes: cargo test --release -p beam-sim -- --ignored"]
+fn long_seeds_that_have_found_faults_pass() {
+    assert_no_violation(LONG_REGRESSIONS);
+}
+
+/// Event 2 cuts the power of log nodes, and event 0 is a truncation.
+#[test]
+fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
+    let (code, text) = simulate("--seeds 1084 --plant JournalNotSynced --only 0,1,2");
+    assert_eq!(code, 1, "{text}");
+    assert!(text.contains("VIOLATION of Durability") && text.contains("Timeline in seconds"), "{text}");
+    let command = text.lines().last().unwrap();
+    let needed = command.split_once("--seeds 1084 --plant JournalNotSynced --only ").expect(command).1;
+    assert!(needed.starts_with("2 ") || needed.starts_with("1,2 "), "{command}");
+}
+
+#[test]
+fn wrong_arguments_are_explained() {
+    for (arguments, explanation) in [
+        ("--seeds 5..5", "its end is not included"),
+        ("--seeds five", "write 7, or 0..100"),
+        ("--seeds 1 --plant Nothing", "AckBeforeQuorum"),
+        ("--seeds 1084 --only 999", "seed 1084 has no event 999"),
+        ("--seeds 1084 --with Restore", "none of these seeds has all of [Restore]"),
+    ] {
+        let (code, text) = simulate(arguments);
+        assert!(code == 2 && text.contains(explanation), "{arguments}: {code}: {text}");
+    }
+}

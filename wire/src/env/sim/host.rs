@@ -1,0 +1,145 @@
+//! The machine below a simulated process: it can be paused, its clock can be wrong, and its blocking work can take time.
+
+use rand::{Rng, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+/// A machine. It outlives the processes that run on it. Clones share it.
+#[derive(Clone, Debug)]
+pub struct SimHost(Arc<Mutex<State>>);
+
+#[derive(Debug)]
+struct State {
+    pauses: u32,
+    /// The tasks that were woken during the pause.
+    waiting: Vec<Waker>,
+    clock_offset_ms: i64,
+    work: Option<Work>,
+    random: ChaCha8Rng,
+}
+
+/// The longest time that a piece of blocking work takes. Most pieces take a small part of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Work {
+    /// For [`Env::blocking`](crate::env::Env::blocking).
+    pub usual: Duration,
+    /// For [`Env::blocking_aside`](crate::env::Env::blocking_aside).
+    pub aside: Duration,
+}
+
+/// No task of a host runs until this is dropped.
+#[must_use = "the pause ends when this is dropped"]
+pub struct Pause(SimHost);
+
+impl SimHost {
+    pub(super) fn new(seed: [u8; 32]) -> SimHost {
+        let random = ChaCha8Rng::from_seed(seed);
+        SimHost(Arc::new(Mutex::new(State { pauses: 0, waiting: Vec::new(), clock_offset_ms: 0, work: None, random })))
+    }
+
+    /// Stops all tasks, as SIGSTOP does. Clocks go on, and packets wait in the sockets. Pauses may overlap.
+    pub fn pause(&self) -> Pause {
+        self.state().pauses += 1;
+        Pause(self.clone())
+    }
+
+    /// Moves the wall clock forward or back. The monotonic clock is not affected.
+    pub fn shift_clock(&self, by_ms: i64) {
+        self.state().clock_offset_ms += by_ms;
+    }
+
+    /// From now on, blocking work runs in tasks of its own, and takes virtual time. Until then it runs inline.
+    pub fn set_work(&self, work: Work) {
+        self.state().work = Some(work);
+    }
+
+    /// Ready unless the host is paused.
+    pub(in crate::env) fn poll_running(&self, cx: &Context<'_>) -> Poll<()> {
+        let mut state = self.state();
+        if state.pauses == 0 {
+            return Poll::Ready(());
+        }
+        state.waiting.push(cx.waker().clone());
+        Poll::Pending
+    }
+
+    /// What the wall clock shows at a true Unix time.
+    pub(in crate::env) fn shown(&self, time: Duration) -> Duration {
+        let offset_ms = self.state().clock_offset_ms;
+        let offset = Duration::from_millis(offset_ms.unsigned_abs());
+        if offset_ms < 0 { time.saturating_sub(offset) } else { time + offset }
+    }
+
+    /// The times before and after the effect of the next piece of work; none if it runs inline.
+    pub(in crate::env) fn draw_work(&self, longest: fn(Work) -> Duration) -> Option<[Duration; 2]> {
+        let mut state = self.state();
+        let half_ms = longest(state.work?).as_secs_f64() * 500.0;
+        // Timers have a resolution of a millisecond, so shorter work takes no time.
+        Some([(); 2].map(|()| Duration::from_millis((half_ms * state.random.random::<f64>().powi(4)) as u64)))
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().expect("no panic while it is locked")
+    }
+}
+
+impl Drop for Pause {
+    fn drop(&mut self) {
+        let mut state = self.0.state();
+        state.pauses -= 1;
+        let waiting = if state.pauses == 0 { std::mem::take(&mut state.waiting) } else { Vec::new() };
+        drop(state);
+        waiting.into_iter().for_each(Waker::wake);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::env::sim::{BEGINNING, SimWorld};
+    use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn timers_of_a_paused_host_fire_when_its_last_pause_ends() {
+        SimWorld::run(1, |world| async move {
+            let (env, test) = (world.env("a"), world.env("test"));
+            let (sleeper, clock) = (env.child("role"), world.clone());
+            let woken = env.child("role").tasks().spawn_raw(async move {
+                sleeper.sleep(SECOND).await;
+                clock.elapsed()
+            });
+            test.sleep(SECOND / 2).await;
+            for pause in [world.host("a").pause(), world.host("a").pause()] {
+                test.sleep(SECOND).await;
+                drop(pause);
+            }
+            assert_eq!(woken.await.unwrap(), SECOND * 5 / 2);
+        });
+    }
+
+    #[test]
+    fn a_clock_stays_wrong_after_a_restart() {
+        SimWorld::run(2, |world| async move {
+            world.host("a").shift_clock(-1000);
+            world.kill("a");
+            assert_eq!((world.env("a").unix_time(), world.env("b").unix_time()), (BEGINNING - SECOND, BEGINNING));
+        });
+    }
+
+    #[test]
+    fn blocking_work_takes_time_and_outlives_its_caller() {
+        SimWorld::run(3, |world| async move {
+            let (env, is_done) = (world.env("a"), Arc::new(AtomicBool::new(false)));
+            world.host("a").set_work(Work { usual: SECOND * 1000, aside: SECOND });
+            let done = is_done.clone();
+            let work = env.blocking(move || done.store(true, Relaxed));
+            assert!(env.timeout(Duration::ZERO, work).await.is_err() && !is_done.load(Relaxed));
+            env.sleep(SECOND * 1000).await;
+            assert!(is_done.load(Relaxed));
+        });
+    }
+}

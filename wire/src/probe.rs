@@ -1,0 +1,187 @@
+//! What the simulator (`tests/sim/`) sees inside nodes and clients, and the bugs that it can plant there.
+//!
+//! Without the feature `probe`, which only the simulator turns on, all functions here do nothing, and the compiler removes the code
+//! of the bugs. With it, they still do nothing until a thread sets its [`Observer`].
+
+use crate::message::log::Entry;
+use crate::{Epoch, LogIndex};
+use std::cell::OnceCell;
+use std::rc::Rc;
+
+macro_rules! listed {
+    ($(#[$about:meta])+ $kind:ident { $($(#[doc = $doc:literal])+ $name:ident,)+ }) => {
+        $(#[$about])+
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum $kind {
+            $($(#[doc = $doc])+ $name,)+
+        }
+
+        impl $kind {
+            /// All of them, in the order of their declaration.
+            pub const ALL: &[$kind] = &[$($kind::$name,)+];
+        }
+    };
+}
+
+listed! {
+    /// A mistake that the simulator must find. docs/testing.md has the seeds that do.
+    Bug {
+        /// A recovery does not look at the views, and they cannot go back to an earlier version.
+        RecoveryIgnoresViews,
+        /// After a recovery, a reader continues inside the survivor's uncommitted entries, although it has read others there.
+        RecoveryKeepsOtherReaders,
+        /// Empty log nodes begin a new log although views have data, and the views follow it.
+        NewLogUnderOldViews,
+        /// A voter does not notice that its disk is an older copy.
+        OlderDiskUnnoticed,
+        /// A leader trusts the promise of a voter for as long as its own promises last.
+        LeaseOfOwnTimers,
+        /// A log node takes openraft's commit index for entries that its store holds.
+        CommitBeforeStore,
+        /// The journal of the log is not synced.
+        JournalNotSynced,
+        /// An entry counts as chosen once one voter has it.
+        AckBeforeQuorum,
+        /// A restarted leader continues to lead without an election.
+        LeaderRestored,
+        /// The log is truncated without regard to the views.
+        TruncationIgnoresViews,
+        /// A reader of the latest version joins a question to the log that is already under way.
+        ReadIndexReused,
+        /// Views forget the id of a transaction after a few entries.
+        IdForgotten,
+        /// The entry right after a transaction's read index causes no conflict.
+        ConflictOffByOne,
+        /// Clearing a graph causes no conflict.
+        ClearWithoutConflict,
+        /// A merge drops tombstones that hide rows of older segments.
+        TombstoneLost,
+        /// A segment is not synced before the manifest names it.
+        SegmentNotSynced,
+        /// A segment is removed before the manifest without it is durable.
+        RemovedBeforeSync,
+        /// A copy lacks the facts of its last entry.
+        CopyOffByOne,
+        /// A fact is still found at the version that has deleted it.
+        PastOffByOne,
+        /// The cache of rows is used although its facts have changed.
+        RowCacheStale,
+        /// The role of a caller is not checked.
+        RoleUnchecked,
+        /// An api node leaves a task behind for each transaction.
+        TaskLeaked,
+        /// The status does not report voters that would not survive the loss of a datacenter.
+        StatusIgnoresVoters,
+        /// A session reads any recent version.
+        SessionForgets,
+        /// A watch skips an entry when it changes to another api node.
+        WatchSkips,
+        /// A transaction is checked for conflicts with its first query only.
+        ReadSetIncomplete,
+        /// The SDK reports a write whose response was lost as not committed.
+        UnknownTakenForFailed,
+        /// The SDK goes on trying after the deadline of a call.
+        DeadlineIgnored,
+    }
+}
+
+listed! {
+    /// Code that runs only after faults, or rarely. A batch of simulations must reach all of it.
+    Branch {
+        /// A follower has removed entries that a new leader does not have.
+        LogTailReplaced,
+        /// A log node has continued from a snapshot, because the entries that it lacked were truncated.
+        LogSnapshotInstalled,
+        /// The writer of the log has waited for disk space.
+        LogDiskFull,
+        /// A voter has noticed that its disk is an older copy.
+        OlderDiskNoticed,
+        /// A voter that had lost its log is a member again.
+        VoterRejoined,
+        /// A linearizable read was answered from a lease.
+        ReadFromLease,
+        /// A linearizable read was confirmed by the leader, because the voters did not agree.
+        ReadConfirmedByLeader,
+        /// A view has applied entries while it folded a generation.
+        FoldOverlapped,
+        /// A view has merged segments.
+        SegmentsMerged,
+        /// A view has found its data damaged.
+        ViewDamaged,
+        /// A view has waited for its disk after an error.
+        ViewDiskFailed,
+        /// The log was truncated beyond what a view needs.
+        ViewOvertaken,
+        /// A view has copied the files of a replica.
+        ViewCopiedFiles,
+        /// A view has copied the rows of replicas.
+        ViewCopiedRows,
+        /// A view continues in a log that was recovered from its version.
+        ViewRebased,
+        /// A view has set its files aside, because a recovery or a restore has not kept its last entries.
+        ViewSetAside,
+        /// A node uses a renewed certificate.
+        CertificateReplaced,
+    }
+}
+
+/// The simulator.
+pub trait Observer {
+    /// See [`is_planted`].
+    fn is_planted(&self, bug: Bug) -> bool;
+    /// See [`reached`].
+    fn reached(&self, branch: Branch);
+    /// See [`served`].
+    fn served(&self, epoch: Epoch, first: LogIndex, entries: &[Entry]);
+    /// See [`queued`].
+    fn queued(&self, queue: &'static str, length: usize);
+}
+
+/// Whether this build has probes.
+pub const IS_ON: bool = cfg!(feature = "probe");
+
+thread_local! {
+    static OBSERVER: OnceCell<Rc<dyn Observer>> = const { OnceCell::new() };
+}
+
+/// Sets the observer of this thread.
+///
+/// # Panics
+/// If it has one.
+#[cfg(feature = "probe")]
+pub fn observe(observer: Rc<dyn Observer>) {
+    OBSERVER.with(|cell| assert!(cell.set(observer).is_ok(), "a thread has one observer"));
+}
+
+#[inline(always)]
+fn with<T: Default>(tell: impl FnOnce(&dyn Observer) -> T) -> T {
+    if IS_ON {
+        OBSERVER.with(|cell| cell.get().map(|observer| tell(&**observer))).unwrap_or_default()
+    } else {
+        T::default()
+    }
+}
+
+/// Whether the code must make this mistake.
+#[inline(always)]
+pub fn is_planted(bug: Bug) -> bool {
+    with(|observer| observer.is_planted(bug))
+}
+
+/// Counts a branch.
+#[inline(always)]
+pub fn reached(branch: Branch) {
+    with(|observer| observer.reached(branch))
+}
+
+/// A log node gives these entries to a reader, as committed ones.
+#[inline(always)]
+pub fn served(epoch: Epoch, first: LogIndex, entries: &[Entry]) {
+    with(|observer| observer.served(epoch, first, entries))
+}
+
+/// Reports the length of a queue whose type does not bound it.
+#[inline(always)]
+pub fn queued(queue: &'static str, length: usize) {
+    with(|observer| observer.queued(queue, length))
+}
