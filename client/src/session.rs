@@ -10,7 +10,8 @@ use beam_wire::message::Kind;
 use beam_wire::message::api::{ApiPlace, Outcome};
 use beam_wire::message::log::Place;
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{Code, Position, Version};
+use beam_wire::{Code, Epoch, Position, Version};
+use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 /// A session guarantees that you read your writes, and that reads are monotonic: each call reads a version at least as new as
@@ -32,13 +33,32 @@ pub struct Session {
     seen: Mutex<Seen>,
 }
 
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 struct Seen {
     /// The newest version, and what is proved of it or of an earlier one.
     newest: Option<Place>,
-    /// The newest version of an older epoch, if the session has written in a newer one since. It is not checked yet whether the
-    /// newer epoch includes it.
-    unchecked: Option<Place>,
+    /// The newest version of each older epoch, until it is checked that the newest epoch includes it.
+    unchecked: BTreeMap<Epoch, Place>,
+}
+
+impl Seen {
+    /// Notes a write in another epoch than that of the newest version. It may be the older one: log nodes that a recovery has left
+    /// behind accept writes until they notice it.
+    fn note_write(&mut self, version: Version) {
+        let older = match self.newest {
+            Some(newest) if newest.version.epoch < version.epoch => newest,
+            Some(newest) if newest.version.epoch > version.epoch => Place::of(version),
+            _ => return,
+        };
+        let kept = self.unchecked.entry(older.version.epoch).or_insert(older);
+        if kept.version < older.version {
+            *kept = older;
+        }
+    }
+
+    fn first_unchecked(&self) -> Option<Place> {
+        self.unchecked.values().next().copied()
+    }
 }
 
 impl Client {
@@ -61,7 +81,7 @@ impl Client {
 
 impl Session {
     fn new(client: Client, newest: Option<Place>) -> Session {
-        Session { client, seen: Mutex::new(Seen { newest, unchecked: None }) }
+        Session { client, seen: Mutex::new(Seen { newest, unchecked: BTreeMap::new() }) }
     }
 
     /// The newest version that the session has read or written; none before the first call. Another session can continue from it:
@@ -74,7 +94,7 @@ impl Session {
     pub fn place(&self) -> Option<Place> {
         // A write after a recovery must not hide what that recovery has lost.
         let seen = lock(&self.seen);
-        seen.unchecked.or(seen.newest)
+        seen.first_unchecked().or(seen.newest)
     }
 
     fn newest(&self) -> Option<Place> {
@@ -110,11 +130,7 @@ impl Session {
 
     /// The session has written this version, which may not include earlier ones of another epoch.
     async fn observe_write(&self, client: &Client, version: Version) {
-        let earlier = self.newest().filter(|seen| seen.version.epoch < version.epoch);
-        {
-            let mut seen = lock(&self.seen);
-            seen.unchecked = seen.unchecked.or(earlier);
-        }
+        lock(&self.seen).note_write(version);
         let place = self.advanced_to(version);
         self.keep(place);
         // The write has succeeded whatever these find. The next read repeats what has failed, and returns the error.
@@ -125,12 +141,15 @@ impl Session {
 
     /// Fails if a recovery has lost a version that the session has read or written.
     async fn check(&self, client: &Client) -> Result<(), ClientError> {
-        let unchecked = lock(&self.seen).unchecked;
-        if let Some(Place { version, .. }) = unchecked {
-            client.query_all("ASK {}", Position::AtLeast(version)).await?;
-            lock(&self.seen).unchecked = None;
+        loop {
+            let Some(Place { version, .. }) = lock(&self.seen).first_unchecked() else { return Ok(()) };
+            let answered_in = client.query_all("ASK {}", Position::AtLeast(version)).await?.version.epoch;
+            match self.newest().filter(|newest| newest.version.epoch > answered_in) {
+                // Nodes that were left behind still have the version. They refuse the newest place, so the client goes to others.
+                Some(newest) => self.prove(client, newest).await?,
+                None => lock(&self.seen).unchecked.retain(|_, place| place.version != version),
+            }
         }
-        Ok(())
     }
 
     /// Fails if the database does not have what the session has proved before.
@@ -242,5 +261,29 @@ impl Session {
         let version = client.write(facts).await?;
         self.observe_write(client, version).await;
         Ok(version)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_wire::LogIndex;
+
+    fn version(epoch: u64, index: u64) -> Version {
+        Version { epoch: Epoch(epoch), index: LogIndex(index) }
+    }
+
+    #[test]
+    fn the_newest_version_of_each_older_epoch_is_left_to_check() {
+        for (writes, unchecked) in [
+            (vec![version(7, 90)], vec![]),
+            (vec![version(9, 90)], vec![version(7, 50)]),
+            (vec![version(1, 60), version(1, 80), version(1, 70)], vec![version(1, 80)]),
+            (vec![version(1, 60), version(9, 90)], vec![version(1, 60), version(7, 50)]),
+        ] {
+            let mut seen = Seen { newest: Some(Place::of(version(7, 50))), ..Seen::default() };
+            writes.iter().for_each(|write| seen.note_write(*write));
+            assert_eq!(Vec::from_iter(seen.unchecked.values().map(|place| place.version)), unchecked, "{writes:?}");
+        }
     }
 }

@@ -15,6 +15,8 @@ const REGRESSIONS: &[&str] = &[
 const LONG_REGRESSIONS: &[&str] = &[
     // A stream of appends panicked when a proposal behind an answered one had been dropped.
     "--seeds 1062",
+    // A session lost a write without an error: log nodes that a recovery had left behind had acknowledged it.
+    "--seeds 5247",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -20,7 +20,6 @@ mod text;
 use crate::coverage::{ViewReport, datacenters, planned};
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::view::{ViewState, ViewStatusReply};
-use beam_wire::probe::{Bug, is_planted};
 use beam_wire::space::overlay;
 use beam_wire::topology::Topology;
 use beam_wire::{LogIndex, Name, Range, Space};
@@ -163,7 +162,7 @@ pub fn decide<'a>(
     let copies = if is_alone { 1 } else { 2 };
     let missing: Vec<Retention> =
         all.iter().filter_map(|datacenter| missing_replica(datacenter, &replicas, copies)).collect();
-    let oldest = views.iter().filter_map(replay_of).min().filter(|_| !is_planted(Bug::TruncationIgnoresViews));
+    let oldest = views.iter().filter_map(replay_of).min();
     let kept_from = LogIndex(end.0.saturating_sub(options.keep_entries));
     let retained_for = match (missing.first(), oldest) {
         (Some(missing), _) => missing.clone(),
