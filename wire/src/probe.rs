@@ -44,8 +44,6 @@ listed! {
         AckBeforeQuorum,
         /// A restarted leader continues to lead without an election.
         LeaderRestored,
-        /// The log is truncated without regard to the views.
-        TruncationIgnoresViews,
         /// A reader of the latest version joins a question to the log that is already under way.
         ReadIndexReused,
         /// Views forget the id of a transaction after a few entries.

@@ -16,8 +16,8 @@ use std::rc::Rc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tracing::field::Field;
-use tracing::{Event, Level, Metadata, Subscriber};
-use tracing_subscriber::filter::filter_fn;
+use tracing::{Event, Metadata, Subscriber};
+use tracing_subscriber::filter::{Targets, filter_fn};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -51,7 +51,7 @@ pub struct Recorder {
 
 impl Recorder {
     /// Records the probes, the log lines and the panics of this process.
-    pub fn install(world: &SimWorld, planted: Vec<Bug>) -> Rc<Recorder> {
+    pub fn install(world: &SimWorld, planted: Vec<Bug>, logged: Targets) -> Rc<Recorder> {
         let recorder = Rc::new(Recorder {
             world: world.clone(),
             planted,
@@ -64,9 +64,8 @@ impl Recorder {
         });
         CURRENT.with(|current| assert!(current.set(recorder.clone()).is_ok(), "a process has one run"));
         probe::observe(recorder.clone());
-        let is_wanted = |about: &Metadata<'_>| {
-            about.is_event() && *about.level() <= Level::INFO && about.target().starts_with("beam")
-        };
+        let is_wanted =
+            move |about: &Metadata<'_>| about.is_event() && logged.would_enable(about.target(), about.level());
         tracing_subscriber::registry().with(LogLines.with_filter(filter_fn(is_wanted))).init();
         let print = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |panic| match CURRENT.with(|current| current.get().cloned()) {

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 use tokio::task::LocalSet;
+use tracing_subscriber::filter::Targets;
 
 /// What a run has found.
 #[derive(Default, Serialize, Deserialize)]
@@ -36,9 +37,9 @@ impl Outcome {
 }
 
 /// Runs a scenario. Views keep their files in the current directory. A process can do this once.
-pub fn run(scenario: Scenario, planted: Vec<Bug>) -> anyhow::Result<Outcome> {
+pub fn run(scenario: Scenario, planted: Vec<Bug>, logged: Targets) -> anyhow::Result<Outcome> {
     SimWorld::run(scenario.seed, async |world| {
-        let recorder = Recorder::install(&world, planted);
+        let recorder = Recorder::install(&world, planted, logged);
         let tasks = LocalSet::new();
         let site = tasks.run_until(Site::build(&world, scenario, recorder.clone())).await?;
         let mut healed_in = Duration::ZERO;

@@ -10,6 +10,7 @@ use rustix::process::{Resource, Rlimit, setrlimit};
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
+use tracing_subscriber::filter::Targets;
 
 /// Without optimisation, the future of a whole cluster needs a large stack.
 const STACK_BYTES: usize = 256 << 20;
@@ -78,8 +79,9 @@ impl Order {
 pub fn serve(args: &Args) -> Result<ExitCode> {
     setrlimit(Resource::Cpu, Rlimit { current: Some(PROCESSOR_SECONDS_MAX), maximum: Some(PROCESSOR_SECONDS_MAX) })?;
     let order = Order { seed: args.seeds[0].start, only: args.only.clone(), planted: args.plant.clone() };
-    let thread =
-        std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || run::run(order.scenario(), order.planted))?;
+    let logged = logged()?;
+    let run = move || run::run(order.scenario(), order.planted, logged);
+    let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(run)?;
     let mut outcome = thread.join().map_err(|_| anyhow::anyhow!("the simulator has panicked"))??;
     if let Some(kib) = peak_memory_kib().filter(|kib| *kib > MEMORY_KIB_MAX) {
         let text = format!("the cluster has taken {} MiB of memory", kib >> 10);
@@ -87,6 +89,12 @@ pub fn serve(args: &Args) -> Result<ExitCode> {
     }
     println!("{}", serde_json::to_string(&outcome)?);
     Ok(ExitCode::SUCCESS)
+}
+
+/// What nodes log into the timeline.
+pub fn logged() -> Result<Targets> {
+    let filter = std::env::var("BEAM_LOG").unwrap_or_else(|_| "beam=info".to_owned());
+    filter.parse().with_context(|| format!("BEAM_LOG={filter} is no filter: write it as in beam=info,beam_view=debug"))
 }
 
 /// None on systems other than Linux.

@@ -17,6 +17,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 pub fn run(args: &Args) -> Result<ExitCode> {
+    // In a run, a wrong filter would look like a crash.
+    child::logged()?;
     let is_wanted = |seed: &u64| args.with.iter().all(|kind| Scenario::draw(*seed).has(*kind));
     let seeds = Mutex::new(args.seeds.iter().cloned().flatten().filter(is_wanted));
     let (totals, failures) = (Mutex::new(Totals::default()), Mutex::new(Vec::new()));

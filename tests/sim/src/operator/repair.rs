@@ -24,9 +24,27 @@ pub const HEALTHY_WITHIN: Duration = Duration::from_secs(180);
 const LASTING: Duration = Duration::from_secs(8);
 const AGAIN_AFTER: Duration = Duration::from_secs(45);
 const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// A piece of blocking work takes its time whatever its size. With slices of five records, a slow machine copies a dozen records a
+/// second, and would miss any bound. So all machines become fast after this time. That cures no stall.
+const FAST_AFTER: Duration = Duration::from_secs(60);
+const FAST: Work = Work { usual: Duration::ZERO, aside: Duration::from_millis(20) };
 
 /// Returns once the status has no finding. The error says what is left.
 pub async fn until_healthy(site: &Rc<Site>) -> Result<(), String> {
+    let speed_up = async {
+        site.env.sleep(FAST_AFTER).await;
+        site.recorder.note("fault", "all machines become fast");
+        site.machines().iter().for_each(|machine| machine.host.set_work(FAST));
+        std::future::pending().await
+    };
+    tokio::select! {
+        biased;
+        ended = follow_remedies(site) => ended,
+        never = speed_up => never,
+    }
+}
+
+async fn follow_remedies(site: &Rc<Site>) -> Result<(), String> {
     let give_up = site.env.now() + HEALTHY_WITHIN;
     // The remedies of the last look, each with the time at which it is due.
     let mut given: Vec<(Option<Remedy>, Instant)> = Vec::new();
@@ -46,6 +64,7 @@ pub async fn until_healthy(site: &Rc<Site>) -> Result<(), String> {
                 }
                 "its last remedy has taken too long".to_owned()
             }
+            Ok(findings) if findings.is_empty() => "a repartitioning has not ended".to_owned(),
             Ok(findings) => {
                 findings.iter().map(|finding| finding.to_string().replace('\n', " ")).collect::<Vec<_>>().join(" | ")
             }
@@ -185,9 +204,7 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
             _ => bail!("the status does not say what {node} holds"),
         },
         // Machines differ in speed. This one gets a faster processor.
-        Remedy::CheckLoad(node) => {
-            machine(node)?.host.set_work(Work { usual: Duration::ZERO, aside: Duration::from_millis(20) })
-        }
+        Remedy::CheckLoad(node) => machine(node)?.host.set_work(FAST),
         Remedy::RenewCertificates => renew_certificates(site)?,
         Remedy::PublishNodes(_) => site.cluster.borrow().publish_dns(),
         // Their causes have ended with the faults.

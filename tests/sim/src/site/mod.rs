@@ -76,12 +76,12 @@ impl Site {
         let reader = cluster.client(&topology.datacenters[0], &topology.datacenters, ClientRole::Reader).await?;
         let operator = Operator::connect(&mut cluster).await?;
 
+        let is_renewed = scenario.has(Kind::RenewCertificates);
+        cluster.lifetime = if is_renewed { SHORT_CERTIFICATE_LIFETIME } else { CERTIFICATE_LIFETIME };
         // These follow from all events of the seed, so that leaving one out changes nothing else.
         let whole = Scenario::draw(scenario.seed);
-        cluster.lifetime = CERTIFICATE_LIFETIME;
         if whole.has(Kind::RenewCertificates) {
             cluster.certs = Some("certs".into());
-            cluster.lifetime = SHORT_CERTIFICATE_LIFETIME;
         }
         if whole.has(Kind::Upgrade) {
             cluster.formats = topology.nodes.iter().map(|node| (node.name.clone(), FORMAT - 1)).collect();
