@@ -16,7 +16,7 @@ use std::time::Duration;
 
 /// A node never has more tasks than this. It has a few for each connection, and one for each call that it serves.
 const TASKS_MAX: usize = 2000;
-/// Connections to processes that have died, and those that were made with old certificates, end within this time.
+/// Connections to processes that have died, those that were made with old certificates, and cached answers of DNS end within this time.
 const AT_REST_WITHIN: Duration = Duration::from_secs(90);
 /// A healthy cluster answers within this time, also right after it has lost a datacenter.
 const ANSWERS_WITHIN: Duration = Duration::from_secs(20);
@@ -65,18 +65,15 @@ pub async fn compare_views(site: &Site, scan: bool) -> bool {
 
 /// The cluster is healthy, and the clients have ended.
 pub async fn at_the_end(site: &Rc<Site>) {
-    for attempt in 1.. {
-        if compare_views(site, true).await {
-            break;
+    let give_up = site.env.now() + AT_REST_WITHIN;
+    while !compare_views(site, true).await {
+        if site.env.now() >= give_up {
+            let text = "the cluster is healthy, but its views cannot be compared";
+            return site.recorder.violate(Checker::Checksums, text);
         }
-        // A scan has found a bit that had rotted, or a view is not connected yet.
+        // A scan has found a bit that had rotted, or the operator still has a lie of DNS in its cache.
         if let Err(why) = repair::until_healthy(site).await {
             return site.recorder.violate(Checker::Healing, format!("after a scan, the cluster {why}"));
-        }
-        if attempt == 5 {
-            return site
-                .recorder
-                .violate(Checker::Checksums, "the cluster is healthy, but its views cannot be compared");
         }
     }
     work_everywhere(site, None, Checker::Healing).await;
