@@ -15,7 +15,7 @@ use beam_wire::env::Task;
 use beam_wire::error::CallError;
 use beam_wire::ids::Name;
 use beam_wire::message::raft::RaftHeartbeat;
-use beam_wire::probe::{Bug, is_planted};
+use beam_wire::probe::{self, Bug, is_planted};
 use beam_wire::quic::CallOptions;
 use openraft::async_runtime::{WatchReceiver, WatchSender as _};
 use openraft::type_config::TypeConfigExt;
@@ -77,7 +77,11 @@ impl Commits {
     }
 
     fn raise(&self, index: Option<u64>) {
-        assert!(index <= self.store.state().last.map(|id| id.index), "the log ends before the committed {index:?}");
+        // The simulator is built with optimisation, and must check this, too.
+        if cfg!(debug_assertions) || probe::IS_ON {
+            let last = self.store.state().last.map(|id| id.index);
+            assert!(index <= last, "the log ends before the committed {index:?}");
+        }
         self.newest.send_if_modified(|newest| {
             let newer = index > *newest;
             if newer {
