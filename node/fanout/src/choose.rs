@@ -1,6 +1,7 @@
 //! Chooses one of several replicas. Near ones that are up to date come first. Among those the choice is random, and fast and idle ones get
 //! more requests.
 
+use super::hedge::DELAY;
 use beam_wire::Name;
 use std::time::Duration;
 
@@ -27,6 +28,8 @@ pub struct Candidate {
     pub latency: Duration,
     /// Without an answer after this time, another view is asked as well.
     pub hedge_delay: Duration,
+    /// The part of its latency that is due to the network.
+    pub round_trip: Duration,
 }
 
 /// A view of our own datacenter that lacks more entries than this is asked after up-to-date ones elsewhere: catching up takes longer
@@ -60,10 +63,14 @@ const CHANCES: usize = 1 << 16;
 
 /// The hedge delay for a request to the chosen candidate: the shortest of all candidates in its tier. Its own delay grows when it becomes
 /// slow, and would postpone the hedge just then.
+///
+/// The delay of a nearer candidate is extended by the difference of the distances. Otherwise a healthy view would lose every race against a
+/// replica in this process, and be ejected.
 pub fn hedge_delay(chosen: usize, candidates: &[&Candidate]) -> Duration {
     let chosen = candidates[chosen];
     let others = candidates.iter().filter(|other| tier(other) == tier(chosen));
-    others.map(|other| other.hedge_delay).min().unwrap_or(chosen.hedge_delay)
+    let farther_than = |other: &Candidate| chosen.round_trip.saturating_sub(other.round_trip).mul_f64(DELAY.factor);
+    others.map(|other| other.hedge_delay + farther_than(other)).min().unwrap_or(chosen.hedge_delay)
 }
 
 /// The views that could have been chosen instead.
@@ -121,6 +128,7 @@ pub(crate) mod tests {
             in_flight: 0,
             latency: Duration::from_millis(1),
             hedge_delay: Duration::from_millis(20),
+            round_trip: Duration::ZERO,
         };
         change(&mut candidate);
         candidate
@@ -181,6 +189,14 @@ pub(crate) mod tests {
             let chosen = choose(&left, &mut |n| n - 1);
             assert_eq!(left[chosen], order[first]);
         }
+    }
+
+    #[test]
+    fn a_view_gets_the_time_that_its_distance_takes() {
+        let ms = Duration::from_millis;
+        let here = candidate("here", |c| c.hedge_delay = ms(1));
+        let next_door = candidate("next-door", |c| c.round_trip = ms(2));
+        assert_eq!([0, 1].map(|chosen| hedge_delay(chosen, &[&here, &next_door])), [ms(1), ms(4)]);
     }
 
     #[test]

@@ -65,6 +65,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
         }
         let behind = at.index.0.saturating_sub(status.applied.0);
         let asking = if behind > 0 { Asking::Behind } else { self.topic.asking };
+        let is_in_this_process = self.fanout.node.as_ref() == Some(&view.node);
         let candidate = Candidate {
             view: view.node.clone(),
             home: view.home,
@@ -76,6 +77,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
             in_flight: view.record.in_flight(),
             latency: view.record.mean(asking),
             hedge_delay: if self.fanout.hedging { view.record.hedge_delay(asking, &hedge::DELAY) } else { NEVER },
+            round_trip: if is_in_this_process { Duration::ZERO } else { view.record.round_trip() },
         };
         let ranges: Vec<Range> = match self.topic.space {
             Some(space) => status.serves.iter().filter(|s| s.space == space).map(|s| s.range).collect(),

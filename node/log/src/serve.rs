@@ -9,9 +9,10 @@ use beam_wire::message::{Kind, log as message};
 use beam_wire::quic::{Handle, Incoming};
 use openraft::async_runtime::WatchSender;
 
+/// Large futures are boxed: otherwise each heartbeat would allocate and copy as much as the largest of them.
 pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
     match call.kind {
-        Kind::LogAppend => append::append(&log.appends(), call.open()?).await,
+        Kind::LogAppend => Box::pin(append::append(&log.appends(), call.open()?)).await,
         Kind::LogRead | Kind::LogFollow => {
             let reading = async {
                 match call.kind {
@@ -26,7 +27,7 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
         }
         Kind::LogProve => {
             let mut call: Handle<message::LogProve> = call.open()?;
-            let reply = log.places().prove(&call.request).await?;
+            let reply = Box::pin(log.places().prove(&call.request)).await?;
             call.reply(&reply).await
         }
         Kind::LogPlace => {
@@ -36,7 +37,7 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
         }
         Kind::LogTail => {
             let mut call: Handle<message::LogTail> = call.open()?;
-            let version = log.tail().get(&call.request, call.deadline).await?;
+            let version = Box::pin(log.tail().get(&call.request, call.deadline)).await?;
             call.reply(&version).await
         }
         Kind::LogInfo => {
@@ -45,21 +46,22 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
         }
         Kind::LogStatus => {
             let mut call: Handle<message::LogStatus> = call.open()?;
-            call.reply(&log.status().get().await).await
+            call.reply(&Box::pin(log.status().get()).await).await
         }
         Kind::LogRecover => {
             let mut call: Handle<message::LogRecover> = call.open()?;
-            let reply = recover::recover(log, &call.request).await?;
+            let reply = Box::pin(recover::recover(log, &call.request)).await?;
             call.reply(&reply).await
         }
         Kind::LogDiscard => {
             let mut call: Handle<message::LogDiscard> = call.open()?;
-            let version = truncate::truncate(&log.forwarder(), &log.leadership, &call.request, call.deadline).await?;
+            let version =
+                Box::pin(truncate::truncate(&log.forwarder(), &log.leadership, &call.request, call.deadline)).await?;
             call.reply(&version).await
         }
         Kind::LogChange => {
             let mut call: Handle<message::LogChange> = call.open()?;
-            let answer = change::change(&log.changes(), &call.request, call.deadline).await?;
+            let answer = Box::pin(change::change(&log.changes(), &call.request, call.deadline)).await?;
             call.reply(&answer).await
         }
         Kind::LogWitness => {
@@ -68,11 +70,11 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             call.reply(&reply).await
         }
         Kind::LogContact => contact::report(log.in_contact.subscribe(), call.open()?).await,
-        Kind::RaftPipe => log.receive().replicate(call.open()?).await,
+        Kind::RaftPipe => Box::pin(log.receive().replicate(call.open()?)).await,
         Kind::RaftHeartbeat => log.receive().heartbeat(call.open()?).await,
-        Kind::RaftVote => log.receive().vote(call.open()?).await,
-        Kind::RaftSnapshot => log.receive().snapshot(call.open()?).await,
-        Kind::RaftTransfer => log.receive().transfer(call.open()?).await,
+        Kind::RaftVote => Box::pin(log.receive().vote(call.open()?)).await,
+        Kind::RaftSnapshot => Box::pin(log.receive().snapshot(call.open()?)).await,
+        Kind::RaftTransfer => Box::pin(log.receive().transfer(call.open()?)).await,
         other => Err(CallError::never(Code::UnknownKind, format!("log nodes do not answer {other:?}"))),
     }
 }

@@ -9,6 +9,8 @@ const REGRESSIONS: &[&str] = &[
     // A new voter had not saved the identity of the log, and made up another as the only survivor. The seed also renews certificates,
     // which woke connections in random order.
     "--seeds 1084 --twice",
+    // A write was acknowledged with the version of its second copy, because the first had left the cache of its log node.
+    "--seeds 5498 --only 0",
 ];
 
 /// The same for runs that take minutes without optimisation.

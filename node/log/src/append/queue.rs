@@ -17,6 +17,8 @@ const PROPOSAL_BYTES: usize = 128;
 pub(crate) struct Queue {
     boot: u64,
     sequence: AtomicU64,
+    /// [`Queue::chosen`] has seen every copy of the proposals from this sequence number on.
+    seen_from: AtomicU64,
     waiting: Arc<Waiting>,
     memory: Arc<Memory>,
     state: Mutex<State>,
@@ -138,8 +140,8 @@ impl Queue {
     /// `boot` is drawn at random at each start: it makes origins unique.
     pub fn new(boot: u64, bytes_max: usize) -> Self {
         let memory = Arc::new(Memory { used_bytes: Mutex::new(0), limit_bytes: bytes_max });
-        let (sequence, waiting) = (AtomicU64::new(0), Arc::default());
-        Self { boot, sequence, waiting, memory, state: Mutex::default(), filled: Notify::new() }
+        let (sequence, seen_from, waiting) = (AtomicU64::new(0), AtomicU64::new(0), Arc::default());
+        Self { boot, sequence, seen_from, waiting, memory, state: Mutex::default(), filled: Notify::new() }
     }
 
     pub fn origin(&self, me: &Name) -> Origin {
@@ -157,9 +159,16 @@ impl Queue {
 
     /// An entry of this origin is chosen. If this node has accepted it from a client, that client has its answer.
     pub(crate) fn chosen(&self, me: &Name, origin: &Origin, at: LogIndex) {
-        if origin.boot == self.boot && origin.node == *me {
+        let is_own = origin.boot == self.boot && origin.node == *me;
+        if is_own && origin.sequence >= self.seen_from.load(Ordering::Relaxed) {
             self.waiting.answer(origin.sequence, Ok(at));
         }
+    }
+
+    /// Entries were chosen whose origins this node has not seen. A later entry may be the second copy of any proposal so far, so the
+    /// leader answers these: it names the first.
+    pub(crate) fn missed_entries(&self) {
+        self.seen_from.store(self.sequence.load(Ordering::Relaxed), Ordering::Relaxed);
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -348,6 +357,19 @@ mod tests {
         let taken = queue.take(1 << 20);
         assert_eq!(taken[0].proposal.origin, Some(Origin { node: name("log-va"), boot: 9, sequence: 0 }));
         assert_eq!(taken[1].proposal.origin, Some(Origin { node: name("log-or"), boot: 1, sequence: 7 }));
+    }
+
+    #[test]
+    fn an_entry_answers_only_a_proposal_whose_earlier_copies_would_have_been_seen() {
+        let ((queue, push), me) = (queue(1 << 20), name("log-va"));
+        let mut before = push(&queue, 1, false).unwrap();
+        queue.missed_entries();
+        let mut after = push(&queue, 1, false).unwrap();
+        for queued in &queue.take(1 << 20) {
+            queue.chosen(&me, queued.proposal.origin.as_ref().unwrap(), LogIndex(7));
+        }
+        assert!(before.answer.try_recv().is_err());
+        assert!(matches!(after.answer.try_recv(), Ok(Ok(LogIndex(7)))));
     }
 
     #[test]

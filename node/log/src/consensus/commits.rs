@@ -126,8 +126,9 @@ pub(crate) async fn answer(commits: Arc<Commits>, queue: Arc<Queue>) {
     while newest.changed().await.is_ok() {
         let Some(index) = *newest.borrow_and_update() else { continue };
         assert!(next <= index + 1, "the commit index fell to {index}, although entries before {next} were answered");
-        if queue.is_waited_for() {
-            store.for_each_origin(next, index, |at, origin| queue.chosen(&group.options.node, origin, at));
+        let answer = |at, origin: &_| queue.chosen(&group.options.node, origin, at);
+        if queue.is_waited_for() && !store.for_each_origin(next, index, answer) {
+            queue.missed_entries();
         }
         next = index + 1;
     }

@@ -108,8 +108,8 @@ impl fmt::Display for TimerWarning {
         }
         write!(
             f,
-            ". Restart this node to recompute its timers, or set [log] heartbeat_ms = {}, election_min_ms = {}, \
-             election_max_ms = {}",
+            ". Restart this node without timers in the topology, so that it computes them, or with [log] heartbeat_ms = {}, \
+             election_min_ms = {}, election_max_ms = {}",
             fitting.heartbeat.as_millis(),
             fitting.election_min.as_millis(),
             fitting.election_max.as_millis()
@@ -263,8 +263,8 @@ mod tests {
         assert_eq!(
             warnings[0].to_string(),
             "the heartbeat of 150ms is shorter than the round trip to far (200.0 ms): answers of far are lost. Restart \
-             this node to recompute its timers, or set [log] heartbeat_ms = 230, election_min_ms = 371, \
-             election_max_ms = 520"
+             this node without timers in the topology, so that it computes them, or with [log] heartbeat_ms = 230, \
+             election_min_ms = 371, election_max_ms = 520"
         );
         let slow = Timers { election_max: ms(5000), election_min: ms(4000), ..Timers::default() };
         let [warning] = &slow.warnings(&[(name("near"), ms(1))].into())[..] else { panic!("one warning") };

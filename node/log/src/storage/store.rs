@@ -370,9 +370,9 @@ impl LogStore {
         judge(since, membership.get_joint_config())
     }
 
-    /// The origins of the entries within `from..=to` that are still in memory.
-    pub(crate) fn for_each_origin(&self, from: u64, to: u64, each: impl FnMut(LogIndex, &Origin)) {
-        self.shared.state().cache.for_each_origin(from, to, each);
+    /// The origins of the entries within `from..=to`. Returns false, and gives none, unless all are still in memory.
+    pub(crate) fn for_each_origin(&self, from: u64, to: u64, each: impl FnMut(LogIndex, &Origin)) -> bool {
+        self.shared.state().cache.for_each_origin(from, to, each)
     }
 
     #[cfg(test)]

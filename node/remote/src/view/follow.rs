@@ -97,6 +97,7 @@ async fn listen_to<C: Call>(
         record.set_names_queries(names_queries);
         record.set_knows_union(knows_union);
     }
+    let mut round_trip = Duration::MAX;
     loop {
         let message = || format!("no status report for {} s", SILENCE_MAX.as_secs());
         let silent = |_| CallError::elsewhere(Code::Deadline, message());
@@ -105,6 +106,12 @@ async fn listen_to<C: Call>(
             None => return Ok(()),
         }
         *heard = true;
+        if peer.rtt() < round_trip
+            && let Some(record) = shared.record(&address.node)
+        {
+            round_trip = peer.rtt();
+            record.set_round_trip(round_trip);
+        }
     }
 }
 

@@ -46,6 +46,7 @@ pub struct Record {
     knows_union: AtomicBool,
     log: Mutex<Option<LogIdentity>>,
     in_flight: AtomicU32,
+    round_trip_us: AtomicU32,
     latencies: Mutex<[Latency; ASKINGS]>,
 }
 
@@ -59,6 +60,7 @@ impl Record {
             knows_union: AtomicBool::new(false),
             log: Mutex::default(),
             in_flight: AtomicU32::new(0),
+            round_trip_us: AtomicU32::new(0),
             latencies: Mutex::new(std::array::from_fn(|_| latency(assumed))),
         }
     }
@@ -103,6 +105,15 @@ impl Record {
     /// Requests that it has not answered yet.
     pub fn in_flight(&self) -> u32 {
         self.in_flight.load(Ordering::Relaxed)
+    }
+
+    /// The shortest round trip of the connection to its node: the distance, without the time that a busy node adds.
+    pub fn round_trip(&self) -> Duration {
+        Duration::from_micros(self.round_trip_us.load(Ordering::Relaxed).into())
+    }
+
+    pub(super) fn set_round_trip(&self, round_trip: Duration) {
+        self.round_trip_us.store(round_trip.as_micros().try_into().unwrap_or(u32::MAX), Ordering::Relaxed);
     }
 
     /// The mean latency of its recent answers of this kind; see [`Latency::mean`].

@@ -1,5 +1,12 @@
 //! Runs many seeds, each in a process of its own, and reports what they have found.
 
+/// As `println!`, but the program ends quietly if its reader is gone, as after `| head`.
+macro_rules! say {
+    ($($text:tt)*) => {
+        crate::batch::report::line(format_args!($($text)*))
+    };
+}
+
 pub mod child;
 mod report;
 mod shrink;
@@ -48,7 +55,7 @@ pub fn run(args: &Args) -> Result<ExitCode> {
     let is_batch = totals.runs > 1 && (count == 0 || args.keep_going);
     totals.print(is_batch);
     match failures.into_iter().min_by_key(|(order, _)| order.seed) {
-        Some(_) if args.keep_going => println!("{count} of {} seeds have failed.", totals.runs),
+        Some(_) if args.keep_going => say!("{count} of {} seeds have failed.", totals.runs),
         Some(failure) => {
             // A single run cannot show that two runs differ.
             let is_final = args.no_shrink || failure.1.has_violated(Checker::Determinism);
@@ -56,14 +63,14 @@ pub fn run(args: &Args) -> Result<ExitCode> {
             report::failure(&order, &outcome);
         }
         None if is_batch && !totals.never_reached().is_empty() => {
-            println!(
+            say!(
                 "No violation, but this batch has never reached {}. Run more seeds.",
                 totals.never_reached().join(", ")
             );
             return Ok(ExitCode::from(3));
         }
         None => {
-            println!("No violation.");
+            say!("No violation.");
             return Ok(ExitCode::SUCCESS);
         }
     }

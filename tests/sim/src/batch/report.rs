@@ -8,12 +8,23 @@ use crate::run::Outcome;
 use crate::scenario::Kind;
 use beam_wire::probe::Branch;
 use std::collections::BTreeMap;
-use std::fmt::Debug;
+use std::fmt::{Arguments, Debug};
+use std::io::{ErrorKind, Write};
 use std::time::Duration;
 
 /// The lines of a timeline that are shown before a violation, and the characters of each. `--timeline` shows all.
 const LINES_MAX: usize = 80;
 const CHARACTERS_MAX: usize = 200;
+
+/// See `say!`.
+pub fn line(text: Arguments<'_>) {
+    if let Err(error) = writeln!(std::io::stdout(), "{text}") {
+        if error.kind() != ErrorKind::BrokenPipe {
+            eprintln!("error: cannot write the report: {error}");
+        }
+        std::process::exit(2);
+    }
+}
 
 #[derive(Default)]
 pub struct Totals {
@@ -39,15 +50,15 @@ impl Totals {
 
     pub fn print(&self, with_counters: bool) {
         for (title, names) in required().into_iter().filter(|_| with_counters) {
-            println!("\n{title}");
+            say!("\n{title}");
             for row in names.chunks(4) {
                 let cell = |name: &String| format!("{:>8} {name:<22}", self.counters.get(name).unwrap_or(&0));
-                println!("{}", row.iter().map(cell).collect::<String>().trim_end());
+                say!("{}", row.iter().map(cell).collect::<String>().trim_end());
             }
         }
         let (hours, rate) = (self.simulated.as_secs_f64() / 3600.0, self.simulated.div_duration_f64(self.took));
-        println!("\nSeeds: {}. Simulated: {hours:.2} cluster-hours, {rate:.0} for each core-hour.", self.runs);
-        println!("Slowest healing: {} s, of at most {} s.", self.slowest_healing.as_secs(), HEALTHY_WITHIN.as_secs());
+        say!("\nSeeds: {}. Simulated: {hours:.2} cluster-hours, {rate:.0} for each core-hour.", self.runs);
+        say!("Slowest healing: {} s, of at most {} s.", self.slowest_healing.as_secs(), HEALTHY_WITHIN.as_secs());
     }
 }
 
@@ -67,17 +78,17 @@ pub fn run(order: &Order, outcome: &Outcome, with_timeline: bool) {
         }
         None => format!("{:016x}  {}", outcome.packets_hash, order.scenario()),
     };
-    println!("{timeline}seed {}: {result}", order.seed);
+    say!("{timeline}seed {}: {result}", order.seed);
 }
 
 pub fn failure(order: &Order, outcome: &Outcome) {
     let Some(violation) = &outcome.violation else { return };
     let scenario = order.scenario();
-    println!("\nSeed {}: {scenario}", order.seed);
-    println!("A node is named by its datacenter and its roles: l for log, v for view, a for api.\n\nEvents");
+    say!("\nSeed {}: {scenario}", order.seed);
+    say!("A node is named by its datacenter and its roles: l for log, v for view, a for api.\n\nEvents");
     for event in &scenario.events {
         let fired = outcome.timeline.iter().find(|line| line.text.starts_with(&format!("{event}:")));
-        println!(
+        say!(
             "{}",
             fired.map_or(format!("{:>9}  {event} has not fired", ""), |line| format!(
                 "{:>9.3}  {}",
@@ -89,10 +100,10 @@ pub fn failure(order: &Order, outcome: &Outcome) {
     let before = outcome.timeline.partition_point(|line| line.at <= violation.at);
     let lines = lines(&outcome.timeline[..before], CHARACTERS_MAX);
     let shown = &lines[lines.len().saturating_sub(LINES_MAX)..];
-    println!("\nTimeline in seconds: the last {} of {} lines\n{}", shown.len(), lines.len(), shown.concat());
-    println!("VIOLATION of {:?} at {:.3} s: {}", violation.checker, violation.at.as_secs_f64(), violation.text);
+    say!("\nTimeline in seconds: the last {} of {} lines\n{}", shown.len(), lines.len(), shown.concat());
+    say!("VIOLATION of {:?} at {:.3} s: {}", violation.checker, violation.at.as_secs_f64(), violation.text);
     let how = if violation.checker == Checker::Determinism { "--twice" } else { "--no-shrink" };
-    println!("\nTo repeat it: cargo run --release -p beam-sim -- {} --timeline {how}", order.arguments().join(" "));
+    say!("\nTo repeat it: cargo run --release -p beam-sim -- {} --timeline {how}", order.arguments().join(" "));
 }
 
 /// Leaves out a line if its node has said the same just before.

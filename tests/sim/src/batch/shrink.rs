@@ -12,7 +12,7 @@ pub fn shrink((mut order, mut outcome): (Order, Outcome), jobs: usize) -> Result
     let mut events: Vec<usize> = order.scenario().events.iter().map(|event| event.number).collect();
     let mut part = events.len();
     while !events.is_empty() {
-        println!("Seed {} fails with {} of its events. Trying without {part} at a time.", order.seed, events.len());
+        say!("Seed {} fails with {} of its events. Trying without {part} at a time.", order.seed, events.len());
         let without = |left_out: &[usize]| events.iter().copied().filter(|event| !left_out.contains(event)).collect();
         // Late events first: those after the violation cannot matter.
         let candidates: Vec<Order> =

@@ -2,7 +2,8 @@
 
 use super::{Checker, Seen};
 use crate::chance::Chance;
-use crate::operator::repair;
+use crate::operator::{operations, repair};
+use crate::scenario::Kind;
 use crate::site::network::Effect;
 use crate::site::{Machine, Site};
 use crate::work::data::Query;
@@ -77,6 +78,13 @@ pub async fn at_the_end(site: &Rc<Site>) {
         }
     }
     work_everywhere(site, None, Checker::Healing).await;
+    // After a disaster, the backup may be that of a log that is gone.
+    if site.scenario.has(Kind::Backup)
+        && !site.has_had_disaster.get()
+        && let Err(error) = operations::back_up(site).await
+    {
+        site.recorder.violate(Checker::Healing, format!("the status was HEALTHY, but a backup fails: {error:#}"));
+    }
     check_leaks(site).await;
     if site.topology().datacenters.len() >= 3 {
         lose_a_datacenter(site).await;

@@ -28,7 +28,7 @@ pub enum Checker {
     Durability,
     /// Replicas have equal checksums at equal versions.
     Checksums,
-    /// The cluster becomes healthy in time.
+    /// The cluster becomes healthy in time, and then serves clients, watches and backups.
     Healing,
     /// A healthy cluster survives the loss of a datacenter.
     Survival,

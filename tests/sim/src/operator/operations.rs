@@ -158,7 +158,7 @@ pub(super) async fn repartition(site: &Site, partitions: u32) -> Result<()> {
 }
 
 /// As `beam backup`: it continues the backup that is there.
-pub(super) async fn back_up(site: &Site) -> Result<()> {
+pub async fn back_up(site: &Site) -> Result<()> {
     let (cluster, log) = (site.topology().cluster.clone(), site.operator.log.clone());
     let source = Source { cluster, me: name("backup"), log, views: site.operator.views(), idle: PATIENCE };
     let backing_up = Box::pin(back_up_database(&site.env, source, Path::new(BACKUP), |_| {}));

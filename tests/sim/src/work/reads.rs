@@ -2,10 +2,13 @@
 
 use super::data::Query;
 use super::{Worker, writes};
-use crate::check::Seen;
 use crate::check::history::{Changes, Read};
-use beam_client::{ClientError, LogIndex, Position, QueryResult, Version};
+use crate::check::{Checker, Seen};
+use beam_client::{ClientError, LogIndex, Position, QueryResult, Version, Watch};
 use std::time::Duration;
+
+/// In a healthy cluster, a watch reaches the newest version within this time.
+const CATCHES_UP_WITHIN: Duration = Duration::from_secs(90);
 
 /// A query at any position. An earlier version is one that some client has seen, or lies shortly before it.
 pub(super) async fn query(worker: &Worker<'_>) {
@@ -101,30 +104,49 @@ pub(super) async fn in_sessions(worker: &Worker<'_>) {
 
 /// Follows all changes. The program cancels its calls, stops, and resumes elsewhere. If its place is gone, it starts from the newest.
 pub(super) async fn watch(worker: &Worker<'_>) {
-    let Worker { site, chance, .. } = worker;
     while worker.goes_on().await {
-        let Ok(mut after) = read_latest(worker, Query::Marks, worker.any_limit()).await else { continue };
-        let mut watch = worker.client.watch(after);
-        while !site.is_work_over.get() {
-            let began = site.recorder.now();
-            match site.env.timeout(chance.ms(100..=3000), watch.next()).await {
-                Ok(Ok(set)) => {
-                    let version = set.version;
-                    site.history.borrow_mut().changes.push(Changes { call: worker.ended(began), after, set });
-                    after = version;
-                }
-                Ok(Err(error)) if error.is_retryable() => {}
-                Ok(Err(error)) => {
-                    worker.judge("a watch", &error);
-                    break;
-                }
-                Err(_) if chance.one_in(20) => {
-                    let place = watch.place();
-                    watch = chance.pick(&site.clients).1.resume_watch(place);
-                    site.env.sleep(chance.ms(10..=5000)).await;
-                }
-                Err(_) => {}
-            }
+        let Ok(after) = read_latest(worker, Query::Marks, worker.any_limit()).await else { continue };
+        if let Err(error) = follow(worker, after).await {
+            worker.judge("a watch", &error);
         }
+    }
+}
+
+/// Ends with an error that is final, or when the work is over and the watch has reached the newest version.
+async fn follow(worker: &Worker<'_>, mut after: Version) -> Result<(), ClientError> {
+    let Worker { site, chance, .. } = worker;
+    let mut watch = worker.client.watch(after);
+    while !site.is_work_over.get() {
+        if !next_changes(worker, &mut watch, &mut after).await? && chance.one_in(20) {
+            let place = watch.place();
+            watch = chance.pick(&site.clients).1.resume_watch(place);
+            site.env.sleep(chance.ms(10..=5000)).await;
+        }
+    }
+    let (newest, give_up) = (site.history.borrow().newest, site.env.now() + CATCHES_UP_WITHIN);
+    while let Some(newest) = newest.filter(|newest| watch.reached() < *newest) {
+        if site.env.now() >= give_up {
+            let text = format!("{}: a watch stays at {}, although there is {newest}", worker.name, watch.reached());
+            site.recorder.violate(Checker::Healing, text);
+            break;
+        }
+        next_changes(worker, &mut watch, &mut after).await?;
+    }
+    Ok(())
+}
+
+/// Records the change set that follows the version `after`. Returns false if the program has cancelled the call.
+async fn next_changes(worker: &Worker<'_>, watch: &mut Watch, after: &mut Version) -> Result<bool, ClientError> {
+    let Worker { site, chance, .. } = worker;
+    let began = site.recorder.now();
+    match site.env.timeout(chance.ms(100..=3000), watch.next()).await {
+        Ok(Ok(set)) => {
+            let after = std::mem::replace(after, set.version);
+            site.history.borrow_mut().changes.push(Changes { call: worker.ended(began), after, set });
+            Ok(true)
+        }
+        Ok(Err(error)) if error.is_retryable() => Ok(true),
+        Ok(Err(error)) => Err(error),
+        Err(_) => Ok(false),
     }
 }

@@ -84,13 +84,17 @@ impl EntryCache {
         self.range(index, index).next().map(|entry| entry.log_id)
     }
 
-    /// The origins of the cached entries within `from..=to`.
-    pub fn for_each_origin(&self, from: u64, to: u64, mut each: impl FnMut(LogIndex, &Origin)) {
+    /// The origins of the entries within `from..=to`. Returns false, and gives none, if the first is no longer cached.
+    pub fn for_each_origin(&self, from: u64, to: u64, mut each: impl FnMut(LogIndex, &Origin)) -> bool {
+        if self.first() > Some(from) {
+            return false;
+        }
         for entry in self.range(from, to) {
             if let EntryPayload::Normal(LogCommand::Data { origin, .. }) = &entry.payload {
                 each(LogIndex(entry.log_id.index), origin);
             }
         }
+        true
     }
 }
 
