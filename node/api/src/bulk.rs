@@ -17,7 +17,7 @@ use beam_wire::message::api::Effect;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::options::ApiUpdateWith;
-use beam_wire::message::view::{Counts, ViewCount, ViewRules};
+use beam_wire::message::view::{Counts, ViewCount, ViewRules, ViewRulesReply};
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Code, Fact, LogIndex, Range, Space, Term, TermId, TransactionId, Version};
 use bytes::Bytes;
@@ -46,23 +46,42 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(500);
 
 impl Transactions {
-    /// Whether large transactions can be written: the cluster may still have an older command format in force.
-    pub(super) async fn takes_bulks(&self) -> bool {
+    /// Whether large transactions can be written: the cluster may still have an older command format in force. None if no view tells.
+    pub(super) async fn takes_bulks(&self) -> Option<bool> {
         if self.bulk_in_force.load(Ordering::Relaxed) {
-            return true;
+            return Some(true);
         }
-        for view in self.fanout.views().table().iter() {
+        // A view that is still being built may not have reached the upgrade.
+        for view in self.fanout.views().table().iter().filter(|view| view.status.state.answers()) {
             let mut asking =
                 self.fanout.views().call(view, Asking::Verdict, ViewRules, self.env.now() + FORMAT_TIMEOUT);
-            if let Ok(Some(Ok(rules))) = self.env.timeout(FORMAT_TIMEOUT, asking.next()).await
-                && let Some(format) = rules.format
-            {
-                let in_force = format >= BULK_FORMAT;
-                self.bulk_in_force.store(in_force, Ordering::Relaxed);
-                return in_force;
+            let in_force = match self.env.timeout(FORMAT_TIMEOUT, asking.next()).await {
+                Ok(Some(Ok(ViewRulesReply { format: Some(format), .. }))) => format >= BULK_FORMAT,
+                // It runs a release without large transactions.
+                Ok(Some(Err(error))) if error.code == Code::UnknownKind => false,
+                _ => continue,
+            };
+            self.bulk_in_force.fetch_or(in_force, Ordering::Relaxed);
+            return Some(in_force);
+        }
+        None
+    }
+
+    /// Refuses a large transaction unless it is known that all views can apply it.
+    pub(super) async fn check_takes_bulks(&self) -> Result<(), CallError> {
+        match self.takes_bulks().await {
+            Some(true) => Ok(()),
+            Some(false) => {
+                let message =
+                    "a transaction of this size needs command format 2: run `beam log upgrade 2`, or split it";
+                Err(CallError::never(Code::TooLarge, message))
+            }
+            None => {
+                let message =
+                    "no view has answered which command format is in force, which a large transaction depends on";
+                Err(CallError::later(Code::Unavailable, 500, message))
             }
         }
-        false
     }
 
     /// Commits the changes of an update that was planned at the version `read`. With `counted`, also returns how many facts it changes, unless
@@ -75,6 +94,7 @@ impl Transactions {
         mut reads: Vec<u64>,
         deadline: Instant,
     ) -> Result<(Version, Option<Effect>), CallError> {
+        self.check_takes_bulks().await?;
         let (id, counted) = (request.update.id, request.counted);
         let Large { planned, maps } = large;
         // The rights of the update have been checked.

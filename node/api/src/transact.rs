@@ -71,13 +71,11 @@ impl Transactions {
         self.settings.check(write, is_admin).await?;
         self.versions.hold_back().await?;
         let recent = self.versions.recent(deadline).await?;
+        if !matches!(checked, Checked::Whole(_)) {
+            self.check_takes_bulks().await?;
+        }
         let preconditions = match checked {
             Checked::Whole(preconditions) => preconditions,
-            Checked::Bulk(_) | Checked::Part(_) if !self.takes_bulks().await => {
-                let message =
-                    "a transaction of this size needs command format 2: run `beam log upgrade 2`, or split it";
-                return Err(CallError::never(Code::TooLarge, message));
-            }
             // Its verdict also depends on its parts.
             Checked::Bulk(preconditions) => Preconditions { blind: false, ..preconditions },
             Checked::Part(id) => {

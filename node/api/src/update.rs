@@ -190,7 +190,7 @@ impl Updates {
         let Asked { request, may_write_settings, exposure, deadline } = asked;
         let ApiUpdateWith { counted, scope, options, condition, .. } = request;
         let update_id = request.update.id;
-        let entry_facts_max = self.transactions.takes_bulks().await.then_some(ENTRY_FACTS_MAX);
+        let entry_facts_max = (self.transactions.takes_bulks().await != Some(false)).then_some(ENTRY_FACTS_MAX);
         let _admitted = self.versions.admit_for(read, options.tenant.as_ref(), deadline).await?;
         exposure.set_evaluating(true);
         let mut limits = Limits { entry_facts_max, ..self.sources.limits_of(scope, exposure, deadline)? };

@@ -11,6 +11,8 @@ const REGRESSIONS: &[&str] = &[
     "--seeds 1084 --twice",
     // A write was acknowledged with the version of its second copy, because the first had left the cache of its log node.
     "--seeds 5498 --only 0",
+    // An api node that had reached no view yet refused a large transaction for good, and asked for an upgrade.
+    "--seeds 5641",
 ];
 
 /// The same for runs that take minutes without optimisation.

@@ -78,10 +78,8 @@ pub async fn at_the_end(site: &Rc<Site>) {
         }
     }
     work_everywhere(site, None, Checker::Healing).await;
-    // After a disaster, the backup may be that of a log that is gone.
     if site.scenario.has(Kind::Backup)
-        && !site.has_had_disaster.get()
-        && let Err(error) = operations::back_up(site).await
+        && let Err(error) = operations::back_up_by_any_means(site).await
     {
         site.recorder.violate(Checker::Healing, format!("the status was HEALTHY, but a backup fails: {error:#}"));
     }

@@ -158,12 +158,23 @@ pub(super) async fn repartition(site: &Site, partitions: u32) -> Result<()> {
 }
 
 /// As `beam backup`: it continues the backup that is there.
-pub async fn back_up(site: &Site) -> Result<()> {
+pub(super) async fn back_up(site: &Site) -> Result<()> {
     let (cluster, log) = (site.topology().cluster.clone(), site.operator.log.clone());
     let source = Source { cluster, me: name("backup"), log, views: site.operator.views(), idle: PATIENCE };
     let backing_up = Box::pin(back_up_database(&site.env, source, Path::new(BACKUP), |_| {}));
     site.env.timeout(2 * PATIENCE, backing_up).await.context("it is interrupted")??;
     Ok(())
+}
+
+/// Continues the backup, or begins another if the error says so: the log may have been truncated or replaced since.
+pub async fn back_up_by_any_means(site: &Site) -> Result<()> {
+    match back_up(site).await {
+        Err(error) if format!("{error:#}").contains("empty directory") => {
+            std::fs::rename(BACKUP, "old backup")?;
+            back_up(site).await
+        }
+        ended => ended,
+    }
 }
 
 /// Restarts one node after the other with the newer release, and then puts its command format in force.

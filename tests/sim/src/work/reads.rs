@@ -7,8 +7,9 @@ use crate::check::{Checker, Seen};
 use beam_client::{ClientError, LogIndex, Position, QueryResult, Version, Watch};
 use std::time::Duration;
 
-/// In a healthy cluster, a watch reaches the newest version within this time.
-const CATCHES_UP_WITHIN: Duration = Duration::from_secs(90);
+/// In a healthy cluster, a watch that lags advances within this time. It need not catch up: for each large transaction it compares two
+/// copies of the database, which takes a slow machine with tiny slices many seconds.
+const ADVANCES_WITHIN: Duration = Duration::from_secs(90);
 
 /// A query at any position. An earlier version is one that some client has seen, or lies shortly before it.
 pub(super) async fn query(worker: &Worker<'_>) {
@@ -112,7 +113,7 @@ pub(super) async fn watch(worker: &Worker<'_>) {
     }
 }
 
-/// Ends with an error that is final, or when the work is over and the watch has reached the newest version.
+/// Ends with an error that is final, or when the work is over and the watch has had time to catch up.
 async fn follow(worker: &Worker<'_>, mut after: Version) -> Result<(), ClientError> {
     let Worker { site, chance, .. } = worker;
     let mut watch = worker.client.watch(after);
@@ -123,14 +124,15 @@ async fn follow(worker: &Worker<'_>, mut after: Version) -> Result<(), ClientErr
             site.env.sleep(chance.ms(10..=5000)).await;
         }
     }
-    let (newest, give_up) = (site.history.borrow().newest, site.env.now() + CATCHES_UP_WITHIN);
-    while let Some(newest) = newest.filter(|newest| watch.reached() < *newest) {
-        if site.env.now() >= give_up {
-            let text = format!("{}: a watch stays at {}, although there is {newest}", worker.name, watch.reached());
-            site.recorder.violate(Checker::Healing, text);
-            break;
-        }
+    let (newest, reached) = (site.history.borrow().newest, watch.reached());
+    let Some(newest) = newest.filter(|newest| reached < *newest) else { return Ok(()) };
+    let give_up = site.env.now() + ADVANCES_WITHIN;
+    while watch.reached() < newest && site.env.now() < give_up {
         next_changes(worker, &mut watch, &mut after).await?;
+    }
+    if watch.reached() == reached {
+        let text = format!("{}: a watch stays at {reached}, although there is {newest}", worker.name);
+        site.recorder.violate(Checker::Healing, text);
     }
     Ok(())
 }
