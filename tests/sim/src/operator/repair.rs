@@ -31,6 +31,11 @@ const FAST: Work = Work { usual: Duration::ZERO, aside: Duration::from_millis(20
 
 /// Returns once the status has no finding. The error says what is left.
 pub async fn until_healthy(site: &Rc<Site>) -> Result<(), String> {
+    with_fast_machines_at_last(site, follow_remedies(site)).await
+}
+
+/// Awaits something that depends on the speed of the machines, which become fast after [`FAST_AFTER`].
+pub async fn with_fast_machines_at_last<T>(site: &Site, awaited: impl Future<Output = T>) -> T {
     let speed_up = async {
         site.env.sleep(FAST_AFTER).await;
         site.recorder.note("fault", "all machines become fast");
@@ -39,7 +44,7 @@ pub async fn until_healthy(site: &Rc<Site>) -> Result<(), String> {
     };
     tokio::select! {
         biased;
-        ended = follow_remedies(site) => ended,
+        ended = awaited => ended,
         never = speed_up => never,
     }
 }

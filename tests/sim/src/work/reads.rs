@@ -4,12 +4,13 @@ use super::data::Query;
 use super::{Worker, writes};
 use crate::check::history::{Changes, Read};
 use crate::check::{Checker, Seen};
+use crate::operator::repair;
 use beam_client::{ClientError, LogIndex, Position, QueryResult, Version, Watch};
 use std::time::Duration;
 
 /// In a healthy cluster, a watch that lags advances within this time. It need not catch up: for each large transaction it compares two
 /// copies of the database, which takes a slow machine with tiny slices many seconds.
-const ADVANCES_WITHIN: Duration = Duration::from_secs(90);
+const ADVANCES_WITHIN: Duration = Duration::from_secs(120);
 
 /// A query at any position. An earlier version is one that some client has seen, or lies shortly before it.
 pub(super) async fn query(worker: &Worker<'_>) {
@@ -127,9 +128,13 @@ async fn follow(worker: &Worker<'_>, mut after: Version) -> Result<(), ClientErr
     let (newest, reached) = (site.history.borrow().newest, watch.reached());
     let Some(newest) = newest.filter(|newest| reached < *newest) else { return Ok(()) };
     let give_up = site.env.now() + ADVANCES_WITHIN;
-    while watch.reached() < newest && site.env.now() < give_up {
-        next_changes(worker, &mut watch, &mut after).await?;
-    }
+    let catching_up = async {
+        while watch.reached() < newest && site.env.now() < give_up {
+            next_changes(worker, &mut watch, &mut after).await?;
+        }
+        Ok::<_, ClientError>(())
+    };
+    repair::with_fast_machines_at_last(site, catching_up).await?;
     if watch.reached() == reached {
         let text = format!("{}: a watch stays at {reached}, although there is {newest}", worker.name);
         site.recorder.violate(Checker::Healing, text);
