@@ -11,8 +11,6 @@ const REGRESSIONS: &[&str] = &[
     "--seeds 1084 --twice",
     // A write was acknowledged with the version of its second copy, because the first had left the cache of its log node.
     "--seeds 5498 --only 0",
-    // An api node that had reached no view yet refused a large transaction for good, and asked for an upgrade.
-    "--seeds 5641",
 ];
 
 /// The same for runs that take minutes without optimisation.
@@ -21,6 +19,10 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 1062",
     // A session lost a write without an error: log nodes that a recovery had left behind had acknowledged it.
     "--seeds 5247",
+    // An api node that had reached no view yet refused a large transaction for good, and asked for an upgrade.
+    "--seeds 5641",
+    // After a crash, a rotten bit made redb drop the last commit of the log's metadata. The node then failed to start without a remedy.
+    "--seeds 8010",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -57,6 +57,41 @@ fn a_long_literal_is_stored_and_read() {
     });
 }
 
+/// The api node has to ask a view for the command format first.
+#[test]
+fn a_large_transaction_waits_while_no_view_runs() {
+    with_large_stack(|| {
+        SimWorld::run(52, |world| async move {
+            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let (env, clients) = (cluster.env(), cluster.clients(PATIENCE).await?);
+            let client = clients[&name("va")].within(PATIENCE);
+            let mut bulk = client.bulk().await?;
+            bulk.insert(["urn:s", "urn:p", "urn:o"].map(|iri| Term::Iri(iri.to_owned())), None).await?;
+            let views: Vec<_> = cluster.topology.nodes_with(Role::View).map(|node| node.name.clone()).collect();
+            for view in &views {
+                cluster.kill_node(view, Loss::Nothing).await;
+            }
+            env.sleep(Duration::from_secs(5)).await;
+            let committing = async {
+                bulk.flush().await?;
+                bulk.commit().await
+            };
+            let restarting = async {
+                env.sleep(Duration::from_secs(3)).await;
+                for view in &views {
+                    cluster.start_node(view).await?;
+                }
+                anyhow::Ok(())
+            };
+            let (committed, restarted) = futures::join!(committing, restarting);
+            restarted?;
+            committed?;
+            ensure!(count(&client, "?s <urn:p> ?o").await? == 1);
+            Ok(())
+        })
+    });
+}
+
 #[test]
 fn large_updates_are_single_versions() {
     with_large_stack(|| SimWorld::run(50, story));

@@ -75,9 +75,6 @@ pub struct LogOptions {
     pub admission: Admission,
     /// How the log is stored.
     pub store: StoreOptions,
-    /// Whether a restarted leader continues to lead without an election. This loses acknowledged entries, and exists
-    /// only for the test in `tests/` that shows it.
-    pub leader_restore: bool,
 }
 
 impl LogOptions {
@@ -104,7 +101,6 @@ impl LogOptions {
             begin_body: |epoch, kept| format!("begin {epoch} {kept}").into(),
             first_format: |_| None,
             admission: Admission(Arc::new(|_, _| Ok(()))),
-            leader_restore: false,
         }
     }
 
@@ -151,7 +147,7 @@ impl LogOptions {
             election_timeout_max: ms(self.election_max),
             // A restarted leader that lost its unflushed tail would write other entries at the indexes of acknowledged
             // ones.
-            enable_leader_restore: Some(self.leader_restore || is_planted(Bug::LeaderRestored)),
+            enable_leader_restore: Some(is_planted(Bug::LeaderRestored)),
             // A node that comes back does not disturb a healthy leader.
             enable_pre_vote: Some(true),
             // A snapshot takes a round trip, and a flush at the member.

@@ -17,9 +17,10 @@ async fn log(closed: bool, journal_blocks: u64) -> SimDisk {
     for index in 0..ENTRIES {
         append(&mut store, [data(1, index)]).await.unwrap();
     }
-    store.save_vote(&vote(3)).await.unwrap();
     store.save_committed(Some(id(1, ENTRIES - 1))).await.unwrap();
     store.save().await.unwrap();
+    // In the last commit, which a crash could have torn.
+    store.save_vote(&vote(3)).await.unwrap();
     if closed {
         store.close().await.unwrap();
     }

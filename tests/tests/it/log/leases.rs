@@ -1,4 +1,4 @@
-//! Read leases. That no read is stale despite faults is checked in `chaos`, where half of the clusters use leases.
+//! Read leases. That no read is stale despite faults is checked by the simulator, where half of the clusters use leases.
 
 use super::cluster::Cluster;
 use super::{disk, ms, wan};

@@ -1,6 +1,5 @@
 //! The replicated log as its clients see it: three simulated datacenters and their faults.
 
-mod chaos;
 mod cluster;
 mod committed;
 mod disks;

@@ -1,13 +1,11 @@
-//! Readers that follow the log during faults, and callers that ask for its tail. Both are compared with acknowledged entries and with the
-//! final log.
+//! Readers that follow the log during faults. They are compared with acknowledged entries and with the final log.
 
 use super::cluster::{Cluster, FIRST_ENTRY};
 use super::{disk, ms, story, wan};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
-use beam_remote::log::RemoteLog;
 use beam_wire::LogIndex;
+use beam_wire::env::Task;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::env::{Env, Task};
 use beam_wire::message::log::{Entries, Entry};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -84,28 +82,6 @@ impl Seen {
             self.entries.insert(LogIndex(index), body);
         }
     }
-}
-
-/// Requests the linearizable tail continuously. It must not be below `acknowledged`, the newest acknowledged index, as of the start of the
-/// call.
-pub fn watch_tails(
-    env: &Env,
-    client: RemoteLog,
-    acknowledged: impl Fn() -> LogIndex + Send + 'static,
-    report: impl Fn(String) + Send + 'static,
-) -> Task {
-    let asking = env.clone();
-    env.tasks().serve("tails", async move {
-        loop {
-            let least = acknowledged();
-            if let Ok(tail) = client.tail(true, asking.now() + ms(5000)).await
-                && tail.index < least
-            {
-                report(format!("{least} was acknowledged, then the linearizable tail was {}", tail.index));
-            }
-            asking.sleep(ms(asking.random_below(200) as u64)).await;
-        }
-    })
 }
 
 /// A follower may lose an unsynced entry that it has already returned to a reader. The entry is committed, so other disks have it: the

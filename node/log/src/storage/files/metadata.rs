@@ -176,7 +176,10 @@ impl MetadataFile {
         }
         let db = self.db.as_ref().expect("a file that could not be reopened is not saved to");
         guarded(METADATA, || {
-            let write = db.begin_write().at(METADATA)?;
+            let mut write = db.begin_write().at(METADATA)?;
+            // Otherwise redb takes damage in the last commit before a crash for a torn write, and silently returns to the commit before:
+            // without the vote, or the segment, that this one has saved.
+            write.set_two_phase_commit(true);
             change(&write, TABLE, &self.written, &wanted)?;
             change(&write, LEADERS, &self.written_leaders, &leaders)?;
             write.commit().at(METADATA)
