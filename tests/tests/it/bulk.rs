@@ -57,7 +57,7 @@ fn a_long_literal_is_stored_and_read() {
     });
 }
 
-/// The api node has to ask a view for the command format first.
+/// The api node asks the views for the command format, before it has noticed that they are gone.
 #[test]
 fn a_large_transaction_waits_while_no_view_runs() {
     with_large_stack(|| {
@@ -71,13 +71,12 @@ fn a_large_transaction_waits_while_no_view_runs() {
             for view in &views {
                 cluster.kill_node(view, Loss::Nothing).await;
             }
-            env.sleep(Duration::from_secs(5)).await;
             let committing = async {
                 bulk.flush().await?;
                 bulk.commit().await
             };
             let restarting = async {
-                env.sleep(Duration::from_secs(3)).await;
+                env.sleep(Duration::from_secs(30)).await;
                 for view in &views {
                     cluster.start_node(view).await?;
                 }
