@@ -23,6 +23,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 5641",
     // After a crash, a rotten bit made redb drop the last commit of the log's metadata. The node then failed to start without a remedy.
     "--seeds 8010",
+    // A rotten bit in the format of a small file was taken for a newer release, and the node did not start.
+    "--seeds 9112",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -7,7 +7,8 @@
 //!  +--------+----------+------------------+
 //! ```
 //!
-//! The checksum is the first 8 bytes of BLAKE3 of the value.
+//! The checksum is the first 8 bytes of BLAKE3 of the value. That of any later format must also cover the format byte. So if the
+//! checksum of the value alone is right, another format byte is damage.
 
 use super::error::StoreError;
 use super::reserve_file::drawing_on_reserve;
@@ -44,14 +45,15 @@ impl MarkerFile {
         let Some((header, value)) = bytes.split_at_checked(HEADER_BYTES) else {
             return Err(corrupt("its header is incomplete".into()));
         };
-        if header[0] != self.format {
-            let (file, found) = (self.name.into(), header[0].into());
-            return Err(StoreError::UnknownFormat { file, found, known: self.format.into() });
+        match (header[0] == self.format, header[1..] == checksum(value)) {
+            (true, true) => codec::decode(value).map(Some).map_err(|e| corrupt(e.to_string())),
+            (true, false) => Err(corrupt("checksum mismatch".into())),
+            (false, true) => Err(corrupt("its format byte is damaged".into())),
+            (false, false) => {
+                let (file, found) = (self.name.into(), header[0].into());
+                Err(StoreError::UnknownFormat { file, found, known: self.format.into() })
+            }
         }
-        if header[1..] != checksum(value) {
-            return Err(corrupt("checksum mismatch".into()));
-        }
-        codec::decode(value).map(Some).map_err(|e| corrupt(e.to_string()))
     }
 
     /// Replaces the value. It is durable on return (on a simulated disk, once [`Disk::settled`] returns).
@@ -79,4 +81,30 @@ impl MarkerFile {
 
 fn checksum(value: &[u8]) -> [u8; 8] {
     blake3::hash(value).as_bytes()[..8].try_into().expect("a hash has 32 bytes")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_disk::Directory;
+
+    const FILE: MarkerFile = MarkerFile { name: "marker", temporary_name: "marker.new", format: 1, if_damaged: "" };
+
+    #[test]
+    fn no_flipped_bit_passes_for_a_newer_format() {
+        let folder = tempfile::tempdir().unwrap();
+        let (disk, path) = (Directory::open(folder.path()).unwrap(), folder.path().join(FILE.name));
+        FILE.write(&disk, &7u64).unwrap();
+        let intact = std::fs::read(&path).unwrap();
+        let read_with = |flips: &[usize]| {
+            let mut bytes = intact.clone();
+            flips.iter().for_each(|bit| bytes[bit / 8] ^= 1 << (bit % 8));
+            std::fs::write(&path, bytes).unwrap();
+            FILE.read::<u64>(&disk)
+        };
+        for bit in 0..intact.len() * 8 {
+            assert!(matches!(read_with(&[bit]), Err(StoreError::Corrupt { .. })), "bit {bit}");
+        }
+        assert!(matches!(read_with(&[1, 8]), Err(StoreError::UnknownFormat { found: 3, .. })));
+    }
 }
