@@ -78,10 +78,11 @@ pub async fn at_the_end(site: &Rc<Site>) {
         }
     }
     work_everywhere(site, None, Checker::Healing).await;
-    if site.scenario.has(Kind::Backup)
-        && let Err(error) = operations::back_up_by_any_means(site).await
-    {
-        site.recorder.violate(Checker::Healing, format!("the status was HEALTHY, but a backup fails: {error:#}"));
+    if site.scenario.has(Kind::Backup) {
+        repair::make_machines_fast(site);
+        if let Err(error) = operations::back_up_by_any_means(site).await {
+            site.recorder.violate(Checker::Healing, format!("the status was HEALTHY, but a backup fails: {error:#}"));
+        }
     }
     check_leaks(site).await;
     if site.topology().datacenters.len() >= 3 {

@@ -34,12 +34,17 @@ pub async fn until_healthy(site: &Rc<Site>) -> Result<(), String> {
     with_fast_machines_at_last(site, follow_remedies(site)).await
 }
 
+/// See [`FAST_AFTER`].
+pub fn make_machines_fast(site: &Site) {
+    site.recorder.note("fault", "all machines become fast");
+    site.machines().iter().for_each(|machine| machine.host.set_work(FAST));
+}
+
 /// Awaits something that depends on the speed of the machines, which become fast after [`FAST_AFTER`].
 pub async fn with_fast_machines_at_last<T>(site: &Site, awaited: impl Future<Output = T>) -> T {
     let speed_up = async {
         site.env.sleep(FAST_AFTER).await;
-        site.recorder.note("fault", "all machines become fast");
-        site.machines().iter().for_each(|machine| machine.host.set_work(FAST));
+        make_machines_fast(site);
         std::future::pending().await
     };
     tokio::select! {
