@@ -46,11 +46,12 @@ async fn check_leaks(site: &Site) {
 }
 
 /// At rest, each role has some tasks of its own, and a few for each other node and each client. Log nodes have several connections
-/// to one another.
+/// to one another, and views keep those over which they have copied.
 fn tasks_at_rest(site: &Site, machine: &Machine) -> usize {
     let peers = site.machines().len() + site.clients.len() + 3;
     let log_nodes = site.machines_that(|machine| machine.has(Role::Log)).len();
-    let own = [(Role::Log, 25 + 14 * log_nodes), (Role::View, 25), (Role::Api, 25)];
+    let views = site.machines_that(|machine| machine.has(Role::View)).len();
+    let own = [(Role::Log, 25 + 14 * log_nodes), (Role::View, 25 + 4 * views), (Role::Api, 25)];
     own.into_iter().filter(|(role, _)| machine.has(*role)).map(|(_, own)| own + 4 * peers).sum()
 }
 
