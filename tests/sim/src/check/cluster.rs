@@ -81,7 +81,7 @@ pub async fn at_the_end(site: &Rc<Site>) {
     work_everywhere(site, None, Checker::Healing).await;
     if site.scenario.has(Kind::Backup) {
         repair::make_machines_fast(site);
-        if let Err(error) = operations::back_up_by_any_means(site).await {
+        if let Err(error) = operations::back_up_or_begin_anew(site).await {
             site.recorder.violate(Checker::Healing, format!("the status was HEALTHY, but a backup fails: {error:#}"));
         }
     }

@@ -167,7 +167,7 @@ pub(super) async fn back_up(site: &Site) -> Result<()> {
 }
 
 /// Continues the backup, or begins another if the error says so: the log may have been truncated or replaced since.
-pub async fn back_up_by_any_means(site: &Site) -> Result<()> {
+pub async fn back_up_or_begin_anew(site: &Site) -> Result<()> {
     match back_up(site).await {
         Err(error) if format!("{error:#}").contains("empty directory") => {
             std::fs::rename(BACKUP, "old backup")?;

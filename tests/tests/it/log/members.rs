@@ -27,7 +27,7 @@ pub fn remove(nodes: &[&str]) -> Change {
     Change::Remove { members: nodes.iter().map(|node| MemberName { node: name(node), raft_id: None }).collect() }
 }
 
-pub fn replace(node: &str) -> Change {
+fn replace(node: &str) -> Change {
     Change::Replace { node: name(node) }
 }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 /// A reader and the entries that it has received.
-pub struct Witness {
+struct Witness {
     datacenter: &'static str,
     seen: Arc<Mutex<Seen>>,
     _task: Task,
@@ -27,7 +27,7 @@ struct Seen {
 
 impl Witness {
     /// Follows the log from its first entry, on any log node.
-    pub fn follow(cluster: &mut Cluster, datacenter: &'static str) -> Self {
+    fn follow(cluster: &mut Cluster, datacenter: &'static str) -> Self {
         let client = cluster.client(datacenter);
         let seen = Arc::new(Mutex::new(Seen::default()));
         let witnessed = seen.clone();
@@ -47,12 +47,12 @@ impl Witness {
     }
 
     /// The number of received entries.
-    pub fn count(&self) -> usize {
+    fn count(&self) -> usize {
         self.seen.lock().unwrap().entries.len()
     }
 
     /// The first difference to the final log, if any.
-    pub fn contradicts(&self, log: &BTreeMap<LogIndex, Bytes>, below: LogIndex) -> Option<String> {
+    fn contradicts(&self, log: &BTreeMap<LogIndex, Bytes>, below: LogIndex) -> Option<String> {
         let seen = self.seen.lock().unwrap();
         let datacenter = self.datacenter;
         if let Some(wrong) = &seen.wrong {
