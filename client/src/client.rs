@@ -135,6 +135,7 @@ impl Client {
         let hello = Hello::of(&options.tls.identity, env.random_u64());
         let service = Arc::new(Claims { hello, requests: requests.clone() });
         let peers = Peers::start(env.clone(), endpoint.clone(), service);
+        peers.report_failures_to(&directory);
         let (began, timeout) = (env.now(), options.timeout);
         let (nodes, pace, newest) = (Mutex::new(ApiNodes::new(began)), Mutex::new(Pace::new()), Mutex::default());
         let inner = Inner {

@@ -185,6 +185,7 @@ impl Node {
         let known: &[Role] =
             if node.has_role(Role::Api) { &[Role::Log, Role::View, Role::Api] } else { &[Role::Log, Role::View] };
         let directory = Directory::start(&env, &topology.zone, datacenters, known, DirectoryOptions::default());
+        peers.report_failures_to(&directory);
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), node.datacenter.clone());
         if node.has_role(Role::View) || node.has_role(Role::Api) {
             env.tasks().serve("remote.log.connect", log.clone().stay_connected()).detach();

@@ -349,6 +349,7 @@ impl SimCluster {
         let options = DirectoryOptions::default();
         let roles = [Role::Log, Role::View, Role::Api];
         let directory = Directory::start(&env, &self.topology.zone, datacenters, &roles, options);
+        peers.report_failures_to(&directory);
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), datacenter.clone());
         Ok((peers, directory, log))
     }

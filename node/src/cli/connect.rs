@@ -188,6 +188,7 @@ impl Connection {
         let peers = crate::caller::peers(&env, endpoint);
         let datacenters = topology.datacenters.clone();
         let directory = Directory::start(&env, &topology.zone, datacenters, roles, DirectoryOptions::default());
+        peers.report_failures_to(&directory);
         directory.ready(&env, self.limit()).await?;
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), self.near(&topology)?);
         Ok((peers, directory, log, env))

@@ -25,6 +25,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 8010",
     // A rotten bit in the format of a small file was taken for a newer release, and the node did not start.
     "--seeds 9112",
+    // A client kept a false answer of DNS until its TTL expired, although it reached no node.
+    "--seeds 10443",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -9,7 +9,9 @@ use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_tests::{SimCluster, seeds, with_large_stack};
 use beam_wire::env::sim::SimWorld;
-use beam_wire::{Code, Name};
+use beam_wire::env::{SrvAnswer, SrvTarget};
+use beam_wire::topology::service_name;
+use beam_wire::{ClientRole, Code, Name, Role};
 use futures::{StreamExt, TryStreamExt, stream};
 use std::pin::pin;
 use std::sync::Arc;
@@ -36,6 +38,27 @@ async fn number(client: &Client, sparql: &str) -> Result<usize> {
         },
         other => anyhow::bail!("{sparql}: {other:?}"),
     }
+}
+
+#[test]
+fn a_client_that_reaches_no_node_asks_dns_again_before_the_ttl_expires() {
+    with_large_stack(|| {
+        SimWorld::run(1, |world| async move {
+            let mut cluster = SimCluster::start(world.clone(), 0.0, |_| {}).await?;
+            cluster.clients(PATIENCE).await?;
+            let (home, zone) = (cluster.topology.datacenters[0].clone(), &cluster.topology.zone);
+            let (target, addresses) = (format!("gone.{home}.{zone}"), vec![[10, 9, 9, 9].into()]);
+            let gone = SrvTarget { priority: 0, weight: 1, port: 7100, target, addresses };
+            let outdated = SrvAnswer { targets: vec![gone], ttl: Duration::from_secs(300) };
+            world.dns().set(&service_name(Role::Api, &home, zone), Ok(outdated));
+            let client = cluster.client(&home, std::slice::from_ref(&home), ClientRole::Reader).await?;
+
+            cluster.publish_dns();
+            let count = number(&client.within(Duration::from_secs(10)), "SELECT (COUNT(*) AS ?n) { ?s ?p ?o }").await?;
+            ensure!(count == 0, "{count} facts");
+            Ok(())
+        })
+    });
 }
 
 /// During a load, its api node is killed, and then the leader's datacenter. The load continues, counts each fact once, and loses none.

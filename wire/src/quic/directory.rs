@@ -4,6 +4,9 @@
 //! the name does not exist, the last known nodes are kept: a zone that was emptied by mistake must not break a running cluster.
 //! Nodes are only removed when an answer lists other nodes.
 //!
+//! An answer may be wrong or outdated long before its TTL expires. So all names are resolved again early when a connection attempt
+//! fails ([`super::Peers::report_failures_to`]), and so are those of a role of which no node is known.
+//!
 //! At first, the nodes of the topology are known ([`crate::env::Dns::preset`]). So a cluster works without DNS, and starts when
 //! its DNS servers do not answer.
 //!
@@ -15,7 +18,7 @@ mod resolve;
 mod tests;
 
 use super::Target;
-use crate::env::{DnsError, Env, SrvAnswer, Task};
+use crate::env::{DnsError, Env, SrvAnswer, Task, Watched};
 use crate::identity::Role;
 use crate::ids::Name;
 use crate::topology::service_name;
@@ -117,6 +120,8 @@ struct Known {
     zone: String,
     table: Mutex<Table>,
     changed: Notify,
+    /// Its version counts the connection attempts that have failed.
+    failed_dials: Arc<Watched<()>>,
     /// A failure was logged, and no query has succeeded since.
     is_failing: AtomicBool,
 }
@@ -164,6 +169,7 @@ impl Directory {
             zone,
             table: Mutex::new(Table { version: 0, services }),
             changed: Notify::new(),
+            failed_dials: Arc::default(),
             is_failing: AtomicBool::new(false),
         });
         let refresh = |(role, datacenter)| {
@@ -201,6 +207,11 @@ impl Directory {
     /// Waits until [`Directory::version`] is above `seen`, and returns it.
     pub async fn changed(&self, seen: u64) -> u64 {
         self.known.wait(|table| (table.version > seen).then_some(table.version)).await
+    }
+
+    /// A change of this makes all names be resolved again, as soon as [`DirectoryOptions::refresh_min`] allows.
+    pub(super) fn failed_dials(&self) -> Arc<Watched<()>> {
+        self.known.failed_dials.clone()
     }
 
     /// Waits until all names are resolved, for at most `limit`, or 300 ms if nodes are known without DNS.
@@ -246,6 +257,10 @@ impl Known {
         let table = self.table();
         let service = table.services.get(&(role, datacenter.clone()));
         service.is_some_and(|service| !service.is_preset && !service.nodes.is_empty())
+    }
+
+    fn has_any(&self, role: Role) -> bool {
+        self.table().services.iter().any(|((of, _), service)| *of == role && !service.nodes.is_empty())
     }
 
     async fn wait<T>(&self, until: impl Fn(&Table) -> Option<T>) -> T {

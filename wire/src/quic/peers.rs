@@ -11,8 +11,8 @@ use super::frame::{Budget, FrameReader, FrameWriter, reason};
 use super::peer::{Refusal, certificate};
 use super::serve::dispatch;
 use super::stream::pipe;
-use super::{CallOptions, Caller, Endpoint, Lane, Peer, PeerInfo, Service};
-use crate::env::Env;
+use super::{CallOptions, Caller, Directory, Endpoint, Lane, Peer, PeerInfo, Service};
+use crate::env::{Env, Watched};
 use crate::error::{CallError, Code};
 use crate::identity::{Identity, Role};
 use crate::ids::Name;
@@ -96,6 +96,8 @@ struct State {
     /// The connections of each node, oldest first.
     nodes: BTreeMap<Name, Vec<Peer>>,
     dials: BTreeMap<DialKey, Dial>,
+    /// See [`Peers::report_failures_to`].
+    failed_dials: Arc<Watched<()>>,
     /// The memory for incomplete requests of each connected peer.
     budgets: BTreeMap<Identity, Weak<Budget>>,
 }
@@ -117,6 +119,12 @@ impl Peers {
         // The task ends when the endpoint is closed, or with its environment.
         peers.inner.env.tasks().serve("quic.accept", peers.clone().accept()).detach();
         peers
+    }
+
+    /// From now on, a failed connection attempt makes this directory ask DNS again: the address may be wrong, or other nodes may
+    /// have taken over.
+    pub fn report_failures_to(&self, directory: &Directory) {
+        self.inner.state().failed_dials = directory.failed_dials();
     }
 
     /// Returns a connection to the target: an existing one, or a new one. Concurrent callers share one connection attempt, which
@@ -196,7 +204,10 @@ impl Peers {
             state.dials.retain(|_, dial| !matches!(dial, Dial::Failed { until, .. } if *until <= now));
             match &dialled {
                 Ok(_) => state.dials.remove(&key),
-                Err(error) => state.dials.insert(key, Dial::Failed { until: now + DIAL_PAUSE, error: error.clone() }),
+                Err(error) => {
+                    state.failed_dials.update(|()| {});
+                    state.dials.insert(key, Dial::Failed { until: now + DIAL_PAUSE, error: error.clone() })
+                }
             };
             drop(state);
             // All callers may have been cancelled.

@@ -14,12 +14,13 @@ use std::time::Duration;
 /// The timeout of a query, with all retries and all hosts. Resolvers have their own timeouts; this one is a safeguard.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Resolves a name whenever its TTL expires.
+/// Resolves a name whenever its TTL expires, or its answer is in doubt.
 pub(super) async fn refresh(env: Env, known: Arc<Known>, role: Role, datacenter: Name, options: DirectoryOptions) {
     let name = service_name(role, &datacenter, &known.zone);
     let mut retry = options.retry;
     let mut logged = None;
     loop {
+        let failed_dials = known.failed_dials.version();
         let answer = match env.timeout(ANSWER_TIMEOUT, env.dns().srv(&name)).await {
             Ok(answer) => answer,
             Err(_) => Err(DnsError::Failed(format!("{name}: no answer within {} s", ANSWER_TIMEOUT.as_secs()))),
@@ -50,7 +51,18 @@ pub(super) async fn refresh(env: Env, known: Arc<Known>, role: Role, datacenter:
         }
         logged = error;
         known.update(role, &datacenter, answer);
-        env.sleep(wait).await;
+        let in_doubt = async {
+            env.sleep(options.refresh_min).await;
+            if known.has_any(role) {
+                known.failed_dials.changed_since(failed_dials).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            () = env.sleep(wait) => {}
+            // A DNS server that fails is not asked more often.
+            () = in_doubt, if logged.is_none() => {}
+        }
     }
 }
 

@@ -163,6 +163,34 @@ async fn names_are_resolved_again_when_the_ttl_expires_within_bounds() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn failed_dials_cause_early_queries_but_no_flood() {
+    let works = answer(vec![target("a.va.beam.test", 1, &["10.0.0.1"])]);
+    // The answer, and the minimum and maximum number of queries while dials fail for 1,000 seconds.
+    for (answer, least, most) in [(works, 190, 202), (Err(DnsError::Failed("timeout".into())), 15, 30)] {
+        let (env, script, begin) = start(&["va"]);
+        script.set(LOG_VA, answer);
+        let directory = begin();
+        for _ in 0..1000 {
+            env.sleep(Duration::from_secs(1)).await;
+            directory.failed_dials().update(|()| {});
+        }
+        let asked = script.asked();
+        assert!((least..=most).contains(&asked), "{asked} queries");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_answer_that_leaves_no_node_of_a_role_is_not_kept_for_its_ttl() {
+    let (env, script, begin) = start(&["va"]);
+    script.set(LOG_VA, answer(Vec::new()));
+    let directory = begin();
+    env.sleep(Duration::from_secs(1)).await;
+    script.set(LOG_VA, answer(vec![target("a.va.beam.test", 1, &["10.0.0.1"])]));
+    env.sleep(DirectoryOptions::default().refresh_min).await;
+    assert_eq!(hosts(&directory, "va"), ["a 10.0.0.1:1"]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_name_that_times_out_does_not_block_the_start() {
     let (env, script, begin) = start(&["va", "or"]);
     script.set(LOG_OR, answer(vec![target("a.or.beam.test", 1, &["10.0.0.1"])]));
