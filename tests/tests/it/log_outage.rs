@@ -49,6 +49,8 @@ async fn outlive(world: SimWorld) -> Result<()> {
     cluster.kill_node(&node, Loss::Nothing).await;
     cluster.start_node(&node).await?;
     serves("restarted").await?;
+    // The connection to the killed process ends with its next keepalive.
+    env.sleep(Duration::from_secs(3)).await;
     let refused = log.status(&node, env.now() + PATIENCE).await.err().context("the log has not opened")?;
     ensure!(says_why(&refused.message), "{refused}");
 
