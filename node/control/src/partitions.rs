@@ -92,7 +92,8 @@ fn common_count(ranges: &BTreeSet<Range>) -> Option<u32> {
 
 fn names(ranges: &BTreeSet<Range>) -> Vec<String> {
     let count = common_count(ranges);
-    let name = |range: &Range| match count.and_then(|n| Some((partition_of(*range, n)?, n))) {
+    let count_of = |range: &Range| count.or_else(|| partition_count(range));
+    let name = |range: &Range| match count_of(range).and_then(|n| Some((partition_of(*range, n)?, n))) {
         Some((i, n)) => format!("{}/{n}", i + 1),
         None => range.to_string(),
     };

@@ -27,6 +27,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 9112",
     // A client kept a false answer of DNS until its TTL expired, although it reached no node.
     "--seeds 10443",
+    // A node that was down at the end of a repartitioning returned with old and new views, and the status gave no remedy.
+    "--seeds 11204",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -156,7 +156,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::RepairDisks(nodes) => json!({ "kind": "repair_disks", "nodes": names(nodes) }),
         Remedy::RepairLogDisk(node) => json!({ "kind": "repair_log_disk", "node": node.as_str() }),
         Remedy::PassEntry { nodes, index } => json!({ "kind": "pass_entry", "nodes": names(nodes), "index": index.0 }),
-        Remedy::Replicas(coverage::Remedy::Repartition(partitions)) => {
+        Remedy::Replicas(coverage::Remedy::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {
             json!({ "kind": "repartition", "partitions": partitions })
         }
         Remedy::Replicas(coverage::Remedy::Add(view)) => json!({

@@ -355,7 +355,7 @@ impl goldenscript::Runner for Cluster {
 
 #[test]
 fn stories() {
-    stories::run("src/health/stories", 14, Cluster::new);
+    stories::run("src/health/stories", 15, Cluster::new);
 }
 
 #[test]

@@ -323,6 +323,9 @@ impl fmt::Display for Remedy {
                 let lines = lines.replace('\n', ", ");
                 write!(f, "if no repartitioning is running, set this for {node} in topology.toml: {lines}")
             }
+            Remedy::FinishRepartition(partitions) => {
+                write!(f, "if no repartitioning is running, finish the last one: beam views repartition {partitions}")
+            }
             Remedy::FreeDisk(node) => write!(
                 f,
                 "on {node}, delete aside-* files or enlarge the disk; or truncate the log: beam log truncate INDEX"
@@ -364,7 +367,9 @@ impl Remedy {
             Remedy::ReplaceVoter(node) => vec![format!("beam log replace {node}")],
             Remedy::RebuildLog(_) => vec!["beam log rebuild --data DIR".to_owned()],
             Remedy::RecoverLog => vec!["beam log recover".to_owned()],
-            Remedy::Replicas(Replicas::Repartition(partitions)) => vec![format!("beam views repartition {partitions}")],
+            Remedy::Replicas(Replicas::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {
+                vec![format!("beam views repartition {partitions}")]
+            }
             Remedy::ReturnDatacenter(datacenter) => vec![format!("beam log return {datacenter}")],
             Remedy::FreeDisk(_) => vec!["beam log truncate INDEX".to_owned()],
             Remedy::AwaitElection => vec!["beam log members".to_owned()],

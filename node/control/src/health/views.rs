@@ -3,10 +3,11 @@
 use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Remedy, Severity};
 use crate::coverage::{self, Gap, Newest, PlannedView, RangeReplicas, ViewReport};
-use crate::partitions::{differ, topology_lines};
+use crate::partitions::{differ, partition_count, topology_lines};
 use beam_wire::message::health::Pace;
 use beam_wire::message::view::{Served, ViewProblem, ViewState, ViewStatusReply};
 use beam_wire::{LogIndex, Name};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What is known of the views.
 pub(super) struct Views<'a> {
@@ -200,12 +201,36 @@ impl<'a> Views<'a> {
     /// A node that a repartitioning has assigned other ranges than its topology says.
     fn outdated_topology(&self, planned: &PlannedView) -> Option<Finding> {
         let node = planned.node.clone();
-        let staying = self.responding.iter().filter(|v| *v.node == node && v.status.state != ViewState::Draining);
+        let staying = self.staying().filter(|view| *view.node == node);
         let holds: Vec<Served> = staying.flat_map(|view| view.status.serves.clone()).collect();
         if holds.is_empty() || !differ(&holds, &planned.serves) {
             return None;
         }
-        let remedy = topology_lines(&holds).map(|lines| Remedy::UpdateTopology { node: node.clone(), lines });
+        let remedy = match topology_lines(&holds) {
+            Some(lines) => Some(Remedy::UpdateTopology { node: node.clone(), lines }),
+            // It has old and new views: the command was interrupted, or has ended while this node was down.
+            None => self.prevailing_partitions(planned).map(Remedy::FinishRepartition),
+        };
         Some(Finding::degraded(Cause::TopologyOutdated { node, holds, topology: planned.serves.clone() }, remedy))
+    }
+
+    /// The number of partitions that most nodes in the datacenter of this one have. In a tie, the one of its topology is the old one.
+    fn prevailing_partitions(&self, planned: &PlannedView) -> Option<u32> {
+        let count = |served: &Served| partition_count(&served.range);
+        let mut nodes_by_count: BTreeMap<u32, BTreeSet<&Name>> = BTreeMap::new();
+        for view in self.staying().filter(|view| *view.datacenter == planned.datacenter) {
+            for partitions in view.status.serves.iter().filter_map(count) {
+                nodes_by_count.entry(partitions).or_default().insert(view.node);
+            }
+        }
+        let old = planned.serves.first().and_then(count);
+        let prevailing =
+            nodes_by_count.iter().max_by_key(|(partitions, nodes)| (nodes.len(), Some(**partitions) != old));
+        prevailing.map(|(partitions, _)| *partitions)
+    }
+
+    /// The views that respond, and are not about to be deleted.
+    fn staying(&self) -> impl Iterator<Item = &ViewReport<'a>> {
+        self.responding.iter().filter(|view| view.status.state != ViewState::Draining)
     }
 }

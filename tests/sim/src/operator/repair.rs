@@ -199,7 +199,7 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
             let (name, datacenter, serves) = (view.node.clone(), view.datacenter.clone(), view.serves.clone());
             site.add_machine(Node { name, datacenter, serves, roles: vec![Role::View], ..topology.nodes[0].clone() });
         }
-        Remedy::Replicas(Replicas::Repartition(partitions)) => {
+        Remedy::Replicas(Replicas::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {
             repartition(site, operator.repartitions_to.get().unwrap_or(*partitions)).await?
         }
         Remedy::UpdateTopology { node, .. } => match (&finding.cause, operator.repartitions_to.get()) {

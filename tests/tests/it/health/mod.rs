@@ -82,6 +82,7 @@ stories! {
     a_view_holds_too_little: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Repartition(_))),
     all_views_lose_their_disks: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Restore)),
     the_topology_is_outdated: Cause::TopologyOutdated { .. } => Some(Remedy::UpdateTopology { .. }),
+    a_node_has_old_and_new_partitions: Cause::TopologyOutdated { .. } => Some(Remedy::FinishRepartition(_)),
     a_certificate_expires: Cause::CertificatesExpire { .. } => Some(Remedy::RenewCertificates),
     a_query_is_quarantined: Cause::QueryQuarantined(_) => Some(Remedy::AllowQuery(_)),
 }

@@ -126,7 +126,7 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             let (name, datacenter, serves) = (view.node.clone(), view.datacenter.clone(), view.serves.clone());
             site.cluster.join_node(Node { name, datacenter, serves, ..like }, 0.0).await?;
         }
-        Remedy::Replicas(Replicas::Repartition(partitions)) => {
+        Remedy::Replicas(Replicas::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {
             let nodes = Nodes { env: site.env.clone(), peers: site.peers.clone(), directory: site.directory.clone() };
             let layout = Layout { partitions: *partitions, replicas: 2 };
             let plan = plan(layout, &nodes.survey().await);

@@ -14,6 +14,8 @@ use beam_wire::command::FORMAT;
 use beam_wire::env::sim::Link;
 use beam_wire::message::contain::NodeSuspects;
 use beam_wire::message::log::{Change, MemberName};
+use beam_wire::message::view::ViewHold;
+use beam_wire::quic::Lane;
 use beam_wire::topology::{Node, Topology};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -440,6 +442,14 @@ pub async fn all_views_lose_their_disks(setup: Setup) -> Result<Site> {
 pub async fn the_topology_is_outdated(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy().await?;
     site.set_partition(&name("view-or-1a"), partition(1, 2));
+    Ok(site)
+}
+
+pub async fn a_node_has_old_and_new_partitions(setup: Setup) -> Result<Site> {
+    let site = setup.healthy_with(|_| {}).await?;
+    let node = site.directory.find(&name("view-or-1a")).context("it is in DNS")?;
+    let peer = site.peers.peer(&node.target(), Lane::Calls).await?;
+    peer.ask(&ViewHold { serves: partition(1, 1) }, site.env.now() + PATIENCE).await?;
     Ok(site)
 }
 
