@@ -26,8 +26,8 @@ fn the_page_is_told_what_its_caller_may_know() {
     guarded.post("/api/settings?union-default-graph=true", QUERY, "").bearer_auth(&tokens.own).refused(403, "admin");
     open.post("/api/settings?union-default-graph=yes", QUERY, "").refused(400, "true");
     open.post("/api/settings?union-default-graph=true", QUERY, "").expect(200);
-    becomes(json!(true), || open.get("/api/settings").expect(200).json()["union_default_graph"].clone());
     assert_eq!(open.get("/api/where").expect(200).json(), Value::Null);
+    assert_eq!(open.get("/api/settings").expect(200).json()["union_default_graph"], true);
 
     a_token_sees_and_cancels_only_its_own_queries(&guarded, &tokens);
     a_cancelled_result_does_not_end_like_a_whole_one(&open);
@@ -80,7 +80,7 @@ fn plans_and_hints_keep_to_the_graphs_of_a_token(beam: &Server, tokens: &Tokens)
     assert_eq!(root(&tokens.own), (json!(1000), false));
 
     let hint = |token: &str| beam.get("/api/where").bearer_auth(token).expect(200).json();
-    becomes(json!({ "facts": 1005, "graphs": 2, "exact": true }), || hint(&tokens.reader));
+    assert_eq!(hint(&tokens.reader), json!({ "facts": 1005, "graphs": 2, "exact": true }));
     assert_eq!(hint(&tokens.own), json!({ "facts": 1000, "graphs": 1, "exact": true }));
 }
 

@@ -6,7 +6,7 @@ use crate::problem::Problem;
 use crate::sparql;
 use crate::version::{Reading, resolve};
 use beam_engine::Request;
-use beam_wire::{ClientRole, Position};
+use beam_wire::ClientRole;
 use serde_json::json;
 
 /// The settings at the version that `at` names.
@@ -26,10 +26,13 @@ pub(super) async fn write(exchange: &Exchange<'_>) -> Result<Response, Problem> 
 }
 
 /// How many facts are in named graphs, if the caller's default graph is empty. Null otherwise.
+///
+/// It explains the result of a query, so it reads no older version than that query did.
 pub(super) async fn where_facts_are(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let _slot = exchange.caller.enter()?;
     let statement = sparql::statement(exchange, Request::Query, "")?;
-    let version = resolve(exchange, Position::Recent).await?.version;
+    let position = Reading::of(exchange, None::<()>).await?.position;
+    let version = resolve(exchange, position).await?.version;
     let found = exchange.client()?.where_facts_are(&statement, version).await?;
     let found = found.map(|found| json!({ "facts": found.facts, "graphs": found.graphs, "exact": found.is_exact }));
     Ok(json(&found.unwrap_or_default()))
