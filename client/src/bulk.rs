@@ -23,6 +23,9 @@ const PARTS_IN_FLIGHT: usize = 4;
 /// A transaction of any size, which reads nothing. Its facts are sent while they are added, and become readable together when it is
 /// committed. If it is dropped instead, nothing has changed.
 ///
+/// The facts travel in parts. A part that fails temporarily is retried for up to 5 minutes, so any call may take that long. The
+/// timeout of a commit begins when all parts are in the log.
+///
 /// ```no_run
 /// use beam_client::Term;
 /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
