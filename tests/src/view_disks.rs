@@ -4,6 +4,7 @@ use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_disk::{Directory, Disk, DiskSpace};
 use beam_view::storage::Disks;
 use beam_wire::env::Env;
+use redb::StorageBackend;
 use rustix::fs::{SeekFrom, seek};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -90,12 +91,13 @@ impl ViewDisks {
 
 impl Disks for ViewDisks {
     fn open(&self, directory: &Path) -> io::Result<Arc<dyn Disk>> {
-        // A restore has written real files.
-        if directory.exists() {
-            return Ok(Arc::new(Directory::open(directory)?));
-        }
         let new = || SimDisk::new(&self.env, SimDiskOptions::default());
-        Ok(Arc::new(self.state().segments.entry(directory.to_owned()).or_insert_with(new).boot()))
+        let disk = self.state().segments.entry(directory.to_owned()).or_insert_with(new).boot();
+        // A restore has written real files, which no fault would reach.
+        if directory.exists() {
+            move_files(directory, &disk)?;
+        }
+        Ok(Arc::new(disk))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -123,6 +125,18 @@ impl Disks for ViewDisks {
         let bytes = File::open(directory.join(JOURNAL)).and_then(|journal| written_bytes(&journal));
         self.state().synced.insert(directory.to_owned(), bytes.expect("an open view has a journal"));
     }
+}
+
+/// Makes the files of a directory the only ones of a disk, and removes the directory.
+fn move_files(directory: &Path, disk: &SimDisk) -> io::Result<()> {
+    disk.list()?.iter().try_for_each(|name| disk.remove(name))?;
+    for name in Directory::open(directory)?.list()? {
+        let file = disk.create(&name)?;
+        file.write(0, &fs::read(directory.join(&name))?)?;
+        file.sync_data()?;
+    }
+    disk.sync_dir()?;
+    fs::remove_dir_all(directory)
 }
 
 /// The length of a journal without the hole of zeros behind it. Its last batch ends with a mark that is not zero.

@@ -83,11 +83,12 @@ async fn story(site: &Rc<Site>, healed_in: &mut Duration) {
         let healing = site.env.now();
         let healed = Box::pin(repair::until_healthy(site)).await;
         *healed_in = site.env.now() - healing;
+        match healed {
+            Ok(()) => Box::pin(check::cluster::when_healthy(site)).await,
+            Err(why) => site.recorder.violate(Checker::Healing, format!("the cluster {why}")),
+        }
         site.is_work_over.set(true);
         site.woken.notify_waiters();
-        if let Err(why) = healed {
-            site.recorder.violate(Checker::Healing, format!("the cluster {why}"));
-        }
     };
     tokio::join!(biased; work::run(site), events_then_healing);
     Box::pin(check::cluster::at_the_end(site)).await;

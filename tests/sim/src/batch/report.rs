@@ -5,7 +5,8 @@ use crate::check::{Checker, Seen};
 use crate::operator::repair::HEALTHY_WITHIN;
 use crate::recorder::Line;
 use crate::run::Outcome;
-use crate::scenario::Kind;
+use crate::scenario::{Kind, Scenario};
+use crate::work::Job;
 use beam_wire::probe::Branch;
 use std::collections::BTreeMap;
 use std::fmt::{Arguments, Debug};
@@ -62,11 +63,16 @@ impl Totals {
     }
 }
 
-fn required() -> [(&'static str, Vec<String>); 3] {
+fn required() -> [(&'static str, Vec<String>); 4] {
     fn names(all: &[impl Debug]) -> Vec<String> {
         all.iter().map(|each| format!("{each:?}")).collect()
     }
-    [("Events", names(Kind::ALL)), ("Rare branches", names(Branch::ALL)), ("Outcomes", names(Seen::ALL))]
+    [
+        ("Events", names(Kind::ALL)),
+        ("Work that has succeeded", names(Job::ALL)),
+        ("Rare branches", names(Branch::ALL)),
+        ("Outcomes", names(Seen::ALL)),
+    ]
 }
 
 /// One line for a run, after its timeline if that is wanted.
@@ -84,8 +90,8 @@ pub fn run(order: &Order, outcome: &Outcome, with_timeline: bool) {
 pub fn failure(order: &Order, outcome: &Outcome) {
     let Some(violation) = &outcome.violation else { return };
     let scenario = order.scenario();
-    say!("\nSeed {}: {scenario}", order.seed);
-    say!("A node is named by its datacenter and its roles: l for log, v for view, a for api.\n\nEvents");
+    say!("\nSeed {}: {}", order.seed, Scenario::draw(order.seed));
+    say!("A node is named by its datacenter and its roles: l for log, v for view, a for api.\n\nEvents of this run");
     for event in &scenario.events {
         let fired = outcome.timeline.iter().find(|line| line.text.starts_with(&format!("{event}:")));
         say!(

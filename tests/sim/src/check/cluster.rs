@@ -3,7 +3,7 @@
 use super::{Checker, Seen};
 use crate::chance::Chance;
 use crate::operator::{operations, repair};
-use crate::scenario::Kind;
+use crate::scenario::{Kind, LastLoss};
 use crate::site::network::Effect;
 use crate::site::{Machine, Site};
 use crate::work::data::Query;
@@ -86,15 +86,28 @@ pub async fn at_the_end(site: &Rc<Site>) {
         }
     }
     check_leaks(site).await;
-    if site.topology().datacenters.len() >= 3 {
+    if site.scenario.last_loss == Some(LastLoss::AtRest) {
+        if let Err(why) = repair::until_healthy(site).await {
+            return site.recorder.violate(Checker::Healing, format!("at rest, the cluster {why}"));
+        }
+        site.recorder.count(Seen::DatacenterLostAtRest);
         lose_a_datacenter(site).await;
     }
 }
 
-async fn lose_a_datacenter(site: &Rc<Site>) {
-    if let Err(why) = repair::until_healthy(site).await {
-        return site.recorder.violate(Checker::Healing, format!("at rest, the cluster {why}"));
+/// The status has just said HEALTHY for the first time since the faults.
+pub async fn when_healthy(site: &Rc<Site>) {
+    if site.scenario.last_loss == Some(LastLoss::AtOnce) {
+        site.recorder.count(Seen::DatacenterLostAtOnce);
+        lose_a_datacenter(site).await;
+        if let Err(why) = repair::until_healthy(site).await {
+            site.recorder.violate(Checker::Healing, format!("after the return of the datacenter, the cluster {why}"));
+        }
     }
+}
+
+/// The datacenter returns when the clients of all others have been served.
+async fn lose_a_datacenter(site: &Rc<Site>) {
     let chance = Chance::new(site.scenario.seed, "the last datacenter");
     let topology = site.topology();
     let log_nodes = |datacenter: &&Name| topology.nodes_in(datacenter).filter(|node| node.has_role(Role::Log)).count();
@@ -104,7 +117,6 @@ async fn lose_a_datacenter(site: &Rc<Site>) {
         _ => topology.datacenters.iter().max_by_key(log_nodes).expect("there are datacenters").clone(),
     };
     site.recorder.note("fault", format!("the status is HEALTHY, and datacenter {lost} is lost"));
-    site.recorder.count(Seen::DatacenterLostWhileHealthy);
     let _cut = site.disturb(site.around(&site.addresses_in(&lost)), Effect::Cut);
     let machines = site.machines_that(|machine| machine.datacenter == lost);
     let _holds = join_all(machines.iter().map(|machine| machine.cut_power(site, Loss::Unsynced))).await;

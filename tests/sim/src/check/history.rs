@@ -54,7 +54,7 @@ pub struct Write {
 #[derive(Clone, Debug)]
 pub enum Outcome {
     Committed(Version),
-    /// At this version, or before it.
+    /// At this version, or before it. Another write of the same call was acknowledged at this version.
     CommittedBy(Version),
     Failed(String),
     Unknown,
@@ -71,6 +71,12 @@ impl History {
     pub fn next_number(&mut self) -> u64 {
         self.numbers += 1;
         self.numbers
+    }
+
+    pub fn add_read(&mut self, mut read: Read) {
+        read.rows.sort();
+        self.newest = self.newest.max(Some(read.version));
+        self.reads.push(read);
     }
 }
 
@@ -218,9 +224,11 @@ impl Check<'_> {
             if kept.is_none() && !self.logs.must_keep(version) {
                 self.recorder.count(Seen::AcknowledgedAndLost);
             }
-            // If the run has ended early, no reader may have got the entry yet.
+            // No reader may have got the entry, if the run has ended early or a recovery has given the entry up.
             let home = self.home(version);
-            if self.replays.get(&home).is_none_or(|replay| replay.steps.len() < version.index.0 as usize) {
+            let is_served =
+                self.replays.get(&home).is_some_and(|replay| replay.steps.len() >= version.index.0 as usize);
+            if !is_served && (self.recorder.violation().is_some() || !self.logs.must_keep(version)) {
                 continue;
             }
             match commit(home) {
@@ -303,8 +311,10 @@ impl Check<'_> {
     /// Within an epoch, no write and no query of the latest version is ordered before a call that had ended when it began.
     fn real_time(&mut self) {
         let History { reads, writes, .. } = self.history;
-        let committed =
-            |write: &'_ Write| if let Outcome::Committed(version) = write.outcome { Some(version) } else { None };
+        let committed = |write: &'_ Write| match write.outcome {
+            Outcome::Committed(version) | Outcome::CommittedBy(version) => Some(version),
+            Outcome::Failed(_) | Outcome::Unknown => None,
+        };
         let writes = writes.values().filter_map(|write| Some((&write.call, committed(write)?, "a write is committed")));
         let reads = || {
             reads

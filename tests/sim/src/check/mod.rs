@@ -57,8 +57,6 @@ pub enum Seen {
     TornWrites,
     ViewLostUnsynced,
     QueueOverflowed,
-    Repartitioned,
-    FormatUpgraded,
     RecoveredFromLog,
     RecoveredFromViews,
     AcknowledgedAndLost,
@@ -66,7 +64,11 @@ pub enum Seen {
     OutcomeUnknown,
     Conflict,
     Duplicate,
-    DatacenterLostWhileHealthy,
+    AnsweredRecent,
+    AnsweredAtLeast,
+    AnsweredInThePast,
+    DatacenterLostAtOnce,
+    DatacenterLostAtRest,
 }
 
 impl Seen {
@@ -74,8 +76,6 @@ impl Seen {
         Seen::TornWrites,
         Seen::ViewLostUnsynced,
         Seen::QueueOverflowed,
-        Seen::Repartitioned,
-        Seen::FormatUpgraded,
         Seen::RecoveredFromLog,
         Seen::RecoveredFromViews,
         Seen::AcknowledgedAndLost,
@@ -83,6 +83,10 @@ impl Seen {
         Seen::OutcomeUnknown,
         Seen::Conflict,
         Seen::Duplicate,
-        Seen::DatacenterLostWhileHealthy,
+        Seen::AnsweredRecent,
+        Seen::AnsweredAtLeast,
+        Seen::AnsweredInThePast,
+        Seen::DatacenterLostAtOnce,
+        Seen::DatacenterLostAtRest,
     ];
 }

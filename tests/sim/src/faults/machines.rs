@@ -1,7 +1,6 @@
 //! Faults of processes, power, processors and clocks.
 
 use super::Fault;
-use crate::check::Seen;
 use crate::scenario::Kind;
 use crate::site::{Machine, names};
 use beam_disk::sim::Loss;
@@ -62,11 +61,7 @@ pub async fn cut_power(fault: &Fault<'_>) {
 }
 
 fn loss(fault: &Fault<'_>) -> Loss {
-    let loss = fault.chance.pick(&[Loss::Unsynced, Loss::Torn]);
-    if loss == Loss::Torn {
-        fault.site.recorder.count(Seen::TornWrites);
-    }
-    loss
+    fault.chance.pick(&[Loss::Unsynced, Loss::Torn])
 }
 
 /// Machines that are down when everything heals stay so until the status names them.

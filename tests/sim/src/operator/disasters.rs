@@ -164,11 +164,15 @@ pub(super) async fn recover(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
     }
     plan.to_string().lines().for_each(|line| site.recorder.note("operator", line));
     if let Some(origin) = origin(&plan) {
-        site.recorder.count(if origin.is_from_views { Seen::RecoveredFromViews } else { Seen::RecoveredFromLog });
         site.recorder.logs.borrow_mut().announce(plan.epoch, origin);
     }
     let report = |step| site.recorder.note("operator", step);
     carry_out(env, log, &plan, env.now() + PATIENCE, report).await?;
+    match plan.source {
+        Source::Log { .. } => site.recorder.count(Seen::RecoveredFromLog),
+        Source::Views { .. } => site.recorder.count(Seen::RecoveredFromViews),
+        Source::Begun => {}
+    }
     Ok(add_voters(env, log, &plan, PATIENCE, report).await?)
 }
 

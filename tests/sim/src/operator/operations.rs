@@ -2,7 +2,7 @@
 
 use super::{PATIENCE, disasters};
 use crate::chance::Chance;
-use crate::check::{self, Seen};
+use crate::check;
 use crate::scenario::{Event, Kind};
 use crate::site::{CERTIFICATE_LIFETIME, Site};
 use anyhow::{Context, Result, bail, ensure};
@@ -29,8 +29,8 @@ pub async fn carry_out(site: &Rc<Site>, event: &Event) {
         Kind::Truncate => truncate(site, event, &chance).await,
         Kind::Verify => {
             site.fire(event, "compares the views");
-            check::cluster::compare_views(site, chance.one_in(2)).await;
-            Ok(())
+            let are_all_compared = check::cluster::compare_views(site, chance.one_in(2)).await;
+            are_all_compared.then_some(()).context("not all views could be compared")
         }
         Kind::RenewCertificates => {
             site.fire(event, "of all nodes");
@@ -42,7 +42,10 @@ pub async fn carry_out(site: &Rc<Site>, event: &Event) {
         }
         _ => Box::pin(change_cluster(site, event, &chance)).await,
     };
-    let outcome = done.map_or_else(|error| format!("has failed: {error:#}"), |()| "is done".into());
+    if done.is_ok() {
+        site.recorder.count(event.kind);
+    }
+    let outcome = done.map_or_else(|error| format!("is not done: {error:#}"), |()| "is done".into());
     site.recorder.note("operator", format!("{event} {outcome}"));
 }
 
@@ -144,7 +147,6 @@ pub(super) async fn repartition(site: &Site, partitions: u32) -> Result<()> {
     operator.repartitions_to.set(Some(partitions));
     operator.nodes.carry_out(layout, &plan.targets, PATIENCE, |_| {}).await?;
     operator.repartitions_to.set(None);
-    site.recorder.count(Seen::Repartitioned);
     site.edit_topology(|topology| {
         for target in &plan.targets {
             topology
@@ -190,7 +192,6 @@ async fn upgrade_format(site: &Site, event: &Event, chance: &Chance) -> Result<(
         site.env.sleep(Duration::from_secs(3)).await;
         if upgrade::decide(&upgrade::survey(&site.env, &nodes.peers, &nodes.directory, log).await, FORMAT).is_ok() {
             upgrade::upgrade(log, FORMAT, site.env.now() + PATIENCE).await?;
-            site.recorder.count(Seen::FormatUpgraded);
             return Ok(());
         }
     }

@@ -120,9 +120,11 @@ fn is_running(site: &Site) -> bool {
     site.machines().iter().all(|machine| !machine.is_off.get())
 }
 
-/// A cluster in fewer than three datacenters cannot survive the loss of each, and always says so.
+/// A cluster in fewer than three datacenters cannot survive the loss of each, and always says so. It must still use all its log nodes.
 fn is_by_design(site: &Site, finding: &Finding) -> bool {
-    matches!(finding.cause, Cause::SinglePointOfFailure { .. }) && site.topology().datacenters.len() < 3
+    matches!(finding.cause, Cause::SinglePointOfFailure { .. })
+        && site.topology().datacenters.len() < 3
+        && !matches!(finding.remedy, Some(Remedy::AddMembers { .. }))
 }
 
 /// A node whose log is damaged does not start, and says to rebuild the log.

@@ -30,6 +30,17 @@ pub struct Scenario {
     /// The only log node and the only view whose stored data faults destroy. More would be a disaster, which is an event of its own.
     pub fragile_log: Name,
     pub fragile_view: Name,
+    /// None if the cluster is not built to survive that.
+    pub last_loss: Option<LastLoss>,
+}
+
+/// When a datacenter is lost, to see whether HEALTHY is true.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum LastLoss {
+    /// As soon as the status says so, while the clients still work.
+    AtOnce,
+    /// After all other checks.
+    AtRest,
 }
 
 impl Scenario {
@@ -55,14 +66,20 @@ impl Scenario {
             let only_home = busy.filter(|_| !matches!(job, Job::Query | Job::Watch));
             jobs.extend(homes.into_iter().map(|home| (*job, only_home.unwrap_or(home), pause.mul_f64(job.rarity()))));
         }
+        let events = events::draw(&Chance::new(seed, "events"), length);
+        // No status knows of a rotten bit that nothing has read yet.
+        let has_rot = events.iter().any(|event| event.kind == Kind::BitRot);
+        let is_at_once = Chance::new(seed, "the last loss").one_in(2) && !has_rot;
+        let last_loss = if is_at_once { LastLoss::AtOnce } else { LastLoss::AtRest };
         Scenario {
             seed,
             loss: chance.pick(&[0.0, 0.0, 0.0, 0.0, 0.001, 0.01]),
             length,
-            events: events::draw(&Chance::new(seed, "events"), length),
+            events,
             jobs,
             fragile_log: any(Role::Log),
             fragile_view: any(Role::View),
+            last_loss: Some(last_loss).filter(|_| topology.datacenters.len() >= 3),
             topology,
         }
     }

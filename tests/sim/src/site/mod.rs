@@ -182,9 +182,11 @@ impl Site {
         self.env.sleep(chance.ms(50..=300)).await;
     }
 
-    /// Counts an event as fired, and says in the timeline what it does.
+    /// Says in the timeline what an event does, and counts it if it is a fault. An operation counts only when it is done.
     pub fn fire(&self, event: &Event, text: impl Display) {
-        self.recorder.count(event.kind);
+        if event.kind.is_fault() {
+            self.recorder.count(event.kind);
+        }
         self.recorder.note(if event.kind.is_fault() { "fault" } else { "operator" }, format!("{event}: {text}"));
     }
 

@@ -19,7 +19,7 @@ use std::time::Duration;
 /// A call may return this much after its deadline: timers round up.
 const LATE_MAX: Duration = Duration::from_millis(50);
 
-/// What one program does, again and again.
+/// What one program does, again and again. Faults excuse most errors, so a batch requires that each job has also succeeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Job {
     /// Writes without conditions.
@@ -97,10 +97,13 @@ pub async fn run(site: &Site) {
             Job::Watch => Box::pin(reads::watch(&worker)).await,
             _ => {
                 while worker.goes_on().await {
-                    match job {
+                    let has_succeeded = match job {
                         Job::Query => Box::pin(reads::query(&worker)).await,
                         Job::Relay => Box::pin(reads::relay(&worker)).await,
                         _ => Box::pin(writes::write(&worker, job)).await,
+                    };
+                    if has_succeeded {
+                        site.recorder.count(job);
                     }
                 }
             }
@@ -144,19 +147,22 @@ impl<'a> Worker<'a> {
         limit: Duration,
         call: impl Future<Output = Result<T, ClientError>>,
     ) -> (Call, Result<T, ClientError>) {
-        let recorder = &self.site.recorder;
-        let began = recorder.now();
-        let Ok(result) = self.site.env.timeout(limit + LATE_MAX, call).await else {
-            recorder.violate(
-                Checker::Deadline,
-                format!("{}: {what} has not returned within its limit of {limit:?}", self.name),
-            );
-            return std::future::pending().await;
-        };
+        let began = self.site.recorder.now();
+        let result = self.in_time(what, limit, call).await;
         if let Err(error) = &result {
             self.judge(what, error);
         }
         (self.ended(began), result)
+    }
+
+    /// Never returns if the limit is exceeded, because the run ends with that violation.
+    async fn in_time<T>(&self, what: &str, limit: Duration, call: impl Future<Output = T>) -> T {
+        let Ok(result) = self.site.env.timeout(limit + LATE_MAX, call).await else {
+            let text = format!("{}: {what} has not returned within its limit of {limit:?}", self.name);
+            self.site.recorder.violate(Checker::Deadline, text);
+            return std::future::pending().await;
+        };
+        result
     }
 
     fn ended(&self, began: Duration) -> Call {

@@ -1,7 +1,7 @@
 //! Queries, sessions and watches.
 
 use super::data::Query;
-use super::{Worker, writes};
+use super::{Job, Worker, writes};
 use crate::check::history::{Changes, Read};
 use crate::check::{Checker, Seen};
 use crate::operator::repair;
@@ -13,7 +13,7 @@ use std::time::Duration;
 const ADVANCES_WITHIN: Duration = Duration::from_secs(120);
 
 /// A query at any position. An earlier version is one that some client has seen, or lies shortly before it.
-pub(super) async fn query(worker: &Worker<'_>) {
+pub(super) async fn query(worker: &Worker<'_>) -> bool {
     let (chance, limit) = (&worker.chance, worker.any_limit());
     let newest = worker.site.history.borrow().newest;
     let earlier = |seen: Version| Version {
@@ -27,27 +27,29 @@ pub(super) async fn query(worker: &Worker<'_>) {
         _ => Position::Latest,
     };
     let (query, client) = (Query::draw(chance), worker.client.within(limit));
-    drop(record(worker, limit, &query, position, Vec::new(), client.query_all(&query.sparql(), position)).await);
+    let answered =
+        record(worker, limit, &query, position, Vec::new(), client.query_all(&query.sparql(), position)).await;
+    let Ok(version) = answered else { return false };
+    match position {
+        Position::Recent => worker.site.recorder.count(Seen::AnsweredRecent),
+        Position::AtLeast(_) => worker.site.recorder.count(Seen::AnsweredAtLeast),
+        Position::Exact(_) if Some(version) < newest => worker.site.recorder.count(Seen::AnsweredInThePast),
+        Position::Exact(_) | Position::Latest => {}
+    }
+    true
 }
 
 /// A stale answer shows only if its query began after a newer write had ended. Independent programs rarely follow each other so closely.
-pub(super) async fn relay(worker: &Worker<'_>) {
+pub(super) async fn relay(worker: &Worker<'_>) -> bool {
     let Worker { site, chance, .. } = worker;
     let (limit, (_, client)) = (worker.any_limit(), chance.pick(&site.clients));
     let read = async || {
         let (query, client) = (Query::Register(0), client.within(limit));
         let sparql = query.sparql();
-        drop(
-            record(worker, limit, &query, Position::Latest, Vec::new(), client.query_all(&sparql, Position::Latest))
-                .await,
-        );
+        record(worker, limit, &query, Position::Latest, Vec::new(), client.query_all(&sparql, Position::Latest)).await
     };
-    let write_and_read = async {
-        if writes::write_once(worker, limit).await.is_ok() {
-            read().await;
-        }
-    };
-    tokio::join!(biased; read(), write_and_read);
+    let write_and_read = async { writes::write_once(worker, limit).await.is_ok() && read().await.is_ok() };
+    tokio::join!(biased; read(), write_and_read).1
 }
 
 pub async fn read_latest(worker: &Worker<'_>, query: Query, limit: Duration) -> Result<Version, ClientError> {
@@ -66,11 +68,8 @@ async fn record(
     asking: impl Future<Output = Result<QueryResult, ClientError>>,
 ) -> Result<Version, ClientError> {
     let (call, result) = worker.call("a query", limit, asking).await;
-    let QueryResult { version, mut rows, .. } = result?;
-    rows.sort();
-    let mut history = worker.site.history.borrow_mut();
-    history.newest = history.newest.max(Some(version));
-    history.reads.push(Read { call, query: query.clone(), position, includes, version, rows });
+    let QueryResult { version, rows, .. } = result?;
+    worker.site.history.borrow_mut().add_read(Read { call, query: query.clone(), position, includes, version, rows });
     Ok(version)
 }
 
@@ -91,7 +90,10 @@ pub(super) async fn in_sessions(worker: &Worker<'_>) {
         }
         let query = Query::draw(chance);
         match record(worker, limit, &query, Position::Recent, seen.clone(), session.query_all(&query.sparql())).await {
-            Ok(version) => seen.push(version),
+            Ok(version) => {
+                site.recorder.count(Job::Session);
+                seen.push(version);
+            }
             Err(ClientError::EpochChanged { .. }) => {
                 site.recorder.count(Seen::SessionLostItsVersion);
                 session.forget();
@@ -148,6 +150,7 @@ async fn next_changes(worker: &Worker<'_>, watch: &mut Watch, after: &mut Versio
     let began = site.recorder.now();
     match site.env.timeout(chance.ms(100..=3000), watch.next()).await {
         Ok(Ok(set)) => {
+            site.recorder.count(Job::Watch);
             let after = std::mem::replace(after, set.version);
             site.history.borrow_mut().changes.push(Changes { call: worker.ended(began), after, set });
             Ok(true)

@@ -3,31 +3,38 @@
 use super::data::{Change, Facts, Query, value};
 use super::{Job, Worker};
 use crate::check::Checker;
-use crate::check::history::{Outcome, Write};
-use beam_client::{Builder, ClientError, Done, LoadError, LoadOptions, Session, Transaction, Version};
+use crate::check::history::{Outcome, Read, Write};
+use beam_client::{
+    Builder, ClientError, Done, LoadError, LoadEvent, LoadOptions, Position, QueryResult, Session, Transaction, Version,
+};
 use beam_wire::Code;
 use std::convert::Infallible;
 use std::time::Duration;
+use tokio::sync::Notify;
 
-/// The parts of a large transaction and the batches of a load are retried for minutes. These clients give up sooner.
+/// The timeout of a client, the patience of its loads, and the time after which it may drop a large transaction.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-pub(super) async fn write(worker: &Worker<'_>, job: Job) {
+/// For how long the SDK retries a part of a large transaction.
+const PART_RETRIED_FOR: Duration = Duration::from_secs(300);
+
+/// Returns whether it has succeeded.
+pub(super) async fn write(worker: &Worker<'_>, job: Job) -> bool {
     let chance = &worker.chance;
     // An impatient client gives up while its write is under way.
     let limit = if chance.one_in(8) { chance.ms(10..=500) } else { worker.any_limit() };
     let client = worker.client.within(limit);
     match job {
-        Job::Write => drop(write_once(worker, limit).await),
+        Job::Write => write_once(worker, limit).await.is_ok(),
         Job::Transact => {
             let (number, change) = (next_number(worker), Change::draw_sum(chance));
-            let committing = async { Ok(client.transaction(|tx| attempt(tx, number, &change)).await?.version) };
-            drop(record(worker, "a transaction", limit, number, &change, committing).await);
+            let committing = async { Ok(client.transaction(|tx| attempt(worker, tx, number, &change)).await?.version) };
+            record(worker, "a transaction", limit, number, &change, committing).await.is_ok()
         }
         Job::Update => {
             let (number, change) = (next_number(worker), Change::draw_any(chance));
             let committing = async { Ok(client.update(&change.sparql(number)).await?.version) };
-            drop(record(worker, "an update", limit, number, &change, committing).await);
+            record(worker, "an update", limit, number, &change, committing).await.is_ok()
         }
         Job::Retry => retry_with_key(worker).await,
         Job::Bulk => bulk(worker).await,
@@ -57,7 +64,7 @@ pub(super) async fn in_session(
         match way {
             0 => session.write(builder(number, &change)).await,
             1 => Ok(session.update(&change.sparql(number)).await?.version),
-            _ => Ok(session.transaction(|tx| attempt(tx, number, &change)).await?.version),
+            _ => Ok(session.transaction(|tx| attempt(worker, tx, number, &change)).await?.version),
         }
     };
     record(worker, "a write of a session", limit, number, &change, committing).await
@@ -101,13 +108,17 @@ fn builder(number: u64, change: &Change) -> Builder {
     builder
 }
 
-/// Reads each register of a sum with a query of its own, and writes the sum.
-async fn attempt(tx: Transaction, number: u64, change: &Change) -> Result<(), ClientError> {
+/// Reads each register of a sum with a query of its own, and writes the sum. The answers count even if the attempt is not committed.
+async fn attempt(worker: &Worker<'_>, tx: Transaction, number: u64, change: &Change) -> Result<(), ClientError> {
     let Change::Sum { of: [a, b], into } = *change else { unreachable!("transactions add registers") };
-    let mut read = Facts::new();
+    let (mut read, mut position) = (Facts::new(), Position::Latest);
     for register in [a, b, into] {
-        let rows = tx.query(&Query::Register(register).sparql()).await?.rows;
-        read.extend(rows.into_iter().flatten().flatten().map(|term| value(register, term)));
+        let (query, began) = (Query::Register(register), worker.site.recorder.now());
+        let QueryResult { version, rows, .. } = tx.query(&query.sparql()).await?;
+        read.extend(rows.iter().flatten().flatten().map(|term| value(register, term.clone())));
+        let answer = Read { call: worker.ended(began), query, position, includes: Vec::new(), version, rows };
+        worker.site.history.borrow_mut().add_read(answer);
+        position = Position::Exact(version);
     }
     let (deletes, inserts) = change.effect(number, &read);
     deletes.into_iter().try_for_each(|(fact, graph)| tx.delete(fact, graph))?;
@@ -116,10 +127,10 @@ async fn attempt(tx: Transaction, number: u64, change: &Change) -> Result<(), Cl
 
 /// Repeats a write with its key through the clients of any datacenters, as a program does after a crash. It may also repeat it after
 /// a success.
-async fn retry_with_key(worker: &Worker<'_>) {
+async fn retry_with_key(worker: &Worker<'_>) -> bool {
     let Worker { site, chance, .. } = worker;
     let (_, Ok((_, id))) = worker.call("a new id", PATIENCE, worker.client.within(PATIENCE).new_id()).await else {
-        return;
+        return false;
     };
     let (number, change, began) = (next_number(worker), Change::draw_sum(chance), site.recorder.now());
     let mut write = Write { call: worker.ended(began), change: change.clone(), outcome: Outcome::Unknown };
@@ -130,7 +141,7 @@ async fn retry_with_key(worker: &Worker<'_>) {
             if chance.one_in(2) {
                 return Ok(client.update_as(id, &change.sparql(number)).await?.version);
             }
-            Ok(match client.transaction_as(id, |tx| attempt(tx, number, &change)).await? {
+            Ok(match client.transaction_as(id, |tx| attempt(worker, tx, number, &change)).await? {
                 Done::Now(committed) => committed.version,
                 Done::Before(version) => version,
             })
@@ -150,16 +161,18 @@ async fn retry_with_key(worker: &Worker<'_>) {
             break;
         }
     }
+    let is_committed = matches!(write.outcome, Outcome::Committed(_));
     site.history.borrow_mut().writes.insert(number, write);
+    is_committed
 }
 
-async fn bulk(worker: &Worker<'_>) {
+async fn bulk(worker: &Worker<'_>) -> bool {
     let Worker { site, chance, .. } = worker;
     let (number, change, began) = (next_number(worker), Change::draw_facts(chance, 150, true), site.recorder.now());
     let Change::Facts { clear, .. } = &change else { unreachable!("it was drawn so") };
     let (deletes, inserts) = change.effect(number, &Facts::new());
-    let committing = async {
-        let mut bulk = worker.client.bulk().await?;
+    let sending = async {
+        let mut bulk = worker.in_time("the start of a large transaction", PATIENCE, worker.client.bulk()).await?;
         clear.iter().for_each(|graph| bulk.clear_graph(Some(graph)));
         for (is_insert, (fact, graph)) in
             deletes.into_iter().map(|quad| (false, quad)).chain(inserts.into_iter().map(|quad| (true, quad)))
@@ -170,26 +183,30 @@ async fn bulk(worker: &Worker<'_>) {
                 bulk.delete(fact, graph).await?
             }
             if chance.one_in(30) {
-                bulk.flush().await?;
+                worker.in_time("a part of a large transaction", PART_RETRIED_FOR, bulk.flush()).await?;
             }
         }
         Ok(bulk)
     };
-    let outcome = match site.env.timeout(PATIENCE, committing).await {
-        Ok(Ok(bulk)) => match site.env.timeout(PATIENCE, bulk.commit()).await {
-            Ok(result) => outcome(&result.inspect_err(|error| worker.judge("a large transaction", error))),
-            Err(_) => Outcome::Unknown,
-        },
+    // Every other program waits for as long as the SDK takes.
+    let drops_after = if number % 2 == 0 { PATIENCE } else { Duration::from_secs(86_400) };
+    let outcome = match site.env.timeout(drops_after, sending).await {
+        Ok(Ok(bulk)) => {
+            let committing = worker.call("a large transaction", PART_RETRIED_FOR + PATIENCE, bulk.commit());
+            site.env.timeout(drops_after, committing).await.map_or(Outcome::Unknown, |(_, result)| outcome(&result))
+        }
         Ok(Err(error)) => {
             worker.judge("a part of a large transaction", &error);
             Outcome::Failed(error.to_string())
         }
         Err(_) => Outcome::Failed("it was dropped before its commit".into()),
     };
+    let is_committed = matches!(outcome, Outcome::Committed(_));
     site.history.borrow_mut().writes.insert(number, Write { call: worker.ended(began), change, outcome });
+    is_committed
 }
 
-async fn load(worker: &Worker<'_>) {
+async fn load(worker: &Worker<'_>) -> bool {
     let Worker { site, chance, .. } = worker;
     let began = site.recorder.now();
     let batches: Vec<_> =
@@ -197,24 +214,50 @@ async fn load(worker: &Worker<'_>) {
     let builders = futures::stream::iter(&batches);
     let builders = futures::StreamExt::map(builders, |(number, change)| Ok::<_, Infallible>(builder(*number, change)));
     let options = LoadOptions::default().in_flight(chance.scaled(1..=16) as usize).patience(PATIENCE);
-    let outcome = match worker.client.load_with(builders, options, |_| {}).await {
+    let record = |batches: &[(u64, Change)], outcome: Outcome| {
+        for (number, change) in batches {
+            let write = Write { call: worker.ended(began), change: change.clone(), outcome: outcome.clone() };
+            site.history.borrow_mut().writes.insert(*number, write);
+        }
+    };
+    let (mut acknowledged, commits) = (0, Notify::new());
+    let report = |event: LoadEvent<'_>| {
+        if let LoadEvent::Committed { loaded, complete } = event {
+            let version = loaded.version.expect("a transaction is committed");
+            record(&batches[acknowledged..complete as usize], Outcome::CommittedBy(version));
+            acknowledged = complete as usize;
+            commits.notify_one();
+        }
+    };
+    // A load has no limit as a whole, but each transaction has. After a recovery, a query checks that the earlier ones are kept:
+    // it is repeated with the same patience, and its last attempt has the timeout.
+    let each_in_time = async {
+        loop {
+            worker.in_time("a transaction of a load", 3 * PATIENCE, commits.notified()).await;
+        }
+    };
+    let loaded = tokio::select! {
+        biased;
+        loaded = worker.client.load_with(builders, options, report) => loaded,
+        never = each_in_time => never,
+    };
+    let has_succeeded = loaded.is_ok();
+    let outcome_of_the_rest = match loaded {
         Ok(loaded) => Outcome::CommittedBy(loaded.version.expect("there were batches")),
         Err(LoadError::Write { error, .. }) => {
             worker.judge("a load", &error);
             Outcome::Unknown
         }
     };
-    for (number, change) in batches {
-        site.history
-            .borrow_mut()
-            .writes
-            .insert(number, Write { call: worker.ended(began), change, outcome: outcome.clone() });
-    }
+    record(&batches[acknowledged..], outcome_of_the_rest);
+    has_succeeded
 }
 
-async fn trespass(worker: &Worker<'_>) {
+/// It succeeds if it is denied.
+async fn trespass(worker: &Worker<'_>) -> bool {
     let (number, change, began) = (next_number(worker), Change::draw_any(&worker.chance), worker.site.recorder.now());
-    let result = worker.site.reader.within(worker.any_limit()).update(&change.sparql(number)).await;
+    let (limit, sparql) = (worker.any_limit(), change.sparql(number));
+    let result = worker.in_time("an update of a reader", limit, worker.site.reader.within(limit).update(&sparql)).await;
     if let Err(error) = &result
         && error.code() != Some(Code::Denied)
     {
@@ -222,4 +265,5 @@ async fn trespass(worker: &Worker<'_>) {
     }
     let outcome = Outcome::Failed("its client may only read".into());
     worker.site.history.borrow_mut().writes.insert(number, Write { call: worker.ended(began), change, outcome });
+    result.is_err_and(|error| error.code() == Some(Code::Denied))
 }
