@@ -107,6 +107,11 @@ impl SimDisk {
         self.lock().opened
     }
 
+    /// Whether a power cut would have anything to lose or to tear.
+    pub fn has_unsynced_changes(&self) -> bool {
+        !self.lock().journal.is_empty()
+    }
+
     pub fn is_on(&self) -> bool {
         self.lock().on
     }
@@ -397,5 +402,34 @@ impl StorageBackend for SimFile {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         self.change(Op::Write { file: self.file, at: offset, data: data.to_vec() }, offset + data.len() as u64)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_wire::env::sim::SimWorld;
+
+    #[test]
+    fn a_removed_file_that_a_power_cut_brings_back_has_its_content() {
+        SimWorld::run(1, async |world| {
+            let mut returned = 0;
+            for seed in 0..20 {
+                let disk = SimDisk::seeded(&world.env("disk"), seed, SimDiskOptions::default());
+                let file = disk.create("a").unwrap();
+                file.write(0, b"synced").unwrap();
+                file.sync_data().unwrap();
+                disk.remove("a").unwrap();
+                disk.crash(Loss::Nothing);
+                assert!(disk.has_unsynced_changes());
+                disk.crash(Loss::Torn);
+                assert!(!disk.has_unsynced_changes());
+                for name in disk.list().unwrap() {
+                    assert_eq!(disk.bytes(&name).unwrap(), b"synced");
+                    returned += 1;
+                }
+            }
+            assert!(returned > 0);
+        });
     }
 }

@@ -68,11 +68,12 @@ impl Recorder {
             move |about: &Metadata<'_>| about.is_event() && logged.would_enable(about.target(), about.level());
         tracing_subscriber::registry().with(LogLines.with_filter(filter_fn(is_wanted))).init();
         let print = std::panic::take_hook();
-        std::panic::set_hook(Box::new(move |panic| match CURRENT.with(|current| current.get().cloned()) {
-            Some(recorder) if Env::try_current().is_some() => recorder.panicked(panic),
-            _ => {
-                print(panic);
-                std::process::abort()
+        std::panic::set_hook(Box::new(move |panic| {
+            // The batch shows this if the panic ends the process.
+            print(panic);
+            match CURRENT.with(|current| current.get().cloned()) {
+                Some(recorder) if Env::try_current().is_some() => recorder.panicked(panic),
+                _ => std::process::abort(),
             }
         }));
         recorder

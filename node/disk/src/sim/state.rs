@@ -166,6 +166,9 @@ impl State {
         for op in &safe {
             self.harden(op);
         }
+        if safe.iter().any(|op| matches!(op, Op::Unname { .. })) {
+            self.drop_nameless_files();
+        }
     }
 
     /// A sync has failed: the writes that it should have made durable never will be.
@@ -190,10 +193,14 @@ impl State {
 
     fn harden(&mut self, op: &Op) {
         apply(op, &mut self.files, |f| &mut f.durable, &mut self.durable_names);
-        if matches!(op, Op::Unname { .. }) {
-            let (names, durable) = (&self.names, &self.durable_names);
-            self.files.retain(|file, _| names.values().chain(durable.values()).any(|named| named == file));
-        }
+    }
+
+    /// Keeps the files that have a name, and those that a power cut may give one.
+    fn drop_nameless_files(&mut self) {
+        let pending =
+            self.journal.iter().filter_map(|op| if let Op::Name { file, .. } = op { Some(file) } else { None });
+        let named: BTreeSet<&u64> = self.names.values().chain(self.durable_names.values()).chain(pending).collect();
+        self.files.retain(|file, _| named.contains(file));
     }
 
     pub fn crash(&mut self, loss: Loss, now: Option<Instant>) {
@@ -220,8 +227,7 @@ impl State {
         for op in std::mem::take(&mut self.journal) {
             self.apply(op);
         }
-        let named: Vec<u64> = self.names.values().chain(self.durable_names.values()).copied().collect();
-        self.files.retain(|file, _| named.contains(file));
+        self.drop_nameless_files();
         self.journal.retain(|op| match op.target() {
             Some(Target::File(file)) => self.files.contains_key(&file),
             _ => true,

@@ -3,7 +3,6 @@
 use super::Site;
 use crate::check::{Checker, Seen};
 use crate::scenario::Settings;
-use beam_disk::Disk;
 use beam_disk::budget::Budget;
 use beam_disk::sim::{Loss, SimDisk};
 use beam_node::node::{Ending, Node, NodeOptions};
@@ -103,11 +102,10 @@ impl Machine {
         let hold = self.hold();
         self.kill(site);
         for disk in self.disks(site) {
-            let written = (loss == Loss::Torn).then(|| contents(&disk));
-            disk.crash(loss);
-            if written.is_some_and(|written| written != contents(&disk)) {
+            if loss == Loss::Torn && disk.has_unsynced_changes() {
                 site.recorder.count(Seen::TornWrites);
             }
+            disk.crash(loss);
         }
         self.until_down().await;
         if site.view_disks.cut_journals(&self.view_directory(), loss).expect("the journals can be changed") > 0 {
@@ -220,12 +218,6 @@ impl Machine {
             self.changed.notified().await;
         }
     }
-}
-
-/// The bytes of all files.
-fn contents(disk: &SimDisk) -> Vec<Vec<u8>> {
-    let names = disk.list().expect("the disk has power");
-    names.iter().map(|name| disk.bytes(name).expect("the file is listed")).collect()
 }
 
 impl Drop for Hold {
