@@ -53,11 +53,18 @@ pub enum LogError {
     #[error("invalid log options: {0}")]
     Options(String),
     #[error("cannot open the log: {0}")]
-    Store(#[from] StoreError),
+    Store(StoreError),
     #[error("cannot start Raft: {0}")]
     Raft(String),
     #[error("{node} is not a log node of the topology ({members})")]
     NotAMember { node: Name, members: String },
+}
+
+// Not derived: the error would also be the source, and be printed twice.
+impl From<StoreError> for LogError {
+    fn from(error: StoreError) -> LogError {
+        LogError::Store(error)
+    }
 }
 
 impl LogError {

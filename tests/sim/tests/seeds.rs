@@ -29,6 +29,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 10443",
     // A node that was down at the end of a repartitioning returned with old and new views, and the status gave no remedy.
     "--seeds 11204",
+    // Two rotten bits in a small file were taken for a newer release.
+    "--seeds 143",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

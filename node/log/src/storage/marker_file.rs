@@ -7,8 +7,8 @@
 //!  +--------+----------+------------------+
 //! ```
 //!
-//! The checksum is the first 8 bytes of BLAKE3 of the value. That of any later format must also cover the format byte. So if the
-//! checksum of the value alone is right, another format byte is damage.
+//! The checksum is the first 8 bytes of BLAKE3 of the value. Any later format keeps this header, and hashes its format byte before
+//! the value. Only a file with such a checksum is that of a newer release: all others with an unknown format byte are damaged.
 
 use super::error::StoreError;
 use super::reserve_file::drawing_on_reserve;
@@ -45,15 +45,21 @@ impl MarkerFile {
         let Some((header, value)) = bytes.split_at_checked(HEADER_BYTES) else {
             return Err(corrupt("its header is incomplete".into()));
         };
-        match (header[0] == self.format, header[1..] == checksum(value)) {
-            (true, true) => codec::decode(value).map(Some).map_err(|e| corrupt(e.to_string())),
-            (true, false) => Err(corrupt("checksum mismatch".into())),
-            (false, true) => Err(corrupt("its format byte is damaged".into())),
-            (false, false) => {
-                let (file, found) = (self.name.into(), header[0].into());
-                Err(StoreError::UnknownFormat { file, found, known: self.format.into() })
-            }
+        let (format, sum) = (header[0], &header[1..]);
+        if format > self.format && sum == checksum(&[&[format], value].concat()) {
+            return Err(StoreError::UnknownFormat {
+                file: self.name.into(),
+                found: format.into(),
+                known: self.format.into(),
+            });
         }
+        if format != self.format {
+            return Err(corrupt("its format byte is damaged".into()));
+        }
+        if sum != checksum(value) {
+            return Err(corrupt("checksum mismatch".into()));
+        }
+        codec::decode(value).map(Some).map_err(|e| corrupt(e.to_string()))
     }
 
     /// Replaces the value. It is durable on return (on a simulated disk, once [`Disk::settled`] returns).
@@ -91,20 +97,28 @@ mod tests {
     const FILE: MarkerFile = MarkerFile { name: "marker", temporary_name: "marker.new", format: 1, if_damaged: "" };
 
     #[test]
-    fn no_flipped_bit_passes_for_a_newer_format() {
+    fn no_damage_passes_for_a_newer_format() {
         let folder = tempfile::tempdir().unwrap();
         let (disk, path) = (Directory::open(folder.path()).unwrap(), folder.path().join(FILE.name));
         FILE.write(&disk, &7u64).unwrap();
         let intact = std::fs::read(&path).unwrap();
-        let read_with = |flips: &[usize]| {
-            let mut bytes = intact.clone();
-            flips.iter().for_each(|bit| bytes[bit / 8] ^= 1 << (bit % 8));
+        let read = |bytes: &[u8]| {
             std::fs::write(&path, bytes).unwrap();
             FILE.read::<u64>(&disk)
         };
-        for bit in 0..intact.len() * 8 {
-            assert!(matches!(read_with(&[bit]), Err(StoreError::Corrupt { .. })), "bit {bit}");
+        let flipped = |bits: &[usize]| {
+            let mut bytes = intact.clone();
+            bits.iter().for_each(|bit| bytes[bit / 8] ^= 1 << (bit % 8));
+            bytes
+        };
+        let bits = intact.len() * 8;
+        let one_bit = (0..bits).map(|bit| flipped(&[bit]));
+        let format_and_another = (8..bits).map(|bit| flipped(&[1, bit]));
+        let blank = [0, 0xff].map(|byte| vec![byte; intact.len()]);
+        for damaged in one_bit.chain(format_and_another).chain(blank) {
+            assert!(matches!(read(&damaged), Err(StoreError::Corrupt { .. })), "{damaged:?}");
         }
-        assert!(matches!(read_with(&[1, 8]), Err(StoreError::UnknownFormat { found: 3, .. })));
+        let newer = [&[2][..], &checksum(&[2, 7]), &[7]].concat();
+        assert!(matches!(read(&newer), Err(StoreError::UnknownFormat { found: 2, .. })));
     }
 }
