@@ -47,12 +47,20 @@ fn assert_no_violation(runs: &[&str]) {
     }
 }
 
-/// These short seeds draw every kind of event between them. They are too few to reach every branch, which the batch must say.
+/// A change of the product gives seeds other stories. If these then miss a counter, `--seeds 0..200` prints others.
 #[test]
-fn a_batch_has_no_violation_and_names_what_it_has_not_reached() {
-    let (code, text) = simulate("--seeds 70,432,581,783,935,952 --no-shrink");
+fn a_batch_reaches_every_counter_without_a_violation() {
+    let seeds = "126,132,141,145,158,176,316";
+    let (code, text) = simulate(&format!("--seeds {seeds} --no-shrink"));
+    assert_eq!(code, 0, "{text}");
+    assert!(text.contains(&format!("enough to reach every counter: {seeds}\n")), "{text}");
+}
+
+#[test]
+fn a_batch_fails_with_what_it_has_not_reached() {
+    let (code, text) = simulate("--seeds 132,141 --only");
     assert_eq!(code, 3, "{text}");
-    assert!(text.contains("No violation, but this batch has never reached"), "{text}");
+    assert!(text.contains("No violation, but this batch has never reached Restart, Kill,"), "{text}");
 }
 
 #[test]

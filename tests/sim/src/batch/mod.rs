@@ -35,7 +35,7 @@ pub fn run(args: &Args) -> Result<ExitCode> {
             let order = Order { seed, only: args.only.clone(), planted: args.plant.clone() };
             let (outcome, took) = run_seed(&order, args.twice).inspect_err(|_| is_over.store(true, Relaxed))?;
             report::run(&order, &outcome, args.timeline);
-            totals.lock().expect("no holder panics").add(&outcome, took);
+            totals.lock().expect("no holder panics").add(seed, &outcome, took);
             if outcome.violation.is_some() {
                 is_over.fetch_or(!args.keep_going, Relaxed);
                 failures.lock().expect("no holder panics").push((order, outcome));
@@ -70,6 +70,10 @@ pub fn run(args: &Args) -> Result<ExitCode> {
             return Ok(ExitCode::from(3));
         }
         None => {
+            if is_batch {
+                let few = Vec::from_iter(totals.few_seeds().iter().map(u64::to_string));
+                say!("These seeds are enough to reach every counter: {}", few.join(","));
+            }
             say!("No violation.");
             return Ok(ExitCode::SUCCESS);
         }

@@ -8,7 +8,7 @@ use crate::run::Outcome;
 use crate::scenario::{Kind, Scenario};
 use crate::work::Job;
 use beam_wire::probe::Branch;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Arguments, Debug};
 use std::io::{ErrorKind, Write};
 use std::time::Duration;
@@ -34,10 +34,13 @@ pub struct Totals {
     took: Duration,
     slowest_healing: Duration,
     counters: BTreeMap<String, u64>,
+    /// For each seed, its packets and the counters that it has reached.
+    reached: BTreeMap<u64, (u64, BTreeSet<String>)>,
 }
 
 impl Totals {
-    pub fn add(&mut self, outcome: &Outcome, took: Duration) {
+    pub fn add(&mut self, seed: u64, outcome: &Outcome, took: Duration) {
+        self.reached.insert(seed, (outcome.packets, outcome.counters.keys().cloned().collect()));
         self.runs += 1;
         self.simulated += outcome.simulated;
         self.took += took;
@@ -47,6 +50,21 @@ impl Totals {
 
     pub fn never_reached(&self) -> Vec<String> {
         required().into_iter().flat_map(|(_, names)| names).filter(|name| !self.counters.contains_key(name)).collect()
+    }
+
+    /// A few short seeds that reach all that this batch has reached. The next one is always that with the fewest packets for each
+    /// counter that is still missing: packets stand for the time that a run takes, and are the same on every machine.
+    pub fn few_seeds(&self) -> BTreeSet<u64> {
+        let (mut seeds, mut missing) = (BTreeSet::new(), BTreeSet::from_iter(self.counters.keys().cloned()));
+        loop {
+            let priced = self.reached.iter().filter_map(|(seed, (packets, reached))| {
+                let price = packets.checked_div(reached.intersection(&missing).count() as u64)?;
+                Some((price, *seed, reached))
+            });
+            let Some((_, seed, reached)) = priced.min() else { return seeds };
+            seeds.insert(seed);
+            missing = &missing - reached;
+        }
     }
 
     pub fn print(&self, with_counters: bool) {
