@@ -21,6 +21,7 @@ const TOTAL_BYTES: u64 = 1 << 40;
 #[derive(Debug)]
 pub struct ViewDisks {
     env: Env,
+    moves_real_files: bool,
     state: Mutex<State>,
 }
 
@@ -35,9 +36,14 @@ struct State {
 }
 
 impl ViewDisks {
-    /// `env` decides what a torn write leaves.
+    /// `env` decides what a torn write leaves. A directory of segments that exists, as after a restore, stays a real one.
     pub fn new(env: Env) -> ViewDisks {
-        ViewDisks { env, state: Mutex::default() }
+        ViewDisks { env, moves_real_files: false, state: Mutex::default() }
+    }
+
+    /// Moves real segments to a simulated disk when a view opens them, so that faults reach them.
+    pub fn moving_real_files(self) -> ViewDisks {
+        ViewDisks { moves_real_files: true, ..self }
     }
 
     /// The disks of all segments below a directory.
@@ -91,9 +97,11 @@ impl ViewDisks {
 
 impl Disks for ViewDisks {
     fn open(&self, directory: &Path) -> io::Result<Arc<dyn Disk>> {
+        if directory.exists() && !self.moves_real_files {
+            return Ok(Arc::new(Directory::open(directory)?));
+        }
         let new = || SimDisk::new(&self.env, SimDiskOptions::default());
         let disk = self.state().segments.entry(directory.to_owned()).or_insert_with(new).boot();
-        // A restore has written real files, which no fault would reach.
         if directory.exists() {
             move_files(directory, &disk)?;
         }

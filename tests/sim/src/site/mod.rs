@@ -90,7 +90,7 @@ impl Site {
             world: world.clone(),
             recorder,
             cluster: RefCell::new(cluster),
-            view_disks: Arc::new(ViewDisks::new(world.env("view-disks"))),
+            view_disks: Arc::new(ViewDisks::new(world.env("view-disks")).moving_real_files()),
             network: Network::default(),
             machines: RefCell::default(),
             clients,
