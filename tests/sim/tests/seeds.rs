@@ -11,6 +11,8 @@ const REGRESSIONS: &[&str] = &[
     "--seeds 1084 --twice",
     // A write was acknowledged with the version of its second copy, because the first had left the cache of its log node.
     "--seeds 5498 --only 0",
+    // A verification took the terms of a fresh copy for wrong ones, because the view was lost before they were compared again.
+    "--seeds 11480",
 ];
 
 /// The same for runs that take minutes without optimisation.

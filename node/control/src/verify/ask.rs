@@ -4,9 +4,10 @@ use super::compare::{self, Finding, Unverified, ViewChecksums, compare};
 use beam_remote::view::{Asking, RemoteViews, View, Views};
 use beam_wire::env::Env;
 use beam_wire::message::view::{ViewVerify, ViewVerifyReply};
-use beam_wire::{CallError, Code, LogIndex, Name, Version};
+use beam_wire::{CallError, Code, LogIndex, Name, Space, Version};
 use futures::StreamExt;
 use futures::future::join_all;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -55,14 +56,33 @@ pub async fn verify(env: &Env, views: &RemoteViews, scan: bool, deadline: Instan
     }
     env.sleep(RECHECK_AFTER).await;
     let second = compare_once(env, views, false, &unreachable, deadline).await;
-    let still_differs = |finding: &Finding| {
-        let responded = |node: &&Name| second.compared.iter().any(|(other, _)| other == *node);
-        let is_refuted =
-            finding.wrong.iter().all(|node| responded(&node)) && finding.between.iter().filter(responded).count() > 1;
-        finding.needs_scan() || !is_refuted || second.findings.iter().any(|other| other.same_place(finding))
-    };
-    let findings = first.findings.iter().filter(|finding| still_differs(finding)).cloned().collect();
-    Report { findings, ..first }
+    rechecked(first, &second)
+}
+
+/// The first report without the differences that the second one has not found again.
+///
+/// If views are lost in between, a difference of facts stays. One of terms may be that of a fresh copy, so the lost views count as not
+/// compared instead.
+fn rechecked(mut first: Report, second: &Report) -> Report {
+    let responded = |node: &Name| second.compared.iter().any(|(other, _)| other == node);
+    let mut lost = BTreeSet::new();
+    first.findings.retain(|finding| {
+        if finding.needs_scan() || second.findings.iter().any(|other| other.same_place(finding)) {
+            return true;
+        }
+        if finding.wrong.iter().all(responded) && finding.between.iter().filter(|node| responded(node)).count() > 1 {
+            return false;
+        }
+        let is_of_terms = finding.served.is_some_and(|served| served.space == Space::Term);
+        if is_of_terms {
+            lost.extend(finding.between.iter().filter(|node| !responded(node)).cloned());
+        }
+        !is_of_terms
+    });
+    let why = "terms have differed, and it did not respond when they were compared again";
+    first.compared.retain(|(node, _)| !lost.contains(node));
+    first.missing.extend(lost.into_iter().map(|node| (node, CallError::elsewhere(Code::Unavailable, why))));
+    first
 }
 
 /// Waits until every view that DNS names has reported its state, or time is up. Returns the views that have not.
@@ -160,6 +180,48 @@ async fn ask(
             }
             Some(answer) => return answer,
             None => return Err(CallError::elsewhere(Code::Internal, "it ended the call without an answer")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::compare::{Evidence, What};
+    use super::*;
+    use beam_wire::Range;
+    use beam_wire::message::view::Served;
+
+    fn names(nodes: &str) -> Vec<Name> {
+        nodes.split_whitespace().map(|node| Name::new(node).unwrap()).collect()
+    }
+
+    /// These views were compared, and `c` differs in this space.
+    fn compared(nodes: &str, differs_in: Option<Space>) -> Report {
+        let finding = |space| Finding {
+            what: What::Live,
+            served: Some(Served { space, range: Range::partition(0, 1) }),
+            wrong: names("c"),
+            between: names(nodes),
+            evidence: Evidence::Checksums(Vec::new()),
+        };
+        let compared = names(nodes).into_iter().map(|node| (node, Name::new("va").unwrap())).collect();
+        Report { compared, findings: Vec::from_iter(differs_in.map(finding)), ..report(None, Vec::new(), Vec::new()) }
+    }
+
+    #[test]
+    fn terms_that_cannot_be_compared_again_neither_differ_nor_agree() {
+        // The space that differs, the second report, the number of findings, and the views that are not compared.
+        for (space, second, findings, missing) in [
+            (Space::Term, compared("a b c", Some(Space::Term)), 1, ""),
+            (Space::Term, compared("a b c", None), 0, ""),
+            (Space::Term, compared("a b", None), 0, "c"),
+            (Space::Term, compared("c", None), 0, "a b"),
+            (Space::Subject, compared("a b", None), 1, ""),
+        ] {
+            let report = rechecked(compared("a b c", Some(space)), &second);
+            let not_compared = Vec::from_iter(report.missing.into_iter().map(|(node, _)| node));
+            assert_eq!(report.compared.len() + not_compared.len(), 3);
+            assert_eq!((report.findings.len(), not_compared), (findings, names(missing)), "{space:?}, {second:?}");
         }
     }
 }
