@@ -33,6 +33,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 11204",
     // Two rotten bits in a small file were taken for a newer release.
     "--seeds 143",
+    // Views had followed the old majority too far to go back when the founder of a new epoch returned, and the status said to wait.
+    "--seeds 11718",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

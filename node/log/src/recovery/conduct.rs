@@ -253,7 +253,10 @@ async fn wait_until(
         }
         env.sleep(ASK_EVERY).await;
     }
-    let message =
-        format!("{node} accepted its order, but has not completed it in time ({last}). Check the log of that node");
+    let message = format!(
+        "{node} accepted its order, but has not completed it in time ({last}). Check the log of that node. If it is down, it \
+         completes the order when it starts, and supersedes the old log. To continue with the old log instead, run \
+         `beam log rebuild` on {node} before you start it"
+    );
     Err(CallError::later(Code::Unavailable, LEADER_SILENT_MS as u32, message))
 }

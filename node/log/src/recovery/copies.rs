@@ -100,16 +100,18 @@ impl<'a> Copies<'a> {
     /// The indexes of the facts and of the verdict checkpoint with which a view follows the log; none if it must be rebuilt.
     fn resumes(&self, log: &LogNodeState, view: &ViewData, relation: Relation) -> Option<(LogIndex, LogIndex)> {
         let Version { epoch, index } = view.place.version;
+        let shared = shared_up_to(&log.reply.status.epochs, epoch);
         let base = log.proof.as_ref().and_then(|proof| proof.lineage?.base).map(|base| base.version);
+        let is_in_history = |base: &Version| epoch == base.epoch || (epoch < base.epoch && shared == Some(base.index));
         if let Some(base) =
-            base.filter(|base| relation != Relation::Apart && base.epoch == epoch && view.has(base.index))
+            base.filter(|base| relation != Relation::Apart && is_in_history(base) && view.has(base.index))
         {
             return Some((base.index.next(), base.index.next()));
         }
         let kept = match relation {
             Relation::Within => return Some((index, view.checkpoint)),
             Relation::Ahead => self.committed,
-            Relation::Lost => shared_up_to(&log.reply.status.epochs, epoch)?,
+            Relation::Lost => shared?,
             Relation::Apart => return None,
         };
         let has_checkpoint = view.checkpoint <= kept && view.checkpoint.next() >= log.reply.status.info.first;
@@ -130,6 +132,26 @@ impl<'a> Copies<'a> {
         histories.into_iter().filter_map(|(epoch, is_apart, log)| self.newest_whole(epoch, is_apart, log)).collect()
     }
 
+    /// The newest version that the log's epoch shares with views that a recovery has left behind, if all views together hold it whole.
+    pub fn common_past(&self) -> Option<Whole> {
+        let status = &self.log?.reply.status;
+        let shared = |view: &ViewData| shared_up_to(&status.epochs, view.place.version.epoch);
+        let having = |index: LogIndex| {
+            let related = self.that_are(Relation::Within).chain(self.that_are(Relation::Lost));
+            related.filter(move |view| view.has(index) && shared(view) >= Some(index))
+        };
+        let partings = self.that_are(Relation::Lost).filter_map(shared);
+        let index = partings.filter(|index| cover_everything(having(*index))).max()?;
+        Some(Whole {
+            version: Version { epoch: status.info.epoch?, index },
+            log: having(index).find_map(|view| view.place.log),
+            // Formats only rise, so none of these is older than the one at the index.
+            format: having(index).map(|view| view.place.format).min().flatten(),
+            views: nodes_of(having(index)),
+            is_apart: false,
+        })
+    }
+
     /// Views that do not know their log count for any.
     fn newest_whole(&self, epoch: Epoch, is_apart: bool, log: Option<LogIdentity>) -> Option<Whole> {
         let belongs = |(view, relation): &&(&ViewData, Relation)| {
@@ -142,8 +164,7 @@ impl<'a> Copies<'a> {
         let index = applied.filter(|index| cover_everything(having(*index))).max()?;
         let format = having(index).find(|view| view.place.version.index == index)?.place.format;
         let format = format.filter(|_| having(index).all(|view| view.place.format.is_some()));
-        let nodes: BTreeSet<Name> = having(index).map(|view| view.node.clone()).collect();
-        Some(Whole { version: Version { epoch, index }, log, format, views: nodes.into_iter().collect(), is_apart })
+        Some(Whole { version: Version { epoch, index }, log, format, views: nodes_of(having(index)), is_apart })
     }
 }
 
@@ -159,6 +180,11 @@ fn standing(log: &LogNodeState, number: usize, view: &ViewData, committed: LogIn
         Some(_) if index > committed => Standing::NotYet,
         Some(_) => Standing::Holds,
     }
+}
+
+/// The nodes of views, each once.
+pub(super) fn nodes_of<'a>(views: impl Iterator<Item = &'a ViewData>) -> Vec<Name> {
+    views.map(|view| view.node.clone()).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 fn cover_everything<'a>(views: impl Iterator<Item = &'a ViewData>) -> bool {

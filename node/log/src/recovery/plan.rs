@@ -9,7 +9,7 @@
 //! number of the new epoch comes from the same hash: two plans, made on two sides of a partition, get two epochs, and the nodes of one
 //! refuse those of the other.
 
-use super::copies::{Copies, Relation, Whole};
+use super::copies::{Copies, Relation, Whole, nodes_of};
 use super::logs::{Logs, Responding};
 use super::survey::{Survey, ViewData};
 use crate::types::LogNode;
@@ -18,7 +18,6 @@ use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::log::{Base, EpochStart, LogEnd, LogIdentity, Member, RecoverOrder, RecoverPart, shared_up_to};
 use beam_wire::probe::{Bug, is_planted};
 use serde::Serialize;
-use std::collections::BTreeSet;
 
 /// The range from which the step to the new epoch is drawn: two plans get the same epoch once in a million times.
 const EPOCHS_DRAWN: u64 = 1 << 20;
@@ -169,7 +168,10 @@ impl Planner<'_> {
                 _ => true,
             }
         };
-        copies.whole_versions().into_iter().filter(is_newer).max_by_key(|whole| (whole.version, whole.log))
+        let newest =
+            copies.whole_versions().into_iter().filter(is_newer).max_by_key(|whole| (whole.version, whole.log));
+        // Some partitions have followed the new epoch, and the others the old one.
+        newest.or_else(|| copies.common_past().filter(|_| !is_log_usable))
     }
 
     fn two_databases(&self, whole: &Whole) -> Option<NoRecovery> {
@@ -334,10 +336,6 @@ fn going_back<'a>(views: impl Iterator<Item = &'a ViewData>, kept: LogIndex) -> 
     let ahead: Vec<_> = views.filter(|view| view.place.version.index > kept).collect();
     let applied = ahead.iter().map(|view| view.place.version.index).max()?;
     Some(Warning::ViewsGoBack { views: nodes_of(ahead.into_iter()), applied, kept })
-}
-
-fn nodes_of<'a>(views: impl Iterator<Item = &'a ViewData>) -> Vec<Name> {
-    views.map(|view| view.node.clone()).collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// Whether the loss of one datacenter would leave the voters without a majority.

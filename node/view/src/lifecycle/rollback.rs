@@ -3,15 +3,20 @@
 //! The log from its beginning, or a replica, is preferred: only those give the very terms that other replicas have. For the same
 //! reason only one view of a range [goes back](crate::bootstrap::rollback), and the others copy from it. It is the one whose node
 //! has the lowest name.
+//!
+//! Going back needs the verdict state of the entry that was kept. A view lacks it if it has followed a superseded log past its next
+//! checkpoint. If no other view helps, it offers its old files to `beam log recover`, whose new log needs no earlier verdicts.
 
 use super::options::ClusterContext;
 use super::rebuild::can_replicas_replace;
 use super::retained::RetainedLog;
 use super::run::{Lifecycle, checkpoint_of};
 use super::standing::Way;
+use crate::apply::Applied;
 use crate::bootstrap::rollback::roll_back;
 use crate::error::ViewError;
-use crate::storage::Store;
+use crate::status::SharedStatus;
+use crate::storage::{StorageError, Store};
 use beam_remote::view;
 use beam_remote::view::Views;
 use beam_wire::env::Task;
@@ -38,6 +43,35 @@ pub enum Refill {
     Elsewhere,
 }
 
+/// While this exists, the view reports its old files as data that the log does not continue.
+struct Offer<'a> {
+    status: &'a SharedStatus,
+    problem_before: Option<ViewProblem>,
+}
+
+impl<'a> Offer<'a> {
+    fn new(status: &'a SharedStatus, old: &Store, kept: LogIndex) -> Result<Self, StorageError> {
+        let (place, checkpoint) = (old.place()?, checkpoint_of(old)?);
+        let why =
+            format!("a recovery has kept its entries only up to {kept}, and it cannot go back that far by itself");
+        tracing::error!("this view answers nothing: {why}. Start other views of its ranges, or run `beam log recover`");
+        let problem_before = status.problem();
+        status.set_state(ViewState::Damaged);
+        status.set_applied(Applied { progress: old.progress(), checkpoint, ..Applied::default() });
+        status.set_resting_place(place);
+        status.set_problem(Some(ViewProblem::OtherLog { why }));
+        Ok(Self { status, problem_before })
+    }
+}
+
+impl Drop for Offer<'_> {
+    fn drop(&mut self) {
+        self.status.set_resting_place(None);
+        self.status.reset();
+        self.status.set_problem(self.problem_before.take());
+    }
+}
+
 impl Lifecycle {
     /// Fills an empty store from the view's old files, if it has some and nothing else can replace them.
     pub(super) async fn refill(&self, cluster: &ClusterContext, store: &Store) -> Result<Refill, ViewError> {
@@ -62,7 +96,7 @@ impl Lifecycle {
     async fn refill_from(&self, cluster: &ClusterContext, old: &Store, store: &Store) -> Result<Refill, ViewError> {
         let (views, serves, began) = (cluster.views(&self.env), &self.options.serves, self.env.now());
         let (oldest, checkpoint) = (old.progress().oldest, checkpoint_of(old)?);
-        let mut was_announced = false;
+        let (mut was_announced, mut offer) = (false, None);
         let kept = loop {
             self.env.sleep(PAUSE).await;
             let log = RetainedLog::ask(&self.env, &cluster.log, None).await;
@@ -73,20 +107,30 @@ impl Lifecycle {
             if can_replicas_replace(&views.table(), &cluster.node, serves, &log) {
                 return Ok(Refill::Replicas);
             }
-            let Way::GoBack { kept, is_base } = self.way(old).await? else { continue };
-            let has_verdicts = is_base || (checkpoint <= kept && checkpoint.next() >= first);
-            if oldest > kept || !has_verdicts || is_planted(Bug::RecoveryIgnoresViews) {
+            let (kept, is_base) = match self.way(old).await? {
+                Way::GoBack { kept, is_base } => (kept, is_base),
+                Way::Rebase(base) => (base.version.index, true),
+                Way::Follow { .. } | Way::None => continue,
+            };
+            if is_planted(Bug::RecoveryIgnoresViews) {
                 return Ok(Refill::Elsewhere);
             }
-            self.status.set_rollback(Rollback::Able);
+            let has_verdicts = is_base || (checkpoint <= kept && checkpoint.next() >= first);
+            let is_able = oldest <= kept && has_verdicts;
+            self.status.set_rollback(if is_able { Rollback::Able } else { Rollback::No });
             let (peers, directory) = cluster.log.network();
             let others = view::places(&self.env, peers, directory, self.env.now() + ANSWER_WITHIN).await;
             let is_patient = self.env.now() < began + REPLICAS_WITHIN;
             let mut others =
                 others.iter().flat_map(|(node, views)| views.iter().flatten().map(move |view| (node, view)));
             let must_wait = others.any(|(node, view)| goes_first(node, view, &cluster.node, serves, is_patient));
+            if is_able || is_patient || must_wait {
+                offer = None;
+            } else if offer.is_none() {
+                offer = Some(Offer::new(&self.status, old, kept)?);
+            }
             // The others get one round to see this view's claim.
-            if std::mem::replace(&mut was_announced, true) && !must_wait {
+            if std::mem::replace(&mut was_announced, is_able) && is_able && !must_wait {
                 break kept;
             }
         };

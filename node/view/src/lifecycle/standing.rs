@@ -53,11 +53,13 @@ fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>, refu
     let (epoch, applied) = (place.version.epoch, place.version.index);
 
     let base_of = |reply: &LogProveReply| {
+        let base = reply.lineage?.base?;
+        let kept = base.version.index;
+        // An earlier epoch has the base's version too, if the two have parted no sooner.
+        let is_shared = epoch < base.version.epoch && shared_up_to(&reply.epochs, epoch) == Some(kept);
+        let is_in_history = epoch == base.version.epoch || is_shared;
         // The log begins two entries after the base's version, unless it was truncated since.
-        reply
-            .lineage?
-            .base
-            .filter(|base| base.version.epoch == epoch && reply.first <= base.version.index.next().next())
+        (is_in_history && reply.first <= kept.next().next()).then_some(base)
     };
     match replies.iter().find_map(base_of) {
         Some(base) if applied == base.version.index && progress.unsettled.applying.is_none() => {
@@ -123,6 +125,21 @@ mod tests {
         assert_eq!(of(7, Standing::Holds), Way::Follow { is_proved: false }, "it has only grown");
         assert_eq!(of(8, Standing::NotYet), Way::None);
         assert_eq!(of(8, Standing::Holds), Way::Follow { is_proved: true });
+    }
+
+    #[test]
+    fn a_base_also_continues_an_earlier_epoch_that_has_its_version() {
+        let place = Place::of(Version { epoch: Epoch(1), index: LogIndex(60) });
+        // Epoch 5 has kept the entries of epoch 1 up to `shared`, and epoch 9 continues version 5.50.
+        let of = |shared| {
+            let base = Base { version: Version { epoch: Epoch(5), ..BASE.version }, ..BASE };
+            let mut reply = founded(52, Standing::Lost);
+            reply.lineage = Some(Lineage { log: LogIdentity(7), base: Some(base) });
+            reply.epochs.insert(0, EpochStart { epoch: Epoch(5), kept: LogIndex(shared) });
+            way(&place, &Progress::default(), vec![reply], &mut Refusers::default())
+        };
+        assert_eq!(of(50), Way::GoBack { kept: LogIndex(50), is_base: true });
+        assert_eq!(of(49), Way::GoBack { kept: LogIndex(49), is_base: false });
     }
 
     #[test]

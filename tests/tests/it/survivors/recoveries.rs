@@ -1,11 +1,12 @@
 //! Two of three datacenters are lost, and the log node and the views of the third have got differently far.
 
-use super::{PATIENCE, VIEWS, name, seconds, story, update};
+use super::{CHECKPOINT, PATIENCE, VIEWS, name, seconds, story, update};
 use anyhow::{Context, ensure};
 use beam_client::{Builder, ClientError, Position};
 use beam_log::recovery::plan::{NoRecovery, Source, Warning};
 use beam_wire::message::log::LogIdentity;
-use beam_wire::{ClientRole, Code, Term};
+use beam_wire::message::view::ViewState;
+use beam_wire::{ClientRole, Code, Term, Version};
 
 const VA: [&str; 3] = ["view-va-1a", "view-va-1b", "view-va-2a"];
 
@@ -93,6 +94,43 @@ fn views_of_one_partition_go_back_to_the_newest_whole_version() {
             story.works(&VIEWS).await
         });
     }
+}
+
+/// The only node of a new epoch is down while the old majority returns and accepts writes. Only one view, of the first partition,
+/// misses those. The others pass their next checkpoint, so they cannot go back to where the new epoch began.
+#[test]
+fn views_that_have_followed_a_superseded_log_continue_from_the_common_past() {
+    story(4, async |story| {
+        story.write_and_truncate().await?;
+        let kept = story.written.len();
+        story.lose_majority().await;
+        let unseen = story.plan().await??;
+        let Source::Log { committed, .. } = unseen.source else { anyhow::bail!("{unseen}") };
+        story.kill(&VA).await;
+        story.apply(&unseen).await?;
+        story.kill(&["log-va"]).await;
+
+        for datacenter in ["or", "ie"] {
+            story.cluster.return_datacenter(&name(datacenter)).await?;
+        }
+        story.start(&["view-va-1a", "view-va-2a"]).await?;
+        story.env.sleep(seconds(10)).await;
+        story.client = story.cluster.client(&name("or"), &[name("or")], ClientRole::Writer).await?;
+        story.write(3 * CHECKPOINT as usize).await?;
+        story.env.sleep(seconds(3)).await;
+        story.start(&["log-va", "view-va-1b"]).await?;
+        story.env.sleep(seconds(45)).await;
+        story.until_state(&["view-va-1a", "view-va-1b", "view-or-1a"], ViewState::Serving).await?;
+        story.until_state(&["view-va-2a", "view-or-2a"], ViewState::Damaged).await?;
+
+        let plan = story.plan().await??;
+        let common = Version { epoch: unseen.epoch, index: committed };
+        ensure!(matches!(plan.source, Source::Views { version, .. } if version == common), "{plan}");
+        ensure!(plan.warnings.contains(&Warning::EntriesLost { after: committed }), "{plan}");
+        story.apply(&plan).await?;
+        story.written.truncate(kept);
+        story.works(&VIEWS).await
+    });
 }
 
 /// The log node that is left has appended entries as a deposed leader, where the majority has committed others.
