@@ -11,9 +11,9 @@ use beam_remote::log::RemoteLog;
 use beam_remote::view;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Apply, Change, LogRecover, LogStatusReply, Place, RecoverOrder, RecoverPart};
-use beam_wire::message::view::ViewPlace;
+use beam_wire::message::view::{Rollback, ViewPlace, ViewState};
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{CallError, Code, Epoch, Name};
+use beam_wire::{CallError, Code, Epoch, LogIndex, Name};
 use futures::future::join_all;
 use std::fmt;
 use std::time::Duration;
@@ -74,7 +74,10 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
     for (node, views) in view::places(env, peers, directory, env.now() + REPLY_TIMEOUT).await {
         survey.has_views = true;
         match views {
-            Ok(views) => survey.views.extend(views.into_iter().filter_map(|view| view_data(&node, view))),
+            Ok(views) => {
+                survey.has_starting_views |= views.iter().any(is_starting);
+                survey.views.extend(views.into_iter().filter_map(|view| view_data(&node, view)));
+            }
             Err(_) => survey.silent_views.push(node),
         }
     }
@@ -97,6 +100,11 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
     survey.nodes =
         nodes.iter().cloned().zip(states.into_iter().map(|state| state.map_err(|e| e.to_string()))).collect();
     survey
+}
+
+fn is_starting(view: &ViewPlace) -> bool {
+    let has_data = view.rollback != Rollback::No || view.status.checkpoint > LogIndex(0);
+    view.place.is_none() && view.status.state != ViewState::Damaged && has_data
 }
 
 fn view_data(node: &Name, ViewPlace { status, place, .. }: ViewPlace) -> Option<ViewData> {
@@ -255,8 +263,8 @@ async fn wait_until(
     }
     let message = format!(
         "{node} accepted its order, but has not completed it in time ({last}). Check the log of that node. If it is down, it \
-         completes the order when it starts, and supersedes the old log. To continue with the old log instead, run \
-         `beam log rebuild` on {node} before you start it"
+         completes the order when it starts, and supersedes the old log. If a majority of the old log nodes returns \
+         before that, and you want their writes, run `beam log rebuild` on {node} before you start it"
     );
     Err(CallError::later(Code::Unavailable, LEADER_SILENT_MS as u32, message))
 }

@@ -128,14 +128,21 @@ pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
     };
     // Where views follow the log, the operator decides which of the two databases is given up.
     let rivals = newer.as_ref().and_then(|whole| planner.two_databases(whole));
+    let not_whole = |newest: Responding<'_>| NoRecovery::NotWhole {
+        node: newest.name.clone(),
+        first: newest.info().first,
+        whole: newest_whole,
+    };
+    let is_log_usable = planner.copies.continue_with_log();
+    let are_views_stranded = !is_log_usable && planner.copies.that_are(Relation::Lost).next().is_some();
     let plan = match (newer.filter(|_| rivals.is_none()), planner.logs.newest, majority) {
         (Some(whole), ..) => planner.continue_views(&whole)?,
-        (None, Some(newest), Some(majority)) => planner.complete(newest).ok_or(rivals.unwrap_or(majority))?,
-        (None, Some(newest), None) if planner.copies.continue_with_log() => planner.continue_log(newest),
-        (None, Some(newest), None) => {
-            let (node, first) = (newest.name.clone(), newest.info().first);
-            return Err(NoRecovery::NotWhole { node, first, whole: newest_whole });
+        (None, Some(newest), Some(majority)) => {
+            let why_not = if are_views_stranded { not_whole(newest) } else { majority };
+            planner.complete(newest).ok_or(rivals.unwrap_or(why_not))?
         }
+        (None, Some(newest), None) if is_log_usable => planner.continue_log(newest),
+        (None, Some(newest), None) => return Err(not_whole(newest)),
         (None, None, _) => {
             return Err(NoRecovery::NoLog { nodes: planner.logs.all.iter().map(|node| node.name.clone()).collect() });
         }
@@ -170,8 +177,9 @@ impl Planner<'_> {
         };
         let newest =
             copies.whole_versions().into_iter().filter(is_newer).max_by_key(|whole| (whole.version, whole.log));
-        // Some partitions have followed the new epoch, and the others the old one.
-        newest.or_else(|| copies.common_past().filter(|_| !is_log_usable))
+        // The common past gives up all writes since an earlier recovery. Any view that is still to come may make that needless.
+        let are_all_views_known = self.survey.silent_views.is_empty() && !self.survey.has_starting_views;
+        newest.or_else(|| copies.common_past().filter(|_| !is_log_usable && are_all_views_known))
     }
 
     fn two_databases(&self, whole: &Whole) -> Option<NoRecovery> {
@@ -235,6 +243,9 @@ impl Planner<'_> {
             if is_apart || last > version {
                 warnings.push(Warning::LogNotKept { node: newest.name.clone(), last, is_apart });
             }
+            if !is_apart && Some(version.epoch) == newest.epoch() {
+                warnings.extend(self.lost_entries(newest));
+            }
         }
         warnings.push(Warning::NoEarlierEntries);
         Ok(self.begin(founder, part, epoch, Source::Views { version, views }, warnings))
@@ -275,15 +286,19 @@ impl Planner<'_> {
             }
         };
         let joining: Vec<_> = self.logs.all.iter().copied().filter(should_vote).map(log_node).collect();
+        let (source, unreachable, warnings) = (Source::Begun, self.unreachable(), self.lost_entries(newest));
+        let plan = Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings };
+        (!plan.orders.is_empty() || !plan.joining.is_empty()).then_some(plan)
+    }
+
+    /// A warning for each superseded log that has acknowledged entries which the newest log lacks.
+    fn lost_entries(&self, newest: Responding<'_>) -> Vec<Warning> {
         let has_lost_entries = |node: Responding<'_>| {
             let kept = shared_up_to(&newest.state.reply.status.epochs, node.epoch()?)?;
             let committed = node.info().committed.filter(|committed| *committed > kept)?;
             Some(Warning::LostEntriesArchived { node: node.name.clone(), kept, committed })
         };
-        let warnings = self.logs.superseded().filter_map(has_lost_entries).collect();
-        let (source, unreachable) = (Source::Begun, self.unreachable());
-        let plan = Plan { token: 0, epoch, source, founder, orders, joining, unreachable, warnings };
-        (!plan.orders.is_empty() || !plan.joining.is_empty()).then_some(plan)
+        self.logs.superseded().filter_map(has_lost_entries).collect()
     }
 
     /// An epoch above all that a log node or the views' version is in.

@@ -2,6 +2,7 @@
 //! member with an empty log, which the others fill. It never votes again under its old Raft id, since it may have lost
 //! votes, too.
 
+use super::pending_order;
 use crate::storage::error::StoreError;
 use crate::storage::files::journal::{JOURNAL, NEW_JOURNAL};
 use crate::storage::files::metadata::{METADATA, MetadataFile, NEW_METADATA};
@@ -23,9 +24,13 @@ pub struct Rebuilt {
 }
 
 /// Archives or deletes the log's files, and leaves the marker that the node has to rejoin. After a crash no log opens
-/// in the directory until this is run again, which the start of the node does.
+/// in the directory until this is run again, which the start of the node does. An order of a recovery is withdrawn.
 pub fn rebuild(disk: &dyn Disk, delete: bool) -> Result<Rebuilt, StoreError> {
-    let files: Vec<String> = disk.list()?.into_iter().filter(|name| is_log_file(name)).collect();
+    let names = disk.list()?;
+    if names.iter().any(|name| name == pending_order::PENDING) {
+        pending_order::remove(disk)?;
+    }
+    let files: Vec<String> = names.into_iter().filter(|name| is_log_file(name)).collect();
     let former = match rejoin_marker::read(disk) {
         Ok(Some(RejoinMarker::RemovingOldLog(former))) => former,
         // The node has not started since the last rebuild.

@@ -15,6 +15,8 @@ pub struct Survey {
     pub views: Vec<ViewData>,
     /// The view nodes that do not respond.
     pub silent_views: Vec<Name>,
+    /// Whether a view that has no place yet is about to have one: it opens, copies, or goes back.
+    pub has_starting_views: bool,
 }
 
 /// A log node that responds.

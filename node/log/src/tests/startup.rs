@@ -3,6 +3,7 @@
 use super::*;
 use crate::recovery::pending_order;
 use crate::recovery::pending_order::{ArchiveLog, BeginEpoch, FoundLog, PendingOrder};
+use crate::recovery::rebuild::rebuild;
 use crate::recovery::startup::{Outcome, WhyIgnored, carry_out_pending};
 use crate::storage::files::segment::is_segment_name;
 use crate::storage::lineage_file;
@@ -124,6 +125,19 @@ fn a_log_is_replaced_by_one_that_continues_the_views_although_power_fails_at_any
         done
     });
     assert!(crashes > 20, "{crashes}");
+}
+
+#[test]
+fn a_rebuild_withdraws_an_order_that_was_interrupted() {
+    run(async {
+        let disk = SimDisk::seeded(&Env::current(), 1, SimDiskOptions::default());
+        let base = Base { version: Version { epoch: Epoch(1), index: LogIndex(50) }, epoch: NEW_EPOCH, format: 2 };
+        let begin = BeginEpoch { token: 5, seen: log(&disk).await, epoch: NEW_EPOCH, raft_id: NEW_ID };
+        let order = FoundLog { begin, log: LogIdentity(3), base, epochs: Vec::new() };
+        pending_order::write(&disk, &PendingOrder::FoundLog(order)).unwrap();
+        rebuild(&disk, false).unwrap();
+        assert_eq!(start(&disk).unwrap(), None);
+    });
 }
 
 #[test]

@@ -53,7 +53,7 @@ impl<'a> Offer<'a> {
     fn new(status: &'a SharedStatus, old: &Store, kept: LogIndex) -> Result<Self, StorageError> {
         let (place, checkpoint) = (old.place()?, checkpoint_of(old)?);
         let why =
-            format!("a recovery has kept its entries only up to {kept}, and it cannot go back that far by itself");
+            format!("a recovery did not keep the entries after {kept}, and the view cannot go back to that entry");
         tracing::error!("this view answers nothing: {why}. Start other views of its ranges, or run `beam log recover`");
         let problem_before = status.problem();
         status.set_state(ViewState::Damaged);

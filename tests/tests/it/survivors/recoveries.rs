@@ -127,6 +127,7 @@ fn views_that_have_followed_a_superseded_log_continue_from_the_common_past() {
         let common = Version { epoch: unseen.epoch, index: committed };
         ensure!(matches!(plan.source, Source::Views { version, .. } if version == common), "{plan}");
         ensure!(plan.warnings.contains(&Warning::EntriesLost { after: committed }), "{plan}");
+        ensure!(plan.warnings.iter().any(|warning| matches!(warning, Warning::LostEntriesArchived { .. })), "{plan}");
         story.apply(&plan).await?;
         story.written.truncate(kept);
         story.works(&VIEWS).await

@@ -205,6 +205,7 @@ impl goldenscript::Runner for Survey {
                     has_views: !self.views.is_empty() || !self.silent_views.is_empty(),
                     views: self.views.values().cloned().collect(),
                     silent_views: self.silent_views.clone(),
+                    has_starting_views: false,
                 };
                 return Ok(match plan(&"beam".parse()?, &survey) {
                     Ok(plan) => self.text(&plan),
@@ -253,5 +254,5 @@ fn raft_id_of(node: &str) -> u64 {
 #[test]
 fn stories() {
     assert_eq!(LEADER_SILENT_MS, 10_000, "the stories use this limit");
-    stories::run("src/recovery/plan/stories", 7, Survey::default);
+    stories::run("src/recovery/plan/stories", 8, Survey::default);
 }
