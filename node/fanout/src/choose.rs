@@ -69,8 +69,13 @@ const CHANCES: usize = 1 << 16;
 pub fn hedge_delay(chosen: usize, candidates: &[&Candidate]) -> Duration {
     let chosen = candidates[chosen];
     let others = candidates.iter().filter(|other| tier(other) == tier(chosen));
-    let farther_than = |other: &Candidate| chosen.round_trip.saturating_sub(other.round_trip).mul_f64(DELAY.factor);
-    others.map(|other| other.hedge_delay + farther_than(other)).min().unwrap_or(chosen.hedge_delay)
+    let delays = others.map(|other| other.hedge_delay + farther_by(chosen.round_trip, other.round_trip));
+    delays.min().unwrap_or(chosen.hedge_delay)
+}
+
+/// What a view with a round trip gets in addition to the hedge delay of another view.
+pub fn farther_by(round_trip: Duration, of_other: Duration) -> Duration {
+    round_trip.saturating_sub(of_other).mul_f64(DELAY.factor)
 }
 
 /// The views that could have been chosen instead.

@@ -29,6 +29,8 @@ pub struct Part {
     pub rivals: Vec<Name>,
     /// Without an answer after this time, another view is asked as well.
     pub hedge_delay: Duration,
+    /// The round trip to the view.
+    pub round_trip: Duration,
 }
 
 /// No view serves these points.
@@ -74,8 +76,8 @@ pub fn cover(
             }
             open.next();
         }
-        let Candidate { view, behind, ejected, .. } = chosen.candidate.clone();
-        parts.push(Part { view, range: Range { first, last }, behind, ejected, rivals, hedge_delay });
+        let Candidate { view, behind, ejected, round_trip, .. } = chosen.candidate.clone();
+        parts.push(Part { view, range: Range { first, last }, behind, ejected, rivals, hedge_delay, round_trip });
     }
     Ok(parts)
 }

@@ -1,5 +1,6 @@
 //! Records the outcomes of requests for the ejector, and probes the views that it has ejected.
 
+use super::choose::farther_by;
 use super::cover::{Part, within};
 use super::part::Asked;
 use super::{Fanout, Question, ViewHealth};
@@ -102,9 +103,9 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
             let shared = self.offers(&view, true).into_iter().find_map(|offer| {
                 let shared = offer.range.intersect(&part.range)?;
                 let is_wanted = !within(self.topic.wanted, shared).is_empty();
-                (offer.candidate.behind <= ABOUT_TO_APPLY && is_wanted).then_some(shared)
+                (offer.candidate.behind <= ABOUT_TO_APPLY && is_wanted).then_some((shared, offer.candidate.round_trip))
             });
-            let Some(shared) = shared else { continue };
+            let Some((shared, round_trip)) = shared else { continue };
             if !fanout.may_probe(&view.node, now) {
                 continue;
             }
@@ -112,7 +113,8 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
             let (env, started, health) = (fanout.env.clone(), fanout.started, fanout.health.clone());
             let mut answer =
                 fanout.views.call(&view, self.topic.asking, self.q.request(shared), env.now() + PROBE_TIMEOUT);
-            let hedge_delay = part.hedge_delay;
+            // A view of another datacenter never answers within the delay of a near one.
+            let hedge_delay = part.hedge_delay + farther_by(round_trip, part.round_trip);
             let probing = async move {
                 let first = env.timeout(PROBE_TIMEOUT, answer.next()).await;
                 let took = env.now() - started - now;

@@ -9,6 +9,7 @@ use beam_wire::env::sim::{Link, SimWorld, seeds};
 use beam_wire::message::view::{ViewLoad, ViewLookup};
 use beam_wire::quic::{CallOptions, Lane};
 use beam_wire::{ClientRole, LogIndex, Name, Range, Role, Space};
+use futures::future::try_join_all;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
@@ -91,6 +92,37 @@ async fn views_are_gone(world: SimWorld) -> Result<()> {
     ask(&env, &client, seconds(15)).await.context("as they come back")?;
     let home = ask(&env, &client, seconds(3)).await?;
     ensure!(home < ms(10), "{home:?} with all views again: not the local datacenter");
+    Ok(())
+}
+
+/// It is ejected while it stands in for the local views. Its probes take a round trip longer than their answers.
+#[test]
+fn an_ejected_view_of_another_datacenter_is_readmitted() {
+    with_large_stack(|| SimWorld::run(12, a_far_view_returns));
+}
+
+async fn a_far_view_returns(world: SimWorld) -> Result<()> {
+    let (mut cluster, client, _) = start(world).await?;
+    let env = cluster.env();
+    let [one, other, far] = ["view-va-1a", "view-va-1b", "view-or-1a"].map(|name| Name::new(name).expect("a name"));
+    for view in [&one, &other] {
+        cluster.kill_node(view, Loss::Nothing).await;
+    }
+    ask(&env, &client, seconds(8)).await?;
+    cluster.kill_node(&far, Loss::Nothing).await;
+    // Several at once, so that it fails often enough before it counts as disconnected.
+    try_join_all((0..8).map(|_| ask(&env, &client, seconds(3)))).await?;
+    let ejected = client.api_load().await?.1.out;
+    ensure!(ejected.contains(&far), "ejected: {ejected:?}");
+
+    for view in [&one, &other] {
+        cluster.start_node(view).await?;
+    }
+    ask(&env, &client, seconds(15)).await?;
+    cluster.start_node(&far).await?;
+    ask(&env, &client, seconds(15)).await?;
+    let ejected = client.api_load().await?.1.out;
+    ensure!(ejected.is_empty(), "still ejected: {ejected:?}");
     Ok(())
 }
 
