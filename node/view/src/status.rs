@@ -9,7 +9,7 @@ use beam_wire::message::log::Place;
 use beam_wire::message::view::{
     Rollback, Served, ViewLoadReply, ViewProblem, ViewRulesReply, ViewState, ViewStatusReply,
 };
-use beam_wire::{Epoch, LogIndex};
+use beam_wire::{Epoch, LogIndex, Version};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -36,6 +36,8 @@ struct State {
     problem: Option<ViewProblem>,
     /// A backup waits for a verdict checkpoint of the newest version.
     is_checkpoint_wanted: bool,
+    /// The newest epoch that the log has reported, and the last entry that the view had received before.
+    log_epoch: Option<(Epoch, LogIndex)>,
     /// The place of data that the view keeps, and does not answer from.
     resting_place: Option<Place>,
     rollback: Rollback,
@@ -66,6 +68,7 @@ impl SharedStatus {
             state: ViewState::Booting,
             problem: None,
             is_checkpoint_wanted: false,
+            log_epoch: None,
             resting_place: None,
             rollback: Rollback::No,
             calls: 0,
@@ -97,7 +100,7 @@ impl SharedStatus {
         self.set_resumed();
         self.state.update(|state| {
             (state.applied, state.durable, state.committed) = Default::default();
-            (state.copied, state.failure) = (None, None);
+            (state.copied, state.failure, state.log_epoch) = (None, None, None);
         });
     }
 
@@ -114,6 +117,30 @@ impl SharedStatus {
     pub fn set_committed(&self, committed: LogIndex) {
         if committed > self.state.read(|state| state.committed) {
             self.state.update(|state| state.committed = committed);
+        }
+    }
+
+    /// Notes the epoch of the log from which the view receives the entries after `received`.
+    pub fn set_log_epoch(&self, epoch: Epoch, received: LogIndex) {
+        self.state.update_silently(|state| {
+            if state.log_epoch.is_none_or(|(known, _)| known < epoch) {
+                state.log_epoch = Some((epoch, received.max(state.applied.progress.applied)));
+            }
+        });
+    }
+
+    /// Refused unless the view has, or may get, the very entries of a version.
+    ///
+    /// A recovery keeps uncommitted entries, where the old epoch may have committed others. They come before the entry that begins
+    /// the new epoch, so for a moment a view has them under the number of the old one.
+    pub fn check_epoch(&self, at: Version) -> Result<(), Refusal> {
+        let log_epoch = self.state.read(|state| state.log_epoch);
+        match (self.epoch(), log_epoch) {
+            (Some(epoch), _) if epoch != at.epoch => Err(Refusal::OtherEpoch { at, epoch }),
+            (_, Some((epoch, received))) if epoch > at.epoch && at.index > received => {
+                Err(Refusal::OtherEpoch { at, epoch })
+            }
+            _ => Ok(()),
         }
     }
 

@@ -35,6 +35,10 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 143",
     // Views had followed the old majority too far to go back when the founder of a new epoch returned, and the status said to wait.
     "--seeds 11718",
+    // An ejected view of another datacenter was never readmitted: its probes had to be as quick as the answers of a near view.
+    "--seeds 12071",
+    // Views took the uncommitted entries that a recovery had kept for those that the old epoch had committed at these indexes.
+    "--seeds 11946",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

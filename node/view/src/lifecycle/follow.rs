@@ -198,6 +198,7 @@ pub async fn follow(
                 if let Some(ours) = status.epoch().filter(|ours| *ours > entries.epoch) {
                     break ViewError::OtherEpoch { found: entries.epoch, ours };
                 }
+                status.set_log_epoch(entries.epoch, LogIndex(queue.end().0 - 1));
                 status.set_committed(entries.committed);
                 let target = *target.get_or_insert(entries.committed);
                 serve_when(&status, idle.as_ref().is_some_and(|applier| applier.next() > target));

@@ -31,12 +31,10 @@ const ATTEMPTS: u32 = 5;
 impl ViewService {
     pub(crate) async fn verify(self, mut call: Handle<ViewVerify>) -> Result<(), CallError> {
         let ViewVerify { at, scan, .. } = call.request;
-        self.check_epoch(at)?;
         let patience = self.env.now() + APPLY_WITHIN;
         let patience = Some(call.deadline.map_or(patience, |deadline| deadline.min(patience)));
-        self.status.applied(&self.env, at.index, patience).await?;
-        self.status.judged(&self.env, at.index, patience).await?;
-        self.check_epoch(at)?;
+        self.wait_for(at, patience).await?;
+        self.wait_until_judged(at, patience).await?;
         self.settled(patience).await?;
         let ChecksumsAt { ranges, verdicts } = self.checksums(at.index)?;
         let sums = self.shared.checksums().ranges().to_message(&ranges);

@@ -6,7 +6,6 @@
 use super::inline;
 use super::service::ViewService;
 use crate::query::ViewData;
-use crate::refusal::Refusal;
 use async_fn_stream::try_fn_stream;
 use beam_engine::{DefaultGraph, Event, Options, execute, execute_fragment};
 use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Text};
@@ -18,7 +17,7 @@ use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::options::ViewQueryWith;
 use beam_wire::message::query::{Estimate, PieceRows, ResultChunk, ViewEstimate, ViewPiece, ViewQuery};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Range, Space, Version};
+use beam_wire::{CallError, Range, Space};
 use futures::future::{FutureExt, maybe_done};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 use std::collections::BTreeMap;
@@ -243,11 +242,6 @@ impl ViewService {
             call.reply(&Estimate { facts, subjects, ..estimate }).await?;
         }
         Ok(())
-    }
-
-    pub(super) async fn wait_for(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
-        self.check_epoch(at)?;
-        self.status.applied(&self.env, at.index, deadline).await
     }
 
     /// Lets concurrent queries catch up, so that they pass each stage together. The code of one stage is then still in the processor's

@@ -22,8 +22,7 @@ impl ViewService {
         }
         let keys = Intervals::checked(wanted).ok_or(Refusal::InvalidIntervals)?;
         self.check_held(space, &range)?;
-        self.check_epoch(at)?;
-        self.status.applied(&self.env, at.index, call.deadline).await?;
+        self.wait_for(at, call.deadline).await?;
         let keep_readable = || self.shared.keep_readable(at.index, self.status.reply().applied);
         keep_readable();
         if keys.is_empty() {
@@ -51,7 +50,7 @@ impl ViewService {
         let at = version.ok_or(Refusal::NoCheckpoint)?;
         // The checkpoint itself may be older than the epoch, which then begins in the entries after it.
         if let Some(epoch) = call.request.epoch {
-            self.check_epoch(Version { epoch, ..at })?;
+            self.status.check_epoch(Version { epoch, ..at })?;
         }
         loop {
             let (rest, chunk) = self

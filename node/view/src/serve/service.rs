@@ -18,6 +18,7 @@ use beam_wire::env::Watched;
 use beam_wire::{CallError, Range, Space, TermId, Version};
 use std::sync::{Arc, RwLock};
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 /// The maximum number of slices read at the same time, each on a thread of its own. More would not be faster on any
 /// disk or machine that we know. Calls take turns slice by slice, so a scan does not delay look-ups of single keys.
@@ -171,12 +172,19 @@ impl ViewService {
         }
     }
 
-    /// Refused unless a version is of the view's epoch.
-    pub fn check_epoch(&self, at: Version) -> Result<(), Refusal> {
-        match self.status.epoch() {
-            Some(epoch) if epoch != at.epoch => Err(Refusal::OtherEpoch { at, epoch }),
-            _ => Ok(()),
-        }
+    /// Waits until a version is applied, at most until the deadline.
+    pub async fn wait_for(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
+        self.status.check_epoch(at)?;
+        self.status.applied(&self.env, at.index, deadline).await?;
+        // A recovery may have put other entries at this index while the call waited.
+        self.status.check_epoch(at)
+    }
+
+    /// As [`ViewService::wait_for`], until a version is judged.
+    pub async fn wait_until_judged(&self, at: Version, deadline: Option<Instant>) -> Result<(), Refusal> {
+        self.status.check_epoch(at)?;
+        self.status.judged(&self.env, at.index, deadline).await?;
+        self.status.check_epoch(at)
     }
 
     /// Converts an error for the client. If the disk failed, the view stops.

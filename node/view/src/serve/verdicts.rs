@@ -10,10 +10,7 @@ use beam_wire::{CallError, LogIndex};
 impl ViewService {
     pub(super) async fn verdict(self, mut call: Handle<ViewVerdict>) -> Result<(), CallError> {
         let at = call.request.at;
-        self.check_epoch(at)?;
-        self.status.judged(&self.env, at.index, call.deadline).await?;
-        // An epoch may have begun while the call waited.
-        self.check_epoch(at)?;
+        self.wait_until_judged(at, call.deadline).await?;
         let outcome = self.shared.outcomes().get(at.index);
         match outcome {
             Some(Outcome::Judged(verdict)) => call.reply(&verdict).await,
@@ -31,9 +28,7 @@ impl ViewService {
         if count > VERDICTS_MAX {
             return Err(Refusal::TooMany { of: "entries", count, max: VERDICTS_MAX }.into());
         }
-        self.check_epoch(at)?;
-        self.status.judged(&self.env, at.index, call.deadline).await?;
-        self.check_epoch(at)?;
+        self.wait_until_judged(at, call.deadline).await?;
         let mut verdicts = Vec::new();
         {
             let outcomes = self.shared.outcomes();

@@ -11,7 +11,7 @@ use beam_wire::env::sim::SimDns;
 use beam_wire::env::{Env, Sizes};
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::ViewState;
-use beam_wire::{CallError, Epoch};
+use beam_wire::{CallError, Epoch, Version};
 use futures::stream::{self, Stream};
 use futures::{FutureExt, StreamExt};
 use std::sync::Arc;
@@ -134,6 +134,29 @@ async fn stopping_a_view_ends_waiting_calls() {
     let ended = waiting.await.expect_err("the view has stopped");
     assert!(matches!(ended, Refusal::Closed), "{ended}");
     Instance::start_with(&env, options(directory.path()), None, |_, _, _| stream::pending()).await.unwrap();
+}
+
+/// The old epoch may have committed other entries at their indexes.
+#[tokio::test]
+async fn entries_from_a_recovered_log_are_no_versions_of_the_old_epoch() {
+    let (env, directory, model) = (env(), tempfile::tempdir().unwrap(), Model::random(7, 100));
+    let (send, frames) = log();
+    let mut frames = Some(frames);
+    let view = Instance::start_with(&env, options(directory.path()), None, move |_, _, _| frames.take().unwrap());
+    let view = view.await.unwrap();
+    let service = view.service().expect("the view is open");
+    let old = |index| Version { epoch: Epoch(1), index: LogIndex(index) };
+    send.send(frame(&model, 1, 60)).unwrap();
+    service.wait_for(old(60), None).await.unwrap();
+
+    let mut waiting = Box::pin(service.wait_for(old(62), None));
+    assert!(futures::poll!(&mut waiting).is_pending());
+    // The entry that begins epoch 9 is still to come.
+    send.send(frame(&model, 61, 62).map(|entries| Entries { epoch: Epoch(9), ..entries })).unwrap();
+    let refused = waiting.await.expect_err("entry 62 is of the recovered log");
+    assert!(matches!(refused, Refusal::OtherEpoch { epoch: Epoch(9), .. }), "{refused}");
+    service.wait_for(old(61), None).await.expect_err("so is entry 61");
+    service.wait_for(old(60), None).await.unwrap();
 }
 
 #[tokio::test]
