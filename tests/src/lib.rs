@@ -361,6 +361,11 @@ impl SimCluster {
         Ok(std::fs::remove_dir_all(self.view_directory(name))?)
     }
 
+    /// Fills the disk of a node's views, or frees it.
+    pub fn set_view_disk_full(&self, name: &Name, is_full: bool) {
+        self.segments.set_full(&self.view_directory(name), is_full);
+    }
+
     /// A client in a datacenter. It uses api nodes of the `allowed` datacenters only, in this order, and allows each call 30 s.
     pub async fn client(&mut self, datacenter: &Name, allowed: &[Name], role: ClientRole) -> Result<Client> {
         self.client_within(datacenter, allowed, role, Duration::from_secs(30)).await

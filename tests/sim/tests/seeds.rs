@@ -39,6 +39,12 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 12071",
     // Views took the uncommitted entries that a recovery had kept for those that the old epoch had committed at these indexes.
     "--seeds 11946",
+    // A view on a full disk had read entries that a recovery had lost, and waited for an operator although it had applied none.
+    "--seeds 12229",
+    // A recovery did not archive a superseded log node that had no entries, and could not add it.
+    "--seeds 12284",
+    // A recovery did not know of a restore, and the operator had to choose between the two.
+    "--seeds 12303",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -68,10 +68,10 @@ impl<'a> Logs<'a> {
         self.all.iter().copied().filter(move |node| node.epoch().is_some() && node.epoch() == epoch)
     }
 
-    /// The nodes with a log of an earlier epoch.
+    /// The nodes of an earlier epoch. One that has joined it, but has got no entry yet, refuses the newer epoch like the others.
     pub fn superseded(&self) -> impl Iterator<Item = Responding<'a>> {
         let epoch = self.newest.and_then(|newest| newest.epoch());
-        self.all.iter().copied().filter(move |node| node.epoch().is_some() && node.epoch() < epoch)
+        self.all.iter().copied().filter(move |node| node.info().epoch.is_some() && node.info().epoch < epoch)
     }
 
     /// The last entry that one of them knows to be committed.

@@ -262,7 +262,7 @@ impl Planner<'_> {
     ) -> Plan {
         let others = || self.logs.all.iter().copied().filter(|node| node.name != founder.name);
         let archive = RecoverPart::SetAside { epoch, founder: founder.name.clone() };
-        let archived = others().filter(|node| node.epoch().is_some()).map(|node| order(node, archive.clone()));
+        let archived = others().filter(|node| node.info().epoch.is_some()).map(|node| order(node, archive.clone()));
         let orders = [order(founder, part)].into_iter().chain(archived).collect();
         let (unreachable, silent) = (self.unreachable(), &self.survey.silent_views);
         warnings.extend((!silent.is_empty()).then(|| Warning::ViewsSilent { views: silent.clone() }));

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | continues the view's version, without the entries before | forgets what verdicts depended on, and follows |
 //! | was recovered or restored without the view's last entries | sets its files aside, and is [rebuilt](super::rollback) |
+//! | refuses entries that the view has read, but it has applied none | starts again |
 //! | is another one | keeps its files, answers nothing, and waits for an operator |
 
 use super::run::{CLOSING_MAX, CLOSING_PAUSE, Data, Lifecycle};
@@ -28,6 +29,12 @@ impl Lifecycle {
     pub(super) async fn realign(&self, store: Store, why: ViewError) -> Result<Data, ViewError> {
         let reason = why.to_string();
         self.service.replace(None);
+        if store.place()?.is_none() {
+            tracing::info!("this view has applied nothing of what it has read, and starts again: {reason}");
+            self.env.sleep(PAUSE).await;
+            drop(store);
+            return Ok(Data::Missing(self.discard_data().await?));
+        }
         self.status.set_resting_place(store.place()?);
         self.status.set_damaged(Arc::new(why));
         let mut report_at = self.env.now();

@@ -38,6 +38,8 @@ pub struct Logs {
     origins: BTreeMap<Epoch, Origin>,
     /// The epochs in the order in which they first served an entry.
     epochs: Vec<Epoch>,
+    /// The epochs in the order of their plans.
+    announced: Vec<Epoch>,
 }
 
 impl Logs {
@@ -56,6 +58,15 @@ impl Logs {
 
     pub fn announce(&mut self, epoch: Epoch, origin: Origin) {
         self.origins.insert(epoch, origin);
+        self.announced.push(epoch);
+    }
+
+    /// Lets the database go on in the one of these epochs that was planned last. Returns it and all that it comes from.
+    pub fn choose(&mut self, among: &[Epoch]) -> Vec<Epoch> {
+        let chosen = self.announced.iter().copied().rfind(|epoch| among.contains(epoch)).unwrap_or(Epoch(1));
+        self.epochs.retain(|epoch| *epoch != chosen);
+        self.epochs.push(chosen);
+        std::iter::successors(Some(chosen), |epoch| Some(self.origins.get(epoch)?.parent)).collect()
     }
 
     /// The epoch in which the database goes on.

@@ -17,7 +17,8 @@ use beam_backup::restore::{Target, restore};
 use beam_control::health::Severity;
 use beam_disk::sim::Loss;
 use beam_log::recovery::conduct::{add_voters, carry_out, survey};
-use beam_log::recovery::plan::{Plan, Source, Warning, plan};
+use beam_log::recovery::plan::{NoRecovery, Plan, Source, Warning, plan};
+use beam_log::recovery::survey::{LogNodeState, Survey, ViewData};
 use beam_log::types::LogNode;
 use beam_node::node::{begin_body, log_options};
 use beam_wire::{LogIndex, Name, Role};
@@ -158,7 +159,12 @@ async fn recover_despite_faults(site: &Site, dead: &[Rc<Machine>]) -> Result<()>
 pub(super) async fn recover(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
     let (env, log, topology) = (&site.env, &site.operator.log, site.topology());
     let nodes: Vec<Name> = topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();
-    let plan = plan(&topology.cluster, &survey(env, log, &nodes).await)?;
+    let survey = survey(env, log, &nodes).await;
+    let plan = plan(&topology.cluster, &survey);
+    if matches!(plan, Err(NoRecovery::Diverged { .. } | NoRecovery::TwoLogs { .. })) {
+        give_up_one_side(site, &survey).await;
+    }
+    let plan = plan?;
     for (node, why) in plan.unreachable.iter().filter(|_| plan.source != Source::Begun) {
         ensure!(dead.iter().any(|machine| machine.name == *node), "{node} may still run: {why}");
     }
@@ -174,6 +180,35 @@ pub(super) async fn recover(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
         Source::Begun => {}
     }
     Ok(add_voters(env, log, &plan, PATIENCE, report).await?)
+}
+
+/// A recovery did not know of an earlier recovery or restore, whose only node was down. As docs/recovery.md says, the operator
+/// chooses one side, and moves the directories of the other away.
+async fn give_up_one_side(site: &Site, survey: &Survey) {
+    let epoch_of = |(node, state): &(Name, Result<LogNodeState, String>)| {
+        Some((node.clone(), state.as_ref().ok()?.reply.status.info.epoch?))
+    };
+    let logs: Vec<_> = survey.nodes.iter().filter_map(epoch_of).collect();
+    let epochs: Vec<_> = logs.iter().map(|(_, epoch)| *epoch).collect();
+    let kept = site.recorder.logs.borrow_mut().choose(&epochs);
+    for machine in site.machines() {
+        let has_other_log = logs.iter().any(|(node, epoch)| *node == machine.name && !kept.contains(epoch));
+        let is_other_view = |view: &ViewData| view.node == machine.name && !kept.contains(&view.place.version.epoch);
+        let has_other_view = survey.views.iter().any(is_other_view);
+        if !has_other_log && !has_other_view {
+            continue;
+        }
+        site.recorder
+            .note("operator", format!("chooses epoch {}, and moves other data of {} away", kept[0], machine.name));
+        let _hold = machine.cut_power(site, Loss::Nothing).await;
+        if has_other_log {
+            machine.wipe_log(site);
+        }
+        if has_other_view {
+            machine.wipe_views(site);
+        }
+        machine.start();
+    }
 }
 
 /// What a plan says about its new epoch, if it begins one.

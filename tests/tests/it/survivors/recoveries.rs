@@ -134,6 +134,36 @@ fn views_that_have_followed_a_superseded_log_continue_from_the_common_past() {
     });
 }
 
+#[test]
+fn a_new_view_that_has_read_lost_entries_but_applied_none_starts_again() {
+    story(5, async |story| {
+        story.write(2).await?;
+        story.env.sleep(seconds(3)).await;
+        let kept = story.written.len();
+        story.kill(&[&VA[..], &["log-va"]].concat()).await;
+        story.client = story.cluster.client(&name("or"), &[name("or")], ClientRole::Writer).await?;
+        story.write(2).await?;
+
+        let new = name("view-or-1a");
+        story.kill(&["view-or-1a", "view-or-2a"]).await;
+        story.cluster.wipe_view(&new)?;
+        story.cluster.set_view_disk_full(&new, true);
+        story.start(&["view-or-1a"]).await?;
+        story.env.sleep(seconds(8)).await;
+        story.kill(&["log-or", "log-ie"]).await;
+        story.start(&[&VA[..], &["log-va"]].concat()).await?;
+        story.env.sleep(seconds(12)).await;
+
+        let plan = story.plan().await??;
+        story.apply(&plan).await?;
+        story.env.sleep(seconds(10)).await;
+        story.cluster.set_view_disk_full(&new, false);
+        story.written.truncate(kept);
+        story.start(&["view-or-2a"]).await?;
+        story.works(&VIEWS).await
+    });
+}
+
 /// The log node that is left has appended entries as a deposed leader, where the majority has committed others.
 #[test]
 fn the_tail_of_a_deposed_leader_is_not_taken_for_what_views_have_applied() {

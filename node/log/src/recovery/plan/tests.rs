@@ -76,6 +76,8 @@ enum Command {
     },
     /// A node responds that has no log.
     Empty(String),
+    /// A node responds that has joined epoch 1, but has got no entry.
+    Joined(String),
     /// A node does not respond any more.
     Down(String),
     /// Shows the plan.
@@ -193,6 +195,12 @@ impl goldenscript::Runner for Survey {
                 let node: Name = node.parse()?;
                 self.replies.insert(node.clone(), reply(&node));
             }
+            Command::Joined(node) => {
+                let node: Name = node.parse()?;
+                let mut reply = reply(&node);
+                reply.status.info.epoch = Some(Epoch(1));
+                self.replies.insert(node, reply);
+            }
             Command::Down(node) => {
                 let node: Name = node.parse()?;
                 self.replies.remove(&node);
@@ -254,5 +262,5 @@ fn raft_id_of(node: &str) -> u64 {
 #[test]
 fn stories() {
     assert_eq!(LEADER_SILENT_MS, 10_000, "the stories use this limit");
-    stories::run("src/recovery/plan/stories", 8, Survey::default);
+    stories::run("src/recovery/plan/stories", 9, Survey::default);
 }
