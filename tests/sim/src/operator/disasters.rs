@@ -191,6 +191,8 @@ async fn give_up_one_side(site: &Site, survey: &Survey) {
     let logs: Vec<_> = survey.nodes.iter().filter_map(epoch_of).collect();
     let epochs: Vec<_> = logs.iter().map(|(_, epoch)| *epoch).collect();
     let kept = site.recorder.logs.borrow_mut().choose(&epochs);
+    // No watch can reach a version of the other side.
+    site.history.borrow_mut().newest.take_if(|newest| !kept.contains(&newest.epoch));
     for machine in site.machines() {
         let has_other_log = logs.iter().any(|(node, epoch)| *node == machine.name && !kept.contains(epoch));
         let is_other_view = |view: &ViewData| view.node == machine.name && !kept.contains(&view.place.version.epoch);
