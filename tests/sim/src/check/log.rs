@@ -62,11 +62,18 @@ impl Logs {
     }
 
     /// Lets the database go on in the one of these epochs that was planned last. Returns it and all that it comes from.
-    pub fn choose(&mut self, among: &[Epoch]) -> Vec<Epoch> {
-        let chosen = self.announced.iter().copied().rfind(|epoch| among.contains(epoch)).unwrap_or(Epoch(1));
+    ///
+    /// None unless the operator's own plans explain the split: each epoch was announced, and one did not know of another.
+    pub fn choose(&mut self, among: &[Epoch]) -> Option<Vec<Epoch>> {
+        let chosen = self.announced.iter().copied().rfind(|epoch| among.contains(epoch))?;
+        let kept: Vec<_> = std::iter::successors(Some(chosen), |epoch| Some(self.origins.get(epoch)?.parent)).collect();
+        let given_up: Vec<_> = among.iter().filter(|epoch| !kept.contains(epoch)).collect();
+        if given_up.is_empty() || !given_up.iter().all(|epoch| self.origins.contains_key(epoch)) {
+            return None;
+        }
         self.epochs.retain(|epoch| *epoch != chosen);
         self.epochs.push(chosen);
-        std::iter::successors(Some(chosen), |epoch| Some(self.origins.get(epoch)?.parent)).collect()
+        Some(kept)
     }
 
     /// The epoch in which the database goes on.
@@ -103,5 +110,25 @@ impl Logs {
         let inherited =
             || self.step(Version { epoch: origin.filter(|origin| version.index <= origin.kept)?.parent, ..version });
         self.served.get(&version).cloned().map(Step::Entry).or_else(inherited)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_side_is_given_up_only_if_two_plans_explain_the_split() {
+        let mut logs = Logs::default();
+        for (epoch, parent) in [(5, 1), (7, 5), (6, 1)] {
+            let (kept, lost_after) = (LogIndex(10), LogIndex(10));
+            logs.announce(Epoch(epoch), Origin { parent: Epoch(parent), kept, lost_after, is_from_views: false });
+        }
+        let mut choose = |among: [u64; 2]| logs.choose(&among.map(Epoch));
+        assert_eq!(choose([1, 1]), None, "the first epoch has begun twice");
+        assert_eq!(choose([5, 7]), None, "one comes from the other");
+        assert_eq!(choose([7, 8]), None, "no plan has announced epoch 8");
+        assert_eq!(choose([6, 7]), Some(vec![Epoch(6), Epoch(1)]));
+        assert_eq!(logs.newest(), Epoch(6));
     }
 }

@@ -183,14 +183,14 @@ pub(super) async fn recover(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
 }
 
 /// A recovery did not know of an earlier recovery or restore, whose only node was down. As docs/recovery.md says, the operator
-/// chooses one side, and moves the directories of the other away.
+/// chooses one side, and moves the directories of the other away. A split for any other reason is a bug, and is left as it is.
 async fn give_up_one_side(site: &Site, survey: &Survey) {
     let epoch_of = |(node, state): &(Name, Result<LogNodeState, String>)| {
         Some((node.clone(), state.as_ref().ok()?.reply.status.info.epoch?))
     };
     let logs: Vec<_> = survey.nodes.iter().filter_map(epoch_of).collect();
     let epochs: Vec<_> = logs.iter().map(|(_, epoch)| *epoch).collect();
-    let kept = site.recorder.logs.borrow_mut().choose(&epochs);
+    let Some(kept) = site.recorder.logs.borrow_mut().choose(&epochs) else { return };
     // No watch can reach a version of the other side.
     site.history.borrow_mut().newest.take_if(|newest| !kept.contains(&newest.epoch));
     for machine in site.machines() {
