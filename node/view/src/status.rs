@@ -58,6 +58,10 @@ pub struct CallGuard {
     answered: bool,
 }
 
+fn epoch_of(applied: &Applied) -> Option<Epoch> {
+    applied.progress.rules.as_ref().map(|rules| rules.epoch)
+}
+
 impl SharedStatus {
     /// The status of a view that has just been opened.
     pub fn new(serves: Vec<Served>, applied: Applied) -> SharedStatus {
@@ -85,9 +89,8 @@ impl SharedStatus {
     /// Sets what is applied.
     pub fn set_applied(&self, applied: Applied) {
         self.state.update(|state| {
-            let epoch = |applied: &Applied| applied.progress.rules.as_ref().map(|rules| rules.epoch);
             // Entries that were committed in an earlier epoch, and are not in the new one, are no longer in the log.
-            if epoch(&state.applied).is_some_and(|before| epoch(&applied) != Some(before)) {
+            if epoch_of(&state.applied).is_some_and(|before| epoch_of(&applied) != Some(before)) {
                 state.committed = applied.progress.applied;
             }
             state.applied = applied;
@@ -134,8 +137,7 @@ impl SharedStatus {
     /// A recovery keeps uncommitted entries, where the old epoch may have committed others. They come before the entry that begins
     /// the new epoch, so for a moment a view has them under the number of the old one.
     pub fn check_epoch(&self, at: Version) -> Result<(), Refusal> {
-        let log_epoch = self.state.read(|state| state.log_epoch);
-        match (self.epoch(), log_epoch) {
+        match self.state.read(|state| (epoch_of(&state.applied), state.log_epoch)) {
             (Some(epoch), _) if epoch != at.epoch => Err(Refusal::OtherEpoch { at, epoch }),
             (_, Some((epoch, received))) if epoch > at.epoch && at.index > received => {
                 Err(Refusal::OtherEpoch { at, epoch })
@@ -303,7 +305,7 @@ impl SharedStatus {
 
     /// The epoch of what is applied; none before the genesis.
     pub fn epoch(&self) -> Option<Epoch> {
-        self.state.read(|state| state.applied.progress.rules.as_ref().map(|rules| rules.epoch))
+        self.state.read(|state| epoch_of(&state.applied))
     }
 
     /// The status as it is reported to other nodes.

@@ -214,7 +214,9 @@ fn stopped_views(f: &mut fmt::Formatter<'_>, nodes: &[Name], problem: &ViewProbl
         }
         ViewProblem::DiskFull => write!(f, "the disk is full"),
         ViewProblem::DiskFailed { why } => write!(f, "the disk has failed ({})", one_line(why)),
-        ViewProblem::OtherLog { why } => write!(f, "the data is of another log ({}), and is kept", one_line(why)),
+        ViewProblem::OtherLog { why } => {
+            write!(f, "the log does not continue the data ({}), which is kept", one_line(why))
+        }
         ViewProblem::Diverged { why } => {
             write!(f, "the data has entries that a recovery did not keep ({}), and is being rebuilt", one_line(why))
         }

@@ -268,3 +268,27 @@ async fn wait_until(
     );
     Err(CallError::later(Code::Unavailable, LEADER_SILENT_MS as u32, message))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_remote::testing::status;
+    use beam_wire::Version;
+    use beam_wire::message::view::ViewStatusReply;
+
+    #[test]
+    fn a_view_starts_if_it_has_data_but_no_place_yet() {
+        let view = |state, checkpoint, rollback| {
+            let status = ViewStatusReply { state, checkpoint: LogIndex(checkpoint), ..status(Vec::new(), 0) };
+            ViewPlace { status, place: None, rollback }
+        };
+        let opening = view(ViewState::Booting, 40, Rollback::No);
+        assert!(is_starting(&opening));
+        assert!(is_starting(&view(ViewState::Booting, 0, Rollback::Able)), "it may go back");
+        assert!(is_starting(&view(ViewState::Booting, 0, Rollback::Begun)), "it goes back");
+        assert!(!is_starting(&view(ViewState::Booting, 0, Rollback::No)), "it is empty, and may wait for ever");
+        assert!(!is_starting(&view(ViewState::Damaged, 40, Rollback::No)), "its data is of no use");
+        let place = Some(Place::of(Version { epoch: Epoch(1), index: LogIndex(50) }));
+        assert!(!is_starting(&ViewPlace { place, ..opening }), "the survey has its place");
+    }
+}

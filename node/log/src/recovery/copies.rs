@@ -100,18 +100,19 @@ impl<'a> Copies<'a> {
     /// The indexes of the facts and of the verdict checkpoint with which a view follows the log; none if it must be rebuilt.
     fn resumes(&self, log: &LogNodeState, view: &ViewData, relation: Relation) -> Option<(LogIndex, LogIndex)> {
         let Version { epoch, index } = view.place.version;
-        let shared = shared_up_to(&log.reply.status.epochs, epoch);
-        let base = log.proof.as_ref().and_then(|proof| proof.lineage?.base).map(|base| base.version);
-        let is_in_history = |base: &Version| epoch == base.epoch || (epoch < base.epoch && shared == Some(base.index));
-        if let Some(base) =
-            base.filter(|base| relation != Relation::Apart && is_in_history(base) && view.has(base.index))
+        let epochs = &log.reply.status.epochs;
+        if let Some(base) = log.proof.as_ref().and_then(|proof| proof.lineage?.base)
+            && relation != Relation::Apart
+            && base.is_in_history_of(epoch, epochs)
+            && view.has(base.version.index)
         {
-            return Some((base.index.next(), base.index.next()));
+            let recovery = base.version.index.next();
+            return Some((recovery, recovery));
         }
         let kept = match relation {
             Relation::Within => return Some((index, view.checkpoint)),
             Relation::Ahead => self.committed,
-            Relation::Lost => shared?,
+            Relation::Lost => shared_up_to(epochs, epoch)?,
             Relation::Apart => return None,
         };
         let has_checkpoint = view.checkpoint <= kept && view.checkpoint.next() >= log.reply.status.info.first;

@@ -121,10 +121,11 @@ pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
     if logs.all.is_empty() {
         return Err(NoRecovery::NoReply { whole: newest_whole });
     }
+    let is_log_usable = copies.continue_with_log();
     let planner = Planner { cluster, survey, logs, copies };
     let newer = match majority {
         Some(NoRecovery::LeaderElsewhere { .. }) => None,
-        _ => planner.newer_than_log(has_majority),
+        _ => planner.newer_than_log(has_majority, is_log_usable),
     };
     // Where views follow the log, the operator decides which of the two databases is given up.
     let rivals = newer.as_ref().and_then(|whole| planner.two_databases(whole));
@@ -133,7 +134,6 @@ pub fn plan(cluster: &Name, survey: &Survey) -> Result<Plan, NoRecovery> {
         first: newest.info().first,
         whole: newest_whole,
     };
-    let is_log_usable = planner.copies.continue_with_log();
     let are_views_stranded = !is_log_usable && planner.copies.that_are(Relation::Lost).next().is_some();
     let plan = match (newer.filter(|_| rivals.is_none()), planner.logs.newest, majority) {
         (Some(whole), ..) => planner.continue_views(&whole)?,
@@ -159,9 +159,8 @@ struct Planner<'a> {
 
 impl Planner<'_> {
     /// The newest version that views hold whole, and that the log does not lead to.
-    fn newer_than_log(&self, has_majority: bool) -> Option<Whole> {
+    fn newer_than_log(&self, has_majority: bool, is_log_usable: bool) -> Option<Whole> {
         let Self { logs, copies, .. } = self;
-        let is_log_usable = copies.continue_with_log();
         let is_newer = |whole: &Whole| {
             let Version { epoch, index } = whole.version;
             match logs.newest {

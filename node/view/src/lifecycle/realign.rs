@@ -29,13 +29,14 @@ impl Lifecycle {
     pub(super) async fn realign(&self, store: Store, why: ViewError) -> Result<Data, ViewError> {
         let reason = why.to_string();
         self.service.replace(None);
-        if store.place()?.is_none() {
+        let place = store.place()?;
+        if place.is_none() {
             tracing::info!("this view has applied nothing of what it has read, and starts again: {reason}");
             self.env.sleep(PAUSE).await;
             drop(store);
             return Ok(Data::Missing(self.discard_data().await?));
         }
-        self.status.set_resting_place(store.place()?);
+        self.status.set_resting_place(place);
         self.status.set_damaged(Arc::new(why));
         let mut report_at = self.env.now();
         let mut refusers = Refusers::default();

@@ -43,6 +43,28 @@ pub enum Refill {
     Elsewhere,
 }
 
+/// The entry to which a view must go back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Kept {
+    index: LogIndex,
+    /// Whether the old files have the rows and the verdict state for that.
+    is_in_reach: bool,
+}
+
+impl Kept {
+    /// None unless a recovery has left the old files behind. They can read the versions from `oldest` on, and the log begins at `first`.
+    fn of(way: Way, oldest: LogIndex, checkpoint: LogIndex, first: LogIndex) -> Option<Kept> {
+        let (index, is_base) = match way {
+            Way::GoBack { kept, is_base } => (kept, is_base),
+            // A second recovery continues the very version of the old files.
+            Way::Rebase(base) => (base.version.index, true),
+            Way::Follow { .. } | Way::None => return None,
+        };
+        let has_verdicts = is_base || (checkpoint <= index && checkpoint.next() >= first);
+        Some(Kept { index, is_in_reach: oldest <= index && has_verdicts })
+    }
+}
+
 /// While this exists, the view reports its old files as data that the log does not continue.
 struct Offer<'a> {
     status: &'a SharedStatus,
@@ -107,31 +129,23 @@ impl Lifecycle {
             if can_replicas_replace(&views.table(), &cluster.node, serves, &log) {
                 return Ok(Refill::Replicas);
             }
-            let (kept, is_base) = match self.way(old).await? {
-                Way::GoBack { kept, is_base } => (kept, is_base),
-                Way::Rebase(base) => (base.version.index, true),
-                Way::Follow { .. } | Way::None => continue,
-            };
+            let Some(kept) = Kept::of(self.way(old).await?, oldest, checkpoint, first) else { continue };
             if is_planted(Bug::RecoveryIgnoresViews) {
                 return Ok(Refill::Elsewhere);
             }
-            let has_verdicts = is_base || (checkpoint <= kept && checkpoint.next() >= first);
-            let is_able = oldest <= kept && has_verdicts;
+            let is_able = kept.is_in_reach;
             self.status.set_rollback(if is_able { Rollback::Able } else { Rollback::No });
-            let (peers, directory) = cluster.log.network();
-            let others = view::places(&self.env, peers, directory, self.env.now() + ANSWER_WITHIN).await;
+            let others = self.places_of_views(cluster).await;
             let is_patient = self.env.now() < began + REPLICAS_WITHIN;
-            let mut others =
-                others.iter().flat_map(|(node, views)| views.iter().flatten().map(move |view| (node, view)));
-            let must_wait = others.any(|(node, view)| goes_first(node, view, &cluster.node, serves, is_patient));
+            let must_wait = others.iter().any(|(node, view)| goes_first(node, view, &cluster.node, serves, is_patient));
             if is_able || is_patient || must_wait {
                 offer = None;
             } else if offer.is_none() {
-                offer = Some(Offer::new(&self.status, old, kept)?);
+                offer = Some(Offer::new(&self.status, old, kept.index)?);
             }
             // The others get one round to see this view's claim.
             if std::mem::replace(&mut was_announced, is_able) && is_able && !must_wait {
-                break kept;
+                break kept.index;
             }
         };
         tracing::warn!("this view goes back to entry {kept}, from its old files: no replica has its ranges");
@@ -139,6 +153,16 @@ impl Lifecycle {
         self.status.set_copied(Some(0));
         roll_back(&self.env, old, store, serves, kept, |records| self.status.add_copied(records)).await?;
         Ok(Refill::Done)
+    }
+
+    /// The places of all views that answer, each with its node.
+    async fn places_of_views(&self, cluster: &ClusterContext) -> Vec<(Name, ViewPlace)> {
+        let (peers, directory) = cluster.log.network();
+        let mut places = Vec::new();
+        for (node, views) in view::places(&self.env, peers, directory, self.env.now() + ANSWER_WITHIN).await {
+            places.extend(views.into_iter().flatten().map(|view| (node.clone(), view)));
+        }
+        places
     }
 
     /// Deletes the view's old files once it serves. None if it has none.
@@ -177,4 +201,32 @@ fn goes_first(node: &Name, view: &ViewPlace, me: &Name, serves: &[Served], is_pa
         Rollback::No => is_patient && view.place.is_some(),
     };
     node != me && shares_ranges && is_first
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_wire::message::log::Base;
+    use beam_wire::{Epoch, Version};
+
+    #[test]
+    fn going_back_needs_the_rows_and_the_verdicts_unless_the_log_begins_there() {
+        let kept = LogIndex(100);
+        let reaches = |way, oldest, checkpoint, first| {
+            let found = Kept::of(way, LogIndex(oldest), LogIndex(checkpoint), LogIndex(first))?;
+            assert_eq!(found.index, kept);
+            Some(found.is_in_reach)
+        };
+        let go_back = Way::GoBack { kept, is_base: false };
+        assert_eq!(reaches(go_back, 100, 100, 101), Some(true));
+        assert_eq!(reaches(go_back, 101, 90, 50), Some(false), "its history has passed");
+        assert_eq!(reaches(go_back, 0, 101, 50), Some(false), "its checkpoint is of a lost entry");
+        assert_eq!(reaches(go_back, 0, 48, 50), Some(false), "the log lacks the entry after its checkpoint");
+
+        let base = Base { version: Version { epoch: Epoch(1), index: kept }, epoch: Epoch(9), format: 2 };
+        assert_eq!(reaches(Way::GoBack { kept, is_base: true }, 0, 170, 102), Some(true));
+        assert_eq!(reaches(Way::Rebase(base), 0, 90, 102), Some(true));
+        assert_eq!(reaches(Way::Follow { is_proved: true }, 0, 90, 50), None);
+        assert_eq!(reaches(Way::None, 0, 90, 50), None);
+    }
 }

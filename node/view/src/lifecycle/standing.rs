@@ -54,12 +54,9 @@ fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>, refu
 
     let base_of = |reply: &LogProveReply| {
         let base = reply.lineage?.base?;
-        let kept = base.version.index;
-        // An earlier epoch has the base's version too, if the two have parted no sooner.
-        let is_shared = epoch < base.version.epoch && shared_up_to(&reply.epochs, epoch) == Some(kept);
-        let is_in_history = epoch == base.version.epoch || is_shared;
         // The log begins two entries after the base's version, unless it was truncated since.
-        (is_in_history && reply.first <= kept.next().next()).then_some(base)
+        let is_untruncated = reply.first <= base.version.index.next().next();
+        (base.is_in_history_of(epoch, &reply.epochs) && is_untruncated).then_some(base)
     };
     match replies.iter().find_map(base_of) {
         Some(base) if applied == base.version.index && progress.unsettled.applying.is_none() => {

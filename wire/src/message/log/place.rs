@@ -3,7 +3,7 @@
 //! An index alone does not name an entry: a new log, a recovered one, and one whose disks were put back all have an entry 52. So a
 //! reader that continues gives the id of its last entry, and the log checks it, as Raft does for followers.
 
-use super::{Entries, Entry, EpochStart, LogRead};
+use super::{Entries, Entry, EpochStart, LogRead, shared_up_to};
 use crate::ids::{Epoch, LogIndex, Version};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -157,6 +157,15 @@ pub struct Base {
     pub epoch: Epoch,
     /// The command format that was in force at that version.
     pub format: u16,
+}
+
+impl Base {
+    /// Whether an epoch has the version that this continues. An earlier epoch has it too, if the two have parted right there.
+    /// `epochs` are those of the recovered log.
+    pub fn is_in_history_of(&self, epoch: Epoch, epochs: &[EpochStart]) -> bool {
+        let parts_there = shared_up_to(epochs, epoch) == Some(self.version.index);
+        epoch == self.version.epoch || (epoch < self.version.epoch && parts_there)
+    }
 }
 
 /// What a log node says of a place.

@@ -80,6 +80,8 @@ enum Command {
     Joined(String),
     /// A node does not respond any more.
     Down(String),
+    /// Whether some view has no place yet, and is about to have one.
+    Starting(bool),
     /// Shows the plan.
     Plan,
 }
@@ -91,6 +93,7 @@ struct Survey {
     leaders: BTreeMap<Name, u64>,
     views: BTreeMap<Name, ViewData>,
     silent_views: Vec<Name>,
+    has_starting_views: bool,
     /// The tokens of the plans so far.
     tokens: Vec<u64>,
 }
@@ -206,6 +209,7 @@ impl goldenscript::Runner for Survey {
                 self.replies.remove(&node);
                 self.silent_views.extend(self.views.remove(&node).map(|view| view.node));
             }
+            Command::Starting(is_starting) => self.has_starting_views = *is_starting,
             Command::Plan => {
                 let nodes = VOTERS.map(|node| node.parse::<Name>().expect("this is a name"));
                 let survey = survey::Survey {
@@ -213,7 +217,7 @@ impl goldenscript::Runner for Survey {
                     has_views: !self.views.is_empty() || !self.silent_views.is_empty(),
                     views: self.views.values().cloned().collect(),
                     silent_views: self.silent_views.clone(),
-                    has_starting_views: false,
+                    has_starting_views: self.has_starting_views,
                 };
                 return Ok(match plan(&"beam".parse()?, &survey) {
                     Ok(plan) => self.text(&plan),
