@@ -77,7 +77,7 @@ impl Store {
             return self.merge_job(|candidates| candidates.cleanup(rested));
         }
         if !is_frozen {
-            self.freeze(active.number.max(FIRST_GENERATION) + 1)?;
+            self.freeze()?;
         }
         let from = self.writer().state.fold_from.unwrap_or((Table::ALL[0], Key::prefix(&[])));
         Ok(Some(Job { work: Work::Fold(self.snapshot(), from), store: self.clone() }))
@@ -115,8 +115,9 @@ impl Store {
         Opened::segment(self.files.write(SEGMENT, &|| false, |out| builder.write(out))?, &self.memory).map(Some)
     }
 
-    fn freeze(&self, next: u64) -> Result<(), StorageError> {
-        let generation = Generation::open(&self.db, next, self.options.memtable_bytes)?;
+    fn freeze(&self) -> Result<(), StorageError> {
+        let newest = Generation::numbers_in(&self.db).into_iter().fold(FIRST_GENERATION, u64::max);
+        let generation = Generation::open(&self.db, newest + 1, self.options.memtable_bytes)?;
         let mut writer = self.writer();
         let mut layers = writer.layers();
         layers.generations.push(Arc::new(generation));

@@ -8,6 +8,7 @@ use super::error::StorageError;
 use super::snapshot::StoredBytes;
 use beam_segments::keys::{Key, Order};
 use fjall::{Database, Keyspace, Readable};
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The number of the generation that layout 1 stored.
@@ -59,6 +60,11 @@ impl Generation {
         } else {
             keyspace.strip_prefix(PREFIX)?.parse().ok()
         }
+    }
+
+    /// The numbers of all generations that the engine has, whether the manifest names them or not.
+    pub fn numbers_in(db: &Database) -> BTreeSet<u64> {
+        db.list_keyspace_names().iter().filter_map(|name| Generation::number_of(name)).collect()
     }
 
     fn names(number: u64) -> Vec<String> {

@@ -69,7 +69,7 @@ impl Layers {
         memory: &Memory,
         memtable_bytes: u64,
     ) -> Result<Layers, StorageError> {
-        let found: Vec<u64> = db.list_keyspace_names().iter().filter_map(|name| Generation::number_of(name)).collect();
+        let found = Generation::numbers_in(db);
         let manifest = match meta.get(META_MANIFEST)? {
             Some(stored) => codec::decode(&stored).map_err(|e| StorageError::Damaged(format!("the manifest: {e}")))?,
             None if found.contains(&LAYOUT_1) => Manifest { generations: vec![LAYOUT_1], ..Manifest::default() },
@@ -88,14 +88,19 @@ impl Layers {
     }
 
     /// Removes the files and generations that a crash has left. The manifest must be durable.
+    ///
+    /// The generation with the highest number stays, until a later start finds a newer one. Otherwise the engine would reuse its
+    /// id after a restart, and might order this removal after that creation: the next start would lose the new keyspace.
     pub fn remove_others(&self, db: &Database, files: &Files) -> Result<(), StorageError> {
         for name in files.disk.list()? {
             if Files::number_of(&name).is_some() && self.files().all(|file| file.record.name != name) {
                 files.disk.remove(&name)?;
             }
         }
+        let newest = Generation::numbers_in(db).pop_last();
+        let is_kept = |number| Some(number) == newest || self.generations.iter().any(|named| named.number == number);
         for name in db.list_keyspace_names() {
-            if Generation::number_of(&name).is_some_and(|number| self.generations.iter().all(|g| g.number != number)) {
+            if Generation::number_of(&name).is_some_and(|number| !is_kept(number)) {
                 db.delete_keyspace(db.keyspace(&name, KeyspaceCreateOptions::default)?)?;
             }
         }

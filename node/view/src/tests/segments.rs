@@ -66,6 +66,32 @@ fn deleted_facts_leave_the_disk_once_no_snapshot_reads_them() {
     assert_eq!((count("segments"), count("facts/keyspaces")), (files - 1, keyspaces - 1));
 }
 
+/// See `Layers::remove_others` for how the engine could lose the second generation.
+#[test]
+fn a_generation_that_follows_one_which_a_power_cut_has_undone_is_kept() {
+    let directory = tempfile::tempdir().unwrap();
+    let open = || Store::open(directory.path(), &model::cluster(), &all(Range::ALL), &StoreOptions::tiny()).unwrap();
+    let store = open();
+    (0..100).for_each(|i| write(&store, i..i + 1, true));
+    store.persist().unwrap();
+    let (journal, synced) = Store::journal(directory.path());
+    assert!(store.next_job(true).unwrap().is_some(), "a generation was frozen");
+    drop(store);
+    std::fs::File::options().write(true).open(journal).unwrap().set_len(synced).unwrap();
+
+    drop(open());
+    let store = open();
+    store.fold_and_merge(true).unwrap();
+    write(&store, 100..101, true);
+    drop(store);
+
+    let store = open();
+    assert_eq!(store.snapshot().live_prefix(Order::Spog, &Key::prefix(&[])).unwrap().count(), 101);
+    let keyspaces = std::fs::read_dir(directory.path().join("facts/keyspaces")).unwrap().count();
+    let (new_directory, _new) = empty();
+    assert_eq!(keyspaces, std::fs::read_dir(new_directory.path().join("facts/keyspaces")).unwrap().count());
+}
+
 /// Other views send the bounds, which need not be keys.
 #[test]
 fn intervals_are_of_bytes_in_every_layer() {
