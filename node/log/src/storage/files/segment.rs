@@ -30,7 +30,8 @@ pub struct Segment {
 
 enum File {
     Closed,
-    /// A write to it has failed. Only the writer may open it again, since that repairs it.
+    /// A write to it has failed, also one that opens or seals it. Only the writer may open it again, since that repairs it. A
+    /// reader would take its header for a damaged one.
     Interrupted,
     Writing(Database),
     Sealed(ReadOnlyDatabase),
@@ -83,7 +84,7 @@ impl Segment {
     pub fn open_for_writing(&self) -> Result<(), StoreError> {
         let mut file = self.write_lock();
         if !matches!(*file, File::Writing(_)) {
-            close(std::mem::replace(&mut *file, File::Closed), &self.file_name())?;
+            close(std::mem::replace(&mut *file, File::Interrupted), &self.file_name())?;
             *file = File::Writing(self.open_writable()?);
         }
         Ok(())
@@ -91,7 +92,12 @@ impl Segment {
 
     /// Ends writing.
     pub fn seal(&self) -> Result<(), StoreError> {
-        self.close_if(|file| matches!(file, File::Writing(_)))
+        let mut file = self.write_lock();
+        if matches!(*file, File::Writing(_)) {
+            close(std::mem::replace(&mut *file, File::Interrupted), &self.file_name())?;
+            *file = File::Closed;
+        }
+        Ok(())
     }
 
     /// Closes the file if it is open for reading only.
@@ -188,9 +194,11 @@ impl Segment {
                 };
                 read(&Rows::open(&transaction.at(&name)?, &name)?)
             });
-            // After a failed read, redb refuses the file until it is opened again.
+            // After a failed read, redb refuses the file until it is opened again. It would also keep a damaged page in its cache.
             let failed = match &result {
-                Err(StoreError::Database { source: redb::Error::Io(_), .. }) => Some(false),
+                Err(StoreError::Database { source: redb::Error::Io(_), .. } | StoreError::Corrupt { .. }) => {
+                    Some(false)
+                }
                 Err(StoreError::Database { source: redb::Error::PreviousIo, .. }) => Some(true),
                 _ => None,
             };
@@ -295,6 +303,18 @@ mod tests {
             assert!(matches!(error, StoreError::Database { source: redb::Error::PreviousIo, .. }), "{error}");
             segment.open_for_writing().unwrap();
             assert_eq!(read(&segment).unwrap(), 1);
+        });
+    }
+
+    #[test]
+    fn a_failed_seal_or_repair_is_no_damage() {
+        with_segment(|disk, segment| {
+            disk.fail_syncs(true);
+            for write in [Segment::seal, Segment::open_for_writing] {
+                write(&segment).unwrap_err();
+                let read = read(&segment);
+                assert!(matches!(read, Err(StoreError::Database { source: redb::Error::PreviousIo, .. })), "{read:?}");
+            }
         });
     }
 
