@@ -192,6 +192,7 @@ fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, r
     tasks.serve("log.connections", connections::run(group(), network())).detach();
     tasks.serve("log.full_disks", full_disks::run(full_disks.clone(), network())).detach();
     tasks.serve("log.hung_disk", hung_disk::run(group(), store(), leadership(), log.outage.clone())).detach();
+    tasks.serve("log.scan", store().scan_regularly(log.group.options.store.scan_every)).detach();
     if log.group.options.read_lease {
         tasks.serve("log.lease", lease::run(log.lease.clone())).detach();
     }

@@ -78,7 +78,8 @@ impl Status {
         let older_disk = self.network.witness().loss().map(Warning::OlderDisk);
         let removed = self.readiness.removed.is_so().then(|| Warning::Removed { me: self.group.options.node.clone() });
         let timers = self.timer_warnings.get().into_iter().map(Warning::Timer);
-        let disk = self.outage.failure().or_else(|| hung_disk::warning(&self.readiness.store)).map(Warning::Disk);
-        disk.into_iter().chain(blocker).chain(older_disk).chain(removed).chain(timers).collect()
+        let store = &self.readiness.store;
+        let disk = self.outage.failure().or_else(|| hung_disk::warning(store)).or_else(|| store.scan_warning());
+        disk.map(Warning::Disk).into_iter().chain(blocker).chain(older_disk).chain(removed).chain(timers).collect()
     }
 }

@@ -117,6 +117,20 @@ impl Recorder {
         self.violation.borrow().clone()
     }
 
+    /// The current node has found something that only a damaged disk explains.
+    fn check_damage(&self, role: Role, what: &str) {
+        if !self.is_damaged(&current_host(), role) {
+            self.violate(Checker::Durability, format!("{} finds {what}, although its disk is sound", current_host()));
+        }
+    }
+
+    fn logged(&self, text: String) {
+        if text.starts_with("a scan has found damage") {
+            self.check_damage(Role::Log, "its log damaged");
+        }
+        self.note(current_host(), text);
+    }
+
     fn panicked(&self, panic: &PanicHookInfo<'_>) {
         let host = current_host();
         // redb panics on some damaged pages. The log catches that, and reports the damage.
@@ -139,9 +153,7 @@ impl Observer for Recorder {
             Branch::OlderDiskNoticed => (Role::Log, "that its log has lost data"),
             _ => return,
         };
-        if !self.is_damaged(&current_host(), role) {
-            self.violate(Checker::Durability, format!("{} finds {what}, although its disk is sound", current_host()));
-        }
+        self.check_damage(role, what);
     }
 
     fn served(&self, epoch: Epoch, first: LogIndex, entries: &[Entry]) {
@@ -177,6 +189,6 @@ impl<S: Subscriber> Layer<S> for LogLines {
             };
             written.expect("a string takes any text");
         });
-        CURRENT.with(|current| current.get().inspect(|recorder| recorder.note(current_host(), text)).map(drop));
+        CURRENT.with(|current| current.get().inspect(|recorder| recorder.logged(text)).map(drop));
     }
 }

@@ -45,6 +45,10 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 12284",
     // A recovery did not know of a restore, and the operator had to choose between the two.
     "--seeds 12303",
+    // After a power cut and two starts, the engine of a view gave a new keyspace the id of a removed one, and lost it.
+    "--seeds 20215",
+    // The status was HEALTHY although an old entry had rotted, which a new leader read after the loss of a datacenter.
+    "--seeds 21153",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

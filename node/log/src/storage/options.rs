@@ -1,6 +1,7 @@
 //! How a log is stored.
 
 use beam_wire::ids::Name;
+use std::time::Duration;
 
 /// How a log is stored.
 #[derive(Clone, Debug)]
@@ -18,6 +19,8 @@ pub struct StoreOptions {
     /// Disk space to keep free (default: 512 MiB), but at most 5 % of the disk. A busy log fills it in seconds, which
     /// is enough to transfer leadership to another node. It also limits the [reserve file](super::reserve_file).
     pub reserve_bytes: u64,
+    /// The time between two scans for damage (default: a day).
+    pub scan_every: Duration,
 }
 
 impl StoreOptions {
@@ -28,6 +31,7 @@ impl StoreOptions {
             journal_bytes: 1 << 20,
             cache_bytes: 32 << 20,
             reserve_bytes: 512 << 20,
+            scan_every: Duration::from_secs(24 * 3600),
         }
     }
 }

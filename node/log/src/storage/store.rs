@@ -6,6 +6,7 @@
 mod entry_cache;
 mod memberships;
 mod raft_storage;
+mod scan;
 mod segment_reader;
 mod shared;
 mod writer;
@@ -105,6 +106,7 @@ impl LogStore {
             admitted_bytes: 0,
             busy_since: None,
             failure: None,
+            scan_warning: None,
             truncated_elsewhere: None,
             generation: 0,
             ended: None,
@@ -297,8 +299,19 @@ impl LogStore {
     }
 
     /// The entries within `from..=to` that the log holds: at least one if there is one, then as many as fit into
-    /// `max_bytes`.
+    /// `max_bytes`. Damage ends the log role.
     pub(crate) async fn entries(&self, from: u64, to: u64, max_bytes: usize) -> io::Result<Vec<Entry>> {
+        self.entries_or(from, to, max_bytes, |error| self.report_failure(error)).await
+    }
+
+    /// As [`LogStore::entries`], but `on_failure` decides what follows from a failure of the disk, or from damage.
+    async fn entries_or(
+        &self,
+        from: u64,
+        to: u64,
+        max_bytes: usize,
+        on_failure: impl FnOnce(StoreError),
+    ) -> io::Result<Vec<Entry>> {
         'again: loop {
             let (mut found, mut next, mut budget) = (Vec::new(), from, ReadBudget::new(max_bytes));
             let generation = self.shared.state().generation;
@@ -336,10 +349,7 @@ impl LogStore {
                     _ if self.shared.state().generation != generation => continue 'again,
                     Err(e) => {
                         let error = e.to_io();
-                        self.shared.state().failure = Some(e.to_string());
-                        if let StoreError::Corrupt { file, why } = e {
-                            self.report_damage(file, why);
-                        }
+                        on_failure(e);
                         return Err(error);
                     }
                     Ok((entries, left)) => {
@@ -380,11 +390,14 @@ impl LogStore {
         self.shared.state().segments.len()
     }
 
-    /// Ends the writer, and with it the log role: other parts of the disk may be damaged, too.
-    fn report_damage(&self, file: String, why: String) {
-        let state = self.shared.state();
-        // If this fails, the writer is ending already.
-        drop(self.send(&state, Request::new(Change::ReportDamage { file, why }, Report::None)));
+    /// Damage ends the writer, and with it the log role: other parts of the disk may be damaged, too.
+    fn report_failure(&self, error: StoreError) {
+        let mut state = self.shared.state();
+        state.failure = Some(error.to_string());
+        if let StoreError::Corrupt { file, why } = error {
+            // If this fails, the writer is ending already.
+            drop(self.send(&state, Request::new(Change::ReportDamage { file, why }, Report::None)));
+        }
     }
 
     fn has_ended(&self) -> bool {

@@ -39,8 +39,8 @@ fn run<T>(test: impl Future<Output = T>) -> T {
 
 /// Small enough that a handful of entries makes several segments, and leaves the cache. Without a journal.
 fn options() -> StoreOptions {
-    let cluster = "test".parse().unwrap();
-    StoreOptions { cluster, segment_bytes: 400, journal_bytes: 0, cache_bytes: 600, reserve_bytes: 0 }
+    let usual = StoreOptions::new(name("test"));
+    StoreOptions { segment_bytes: 400, journal_bytes: 0, cache_bytes: 600, reserve_bytes: 0, ..usual }
 }
 
 fn disk() -> SimDisk {

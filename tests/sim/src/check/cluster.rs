@@ -3,7 +3,7 @@
 use super::{Checker, Seen};
 use crate::chance::Chance;
 use crate::operator::{operations, repair};
-use crate::scenario::{Kind, LastLoss};
+use crate::scenario::{FRAGILE_LOG_SCANS_EVERY, Kind, LastLoss};
 use crate::site::network::Effect;
 use crate::site::{Machine, Site};
 use crate::work::data::Query;
@@ -87,6 +87,10 @@ pub async fn at_the_end(site: &Rc<Site>) {
     }
     check_leaks(site).await;
     if site.scenario.last_loss == Some(LastLoss::AtRest) {
+        if site.recorder.is_damaged(site.scenario.fragile_log.as_str(), Role::Log) {
+            // The status knows of a rotten bit only after a whole scan.
+            site.env.sleep(2 * FRAGILE_LOG_SCANS_EVERY).await;
+        }
         if let Err(why) = repair::until_healthy(site).await {
             return site.recorder.violate(Checker::Healing, format!("at rest, the cluster {why}"));
         }

@@ -8,7 +8,7 @@ mod settings;
 mod topology;
 
 pub use events::{Event, Kind};
-pub use settings::Settings;
+pub use settings::{FRAGILE_LOG_SCANS_EVERY, Settings};
 
 use crate::chance::Chance;
 use crate::work::Job;

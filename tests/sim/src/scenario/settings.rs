@@ -1,5 +1,6 @@
 //! The sizes, timers and speeds of one node. They differ from node to node, as during a rolling change of the settings.
 
+use super::{Kind, Scenario};
 use crate::chance::Chance;
 use beam_disk::sim::SimDiskOptions;
 use beam_node::node::NodeOptions;
@@ -8,6 +9,9 @@ use beam_wire::env::sim::Work;
 use beam_wire::env::{Size, Sizes};
 use std::sync::Arc;
 use std::time::Duration;
+
+/// The log that may rot is scanned at this interval instead of daily.
+pub const FRAGILE_LOG_SCANS_EVERY: Duration = Duration::from_secs(10);
 
 pub struct Settings {
     pub sizes: Sizes,
@@ -18,6 +22,7 @@ pub struct Settings {
     segment_bytes: u64,
     journal_bytes: u64,
     entry_cache_bytes: usize,
+    may_log_rot: bool,
     history: u64,
     checkpoint: u64,
     fold_rows: u64,
@@ -25,8 +30,8 @@ pub struct Settings {
 }
 
 impl Settings {
-    pub fn draw(seed: u64, node: &Name) -> Settings {
-        let chance = Chance::new(seed, node.as_str());
+    pub fn draw(scenario: &Scenario, node: &Name) -> Settings {
+        let chance = Chance::new(scenario.seed, node.as_str());
         let (tiny, usual) = (Sizes::tiny(), Sizes::default());
         let draw =
             |size| chance.scaled(tiny.get(size) as u64..=usual.get(size).min(1000 * tiny.get(size)) as u64) as usize;
@@ -46,6 +51,7 @@ impl Settings {
             segment_bytes: chance.scaled(4 << 10..=1 << 20),
             journal_bytes: chance.pick(&[32 << 10, 256 << 10, 256 << 10]),
             entry_cache_bytes: chance.scaled(1 << 10..=1 << 20) as usize,
+            may_log_rot: scenario.has(Kind::BitRot) && *node == scenario.fragile_log,
             history: chance.scaled(100..=10_000),
             checkpoint: chance.scaled(8..=100),
             fold_rows: chance.scaled(100..=2000),
@@ -63,6 +69,9 @@ impl Settings {
         log.journal_bytes = self.journal_bytes;
         log.cache_bytes = self.entry_cache_bytes;
         log.reserve_bytes = 256 << 10;
+        if self.may_log_rot {
+            log.scan_every = FRAGILE_LOG_SCANS_EVERY;
+        }
         view.sizes = self.sizes.clone();
         view.fold_rows = self.fold_rows;
         view.block_bytes = self.block_bytes;

@@ -50,7 +50,7 @@ impl Machine {
             datacenter: node.datacenter.clone(),
             address: node.address,
             host: site.world.host(node.name.as_str()),
-            settings: Settings::draw(site.scenario.seed, &node.name),
+            settings: Settings::draw(&site.scenario, &node.name),
             roles: node.roles.clone(),
             is_off: Cell::new(false),
             refusal: RefCell::default(),

@@ -2,7 +2,7 @@
 
 use super::cluster::Cluster;
 use super::{disk, ms, wan};
-use beam_disk::sim::Loss;
+use beam_disk::sim::{Loss, SimDisk};
 use beam_log::recovery::rebuild::rebuild;
 use beam_remote::log::RemoteLog;
 use beam_testbed::name;
@@ -307,29 +307,71 @@ fn a_failed_fsync_takes_the_role_out_and_names_the_file() {
     });
 }
 
+/// Small segments and caches, so that old entries are read from the disk.
+fn cluster_with_small_segments(world: &SimWorld) -> Cluster {
+    let mut cluster = Cluster::new(world, disk(), wan());
+    cluster.options.store.segment_bytes = 512 << 10;
+    cluster.options.store.cache_bytes = 256 << 10;
+    cluster
+}
+
+fn large(i: u64) -> Bytes {
+    Bytes::from([format!("the entry {i:08}").as_bytes(), &[7; 64 << 10]].concat())
+}
+
+/// Damages the entry `large(1)`, and returns its file.
+fn rot(disk: &SimDisk) -> &'static str {
+    let file = "segment-000000000000";
+    let bytes = disk.bytes(file).unwrap();
+    let marks = bytes.windows(18).enumerate().filter(|(_, w)| *w == b"the entry 00000001");
+    let places: Vec<u64> = marks.map(|(at, _)| at as u64).collect();
+    assert!(!places.is_empty(), "the entry is in this segment");
+    // Unused pages may contain it, too.
+    places.into_iter().for_each(|at| disk.corrupt(file, at).unwrap());
+    file
+}
+
+/// Nothing else reads the damaged entry until this node leads, which is when another one has failed.
+#[test]
+fn a_scan_warns_of_damage_and_leaves_the_node_in_service() {
+    SimWorld::run(66, |world| async move {
+        let mut cluster = cluster_with_small_segments(&world);
+        cluster.options.store.scan_every = ms(5000);
+        cluster.start_all().await;
+        let (client, node) = (cluster.client("or"), name("log-ie"));
+        let last = client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap()[39];
+        let warnings_after_a_scan = async |cluster: &Cluster| {
+            cluster.env.sleep(ms(12_000)).await;
+            client.status(&node, cluster.deadline_in(5)).await.unwrap().warnings
+        };
+        assert_eq!(warnings_after_a_scan(&cluster).await, [""; 0]);
+
+        let file = rot(&cluster.machines["log-ie"].disk);
+        let warning = warnings_after_a_scan(&cluster).await.concat();
+        assert!(warning.starts_with(&format!("a scan has found damage in {file}: ")), "{warning}");
+        assert!(warning.contains("beam log rebuild"), "{warning}");
+        let after = client.append(vec!["after".into()], cluster.deadline_in(10)).await.unwrap()[0];
+        cluster.wait_until_committed("log-ie", after.index).await;
+
+        client.discard(last.epoch, last.index, cluster.deadline_in(10)).await.unwrap();
+        assert_eq!(warnings_after_a_scan(&cluster).await, [""; 0], "the damaged entry is truncated");
+    });
+}
+
 /// A reader finds a corrupt segment, and the node stops. After one command on its host it becomes a voter again, with the same entries and
 /// a new Raft id, because its votes were lost with its data.
 #[test]
 fn a_node_with_a_corrupt_log_goes_out_of_service_and_is_rebuilt_from_its_peers() {
     SimWorld::run(65, |world| async move {
-        let mut cluster = Cluster::new(&world, disk(), wan());
-        cluster.options.store.segment_bytes = 512 << 10;
-        cluster.options.store.cache_bytes = 256 << 10;
+        let mut cluster = cluster_with_small_segments(&world);
         cluster.start_all().await;
         let client = cluster.client("or");
-        let large = |i: u64| Bytes::from([format!("the entry {i:08}").as_bytes(), &[7; 64 << 10]].concat());
         let versions = client.append((0..40).map(large).collect(), cluster.deadline_in(60)).await.unwrap();
         let last = versions[39].index;
         cluster.wait_until_committed("log-ie", last).await;
         let before = cluster.info("log-ie").unwrap().raft_id;
         let rotting = cluster.machines["log-ie"].disk.clone();
-        let file = "segment-000000000000";
-        let bytes = rotting.bytes(file).unwrap();
-        let marks = bytes.windows(18).enumerate().filter(|(_, w)| *w == b"the entry 00000001");
-        let places: Vec<u64> = marks.map(|(at, _)| at as u64).collect();
-        assert!(!places.is_empty(), "the entry is in this segment");
-        // Unused pages may contain it, too.
-        places.into_iter().for_each(|at| rotting.corrupt(file, at).unwrap());
+        let file = rot(&rotting);
         // Other nodes serve the corrupt range to a local reader.
         let beside = cluster.client("ie");
         // Time to discover the log nodes.

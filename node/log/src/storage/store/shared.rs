@@ -59,6 +59,8 @@ pub struct State {
     pub busy_since: Option<Instant>,
     /// The newest failure of the disk.
     pub failure: Option<String>,
+    /// See [`super::LogStore::scan_warning`].
+    pub scan_warning: Option<String>,
     /// See [`super::LogStore::truncated_elsewhere`].
     pub truncated_elsewhere: Option<LogId>,
     /// Incremented when entries are removed: a read that was running starts again.
