@@ -115,17 +115,16 @@ pub struct Fanout<V> {
     pub total: Tally,
 }
 
-/// The health of the views, and the budget for extra requests.
+/// The health of the views, and the budget for hedges.
 struct ViewHealth {
     ejector: Ejector,
-    /// For hedges, and for probes of ejected views.
-    extra: Budget,
+    hedges: Budget,
 }
 
 impl<V: Views> Fanout<V> {
     /// Without `hedging`, a request goes to a second view only when the first has failed, and no view is ejected.
     pub fn new(env: Env, views: V, hedging: bool) -> Fanout<V> {
-        let health = ViewHealth { ejector: Ejector::new(eject::HEALTH), extra: Budget::new(hedge::BUDGET) };
+        let health = ViewHealth { ejector: Ejector::new(eject::HEALTH), hedges: Budget::new(hedge::BUDGET) };
         let (started, health) = (env.now(), Arc::new(Mutex::new(health)));
         Fanout { env, views, started, hedging, node: None, health, total: Tally::default() }
     }

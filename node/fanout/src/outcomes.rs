@@ -3,7 +3,7 @@
 use super::choose::farther_by;
 use super::cover::{Part, within};
 use super::part::Asked;
-use super::{Fanout, Question, ViewHealth};
+use super::{Fanout, Question};
 use beam_remote::view::{View, Views};
 use beam_wire::Name;
 use beam_wire::resilience::Outcome;
@@ -68,10 +68,10 @@ impl<V: Views> Fanout<V> {
         }
     }
 
-    /// Whether the probe of a view is due, and hedges leave enough of the budget for it.
+    /// Whether the probe of a view is due. Only its pauses limit probes: they go to a view that gets no other requests. The budget would
+    /// starve them, because hedges use it up just while a replica is missing.
     fn may_probe(&self, view: &Name, now: Duration) -> bool {
-        let ViewHealth { ejector, extra } = &mut *self.health();
-        ejector.probe(view, now, || extra.spend_spare(1))
+        self.health().ejector.probe(view, now, || true)
     }
 }
 
@@ -93,8 +93,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
         }
     }
 
-    /// Sends the same request to ejected views that can answer some of it, if a probe is due and hedges leave enough of the budget. The
-    /// query does not wait for the answer.
+    /// Sends the same request to ejected views that can answer some of it, if a probe is due. The query does not wait for the answer.
     pub(super) fn probe(&self, part: &Part) {
         let fanout = self.fanout;
         let now = self.now();

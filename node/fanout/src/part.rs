@@ -135,7 +135,7 @@ impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
                         assigned.map(attempt).map_err(|error| uncovered = Some(error)).ok()
                     }
                 };
-                hedge.next(self.now(), &mut health.extra, &mut find)
+                hedge.next(self.now(), &mut health.hedges, &mut find)
             };
             let wake = match next {
                 Next::Send { attempt, parts, hedge: is_hedge } => {

@@ -516,6 +516,28 @@ async fn a_view_that_stops_costs_a_few_hedges_and_then_nothing() {
     assert!(share > 1000, "it was asked {share} times");
 }
 
+/// One view is ejected, and its replica is slow so often that hedges use up their budget. Only the return of the first ends that.
+#[tokio::test(start_paused = true)]
+async fn a_view_is_readmitted_while_hedges_use_up_the_budget() {
+    let views = FakeViews::new();
+    views.add("a b", (0, 1), true, Behavior::AnswersAfter(ms(2)));
+    views.add("away", (0, 1), false, Behavior::AnswersAfter(ms(80)));
+    let asker = Asker::new(&views);
+    let question = [pattern(Some("s3"), None, None)];
+    asker.repeat(200, &question).await;
+    views.set("a", Behavior::AnswersAfter(ms(3_600_000)));
+    asker.repeat(100, &question).await;
+    assert_eq!(asker.fanout.ejected(), [Name::new("a").unwrap()]);
+
+    views.set("a", Behavior::AnswersAfter(ms(2)));
+    for _ in 0..20 {
+        while asker.fanout.health().hedges.spend(1) {}
+        asker.lookup(&question).await.unwrap();
+        views.env.sleep(ms(100)).await;
+    }
+    assert_eq!(asker.fanout.ejected(), []);
+}
+
 /// Both views of the home datacenter stop. Another datacenter answers, and requests no longer wait for those at home. When they have
 /// recovered, no request leaves the datacenter.
 #[tokio::test(start_paused = true)]
@@ -667,14 +689,14 @@ async fn parts_of_parts_earn_no_hedges_twice() {
     views.add("half0", (0, 2), false, Behavior::AnswersAfter(ms(2)));
     views.add("half1", (1, 2), false, Behavior::AnswersAfter(ms(2)));
     let asker = Asker::new(&views);
-    while asker.fanout.health().extra.spend(1) {}
+    while asker.fanout.health().hedges.spend(1) {}
     let question = [pattern(None, None, None)];
     // The view that serves all fails, and two others answer: three requests.
     asker.lookup(&question).await.unwrap();
     assert_eq!((views.asked().as_str(), asker.fanout.total.requests()), ("whole half0 half1", 3));
-    asker.fanout.health().extra.earn(17);
-    assert!(asker.fanout.health().extra.spend(1), "three and seventeen are twenty");
+    asker.fanout.health().hedges.earn(17);
+    assert!(asker.fanout.health().hedges.spend(1), "three and seventeen are twenty");
     asker.lookup(&question).await.unwrap();
-    asker.fanout.health().extra.earn(16);
-    assert!(!asker.fanout.health().extra.spend(1), "and not more");
+    asker.fanout.health().hedges.earn(16);
+    assert!(!asker.fanout.health().hedges.spend(1), "and not more");
 }

@@ -49,6 +49,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 20215",
     // The status was HEALTHY although an old entry had rotted, which a new leader read after the loss of a datacenter.
     "--seeds 21153",
+    // A view that had recovered stayed ejected for minutes, because hedges left no budget for its probes.
+    "--seeds 22378",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

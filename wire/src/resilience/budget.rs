@@ -1,5 +1,5 @@
-//! A budget for extra requests: retries, hedged requests and probes. They help while few peers are slow. When all peers are
-//! overloaded, each extra request makes them slower.
+//! A budget for extra requests: retries and hedged requests. They help while few peers are slow. When all peers are overloaded,
+//! each extra request makes them slower.
 //!
 //! Ordinary requests earn extra ones, so that these stay a fixed share of the load. A reserve allows bursts: when a peer fails, all
 //! requests that wait for it are hedged or retried at once.

@@ -28,7 +28,7 @@ pub struct HealthOptions {
     /// The pause after a successful probe.
     pub probe_again_after: Duration,
     /// The number of consecutive successful probes that readmit a peer which was ejected for failures. After an ejection for
-    /// slowness, more are required.
+    /// slowness, more are required, unless they span three times `probe_after_max`.
     pub successes: u32,
     /// A peer that is ejected again within `relapse` × its last pause after it was readmitted starts with twice that pause.
     pub relapse: u32,
@@ -58,6 +58,10 @@ pub struct SlowOptions {
 /// longer.
 const RECENT: u32 = 32;
 
+/// Successful probes that span this many of the longest pauses readmit a peer, even if it was ejected for slowness. Probes may be copies
+/// of requests, so a caller with few of those would need minutes for the full number.
+const GOOD_PAUSES: u32 = 3;
+
 /// The health of one peer.
 #[derive(Debug, Default)]
 pub(super) struct Health {
@@ -80,6 +84,8 @@ struct Ejected {
     probe_at: Duration,
     successes: u32,
     successes_min: u32,
+    /// When the first of the `successes` was recorded.
+    good_since: Option<Duration>,
 }
 
 impl Health {
@@ -123,21 +129,24 @@ impl Health {
         let first = last.map_or(options.probe_after, |pause| (pause * 2).min(options.probe_after_max));
         let mut backoff = Backoff::new(first, options.probe_after_max);
         let pause = backoff.pause();
-        self.ejected = Some(Ejected { backoff, pause, probe_at: now + pause, successes: 0, successes_min });
+        let probe_at = now + pause;
+        self.ejected = Some(Ejected { backoff, pause, probe_at, successes: 0, successes_min, good_since: None });
     }
 
     /// Records the outcome of a probe. True if the peer is readmitted.
     pub(super) fn probed(&mut self, options: &HealthOptions, outcome: Outcome, now: Duration) -> bool {
         let Some(ejected) = &mut self.ejected else { return false };
         if outcome != Outcome::Ok {
-            ejected.successes = 0;
+            (ejected.successes, ejected.good_since) = (0, None);
             ejected.pause = ejected.backoff.pause();
             ejected.probe_at = now + ejected.pause;
             return false;
         }
         ejected.successes += 1;
         ejected.probe_at = now + options.probe_again_after;
-        let readmitted = ejected.successes >= ejected.successes_min;
+        let good_for = now.saturating_sub(*ejected.good_since.get_or_insert(now));
+        let has_lasted = good_for >= options.probe_after_max * GOOD_PAUSES;
+        let readmitted = ejected.successes >= if has_lasted { options.successes } else { ejected.successes_min };
         if readmitted {
             let relapse = Some((ejected.pause, now + ejected.pause * options.relapse));
             *self = Health { relapse, ..Health::default() };
