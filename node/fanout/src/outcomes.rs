@@ -68,8 +68,8 @@ impl<V: Views> Fanout<V> {
         }
     }
 
-    /// Whether the probe of a view is due. Only its pauses limit probes: they go to a view that gets no other requests. The budget would
-    /// starve them, because hedges use it up just while a replica is missing.
+    /// Whether the probe of a view is due. Only its pauses limit probes: they go to a view that this node otherwise avoids. The budget
+    /// would starve them, because hedges use it up just while a replica is missing.
     fn may_probe(&self, view: &Name, now: Duration) -> bool {
         self.health().ejector.probe(view, now, || true)
     }

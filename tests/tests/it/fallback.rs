@@ -152,7 +152,7 @@ async fn a_network_is_bad(world: SimWorld) -> Result<()> {
     }
     let [requests, extra] =
         [load.requests - before.requests, load.hedges + load.probes - before.hedges - before.probes];
-    // The budget: 5 % of requests, and what was saved up before.
+    // The budget of hedges is 5 % of requests, and what was saved up before. Under this load, the probes fit into it, too.
     ensure!(extra <= (requests - extra) / 20 + 25, "{extra} of {requests} requests were hedges and probes");
     ensure!(load.out == [lossy_view], "ejected: {:?}", load.out);
     Ok(())

@@ -59,7 +59,7 @@ pub struct SlowOptions {
 const RECENT: u32 = 32;
 
 /// Successful probes that span this many of the longest pauses readmit a peer, even if it was ejected for slowness. Probes may be copies
-/// of requests, so a caller with few of those would need minutes for the full number.
+/// of requests, so a caller with few of those would need minutes for the full number. It risks little if the peer is still slow.
 const GOOD_PAUSES: u32 = 3;
 
 /// The health of one peer.

@@ -6,7 +6,7 @@
 //! | --- | --- |
 //! | [`Latency`], [`HedgePolicy`] | how long responses take, and when to send a hedged request to another peer |
 //! | [`Backoff`] | how long to wait before the next attempt |
-//! | [`Budget`] | whether one more retry, hedged request or probe may be sent |
+//! | [`Budget`] | whether one more retry or hedged request may be sent |
 //! | [`Ejector`] | which peers get no requests for a while, and when to probe them |
 //!
 //! Nothing here performs I/O, waits, or reads a clock or random numbers: callers pass the time, as a duration since any fixed
