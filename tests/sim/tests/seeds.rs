@@ -51,6 +51,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 21153",
     // A view that had recovered stayed ejected for minutes, because hedges left no budget for its probes.
     "--seeds 22378",
+    // The cluster was healthy while a spare replica on a slow machine still copied, and the last comparison did not wait for it.
+    "--seeds 23583",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

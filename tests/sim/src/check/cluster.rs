@@ -8,6 +8,7 @@ use crate::site::network::Effect;
 use crate::site::{Machine, Site};
 use crate::work::data::Query;
 use crate::work::{Worker, read_latest, write_once};
+use anyhow::{Result, bail, ensure};
 use beam_control::verify::verify;
 use beam_disk::sim::Loss;
 use beam_wire::{Name, Role};
@@ -55,28 +56,38 @@ fn tasks_at_rest(site: &Site, machine: &Machine) -> usize {
     own.into_iter().filter(|(role, _)| machine.has(*role)).map(|(_, own)| own + 4 * peers).sum()
 }
 
-/// As `beam verify`. Returns whether all views were compared, and none has found its data damaged.
-pub async fn compare_views(site: &Site, scan: bool) -> bool {
+/// As `beam verify`. Fails if a view was not compared, or has found its data damaged.
+pub async fn compare_views(site: &Site, scan: bool) -> Result<()> {
     let report = verify(&site.env, &site.operator.views(), scan, site.env.now() + ANSWERS_WITHIN).await;
     // Whether a view may be damaged is judged when it finds that.
     if let Some(finding) = report.findings.iter().find(|finding| !finding.is_damage()) {
         site.recorder.violate(Checker::Checksums, format!("{finding}").replace('\n', " "));
     }
-    report.all_agree() && report.missing.is_empty()
+    if let Some((node, why)) = report.missing.first() {
+        bail!("the view of {node} is not compared: {why}");
+    }
+    ensure!(report.all_agree(), "a view is damaged");
+    Ok(())
+}
+
+/// A cluster with more replicas than it needs is healthy while one of them still copies, so this waits for slow machines.
+async fn compare_all_views(site: &Rc<Site>) -> Result<(), (Checker, String)> {
+    let give_up = site.env.now() + AT_REST_WITHIN;
+    while let Err(why) = compare_views(site, true).await {
+        if site.env.now() >= give_up {
+            return Err((Checker::Checksums, format!("the cluster is healthy, but {why}")));
+        }
+        // A scan has found a bit that had rotted, or the operator still has a lie of DNS in its cache.
+        let healed = repair::until_healthy(site).await;
+        healed.map_err(|why| (Checker::Healing, format!("after a scan, the cluster {why}")))?;
+    }
+    Ok(())
 }
 
 /// The cluster is healthy, and the clients have ended.
 pub async fn at_the_end(site: &Rc<Site>) {
-    let give_up = site.env.now() + AT_REST_WITHIN;
-    while !compare_views(site, true).await {
-        if site.env.now() >= give_up {
-            let text = "the cluster is healthy, but its views cannot be compared";
-            return site.recorder.violate(Checker::Checksums, text);
-        }
-        // A scan has found a bit that had rotted, or the operator still has a lie of DNS in its cache.
-        if let Err(why) = repair::until_healthy(site).await {
-            return site.recorder.violate(Checker::Healing, format!("after a scan, the cluster {why}"));
-        }
+    if let Err((checker, text)) = repair::with_fast_machines_at_last(site, compare_all_views(site)).await {
+        return site.recorder.violate(checker, text);
     }
     work_everywhere(site, None, Checker::Healing).await;
     if site.scenario.has(Kind::Backup) {

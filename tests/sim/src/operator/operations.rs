@@ -29,8 +29,7 @@ pub async fn carry_out(site: &Rc<Site>, event: &Event) {
         Kind::Truncate => truncate(site, event, &chance).await,
         Kind::Verify => {
             site.fire(event, "compares the views");
-            let are_all_compared = check::cluster::compare_views(site, chance.one_in(2)).await;
-            are_all_compared.then_some(()).context("not all views could be compared")
+            check::cluster::compare_views(site, chance.one_in(2)).await
         }
         Kind::RenewCertificates => {
             site.fire(event, "of all nodes");
