@@ -516,7 +516,7 @@ async fn a_view_that_stops_costs_a_few_hedges_and_then_nothing() {
     assert!(share > 1000, "it was asked {share} times");
 }
 
-/// One view is ejected, and its replica is slow so often that hedges use up their budget. Only the return of the first ends that.
+/// An ejected view has recovered. The budget is emptied before each request, as the hedges for an overloaded replica would do.
 #[tokio::test(start_paused = true)]
 async fn a_view_is_readmitted_while_hedges_use_up_the_budget() {
     let views = FakeViews::new();
