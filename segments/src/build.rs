@@ -2,7 +2,7 @@
 
 use crate::error::Result;
 use crate::page::PageWriter;
-use crate::segment::{Index, MAGIC};
+use crate::segment::Index;
 use crate::table::{TableWriter, join};
 use crate::{Order, dictionary, texts};
 use beam_wire::{Fact, TermId};
@@ -18,7 +18,7 @@ pub struct Builder {
     /// The terms of the previous fact, with their numbers.
     previous: [Option<(TermId, u32)>; 4],
     rows: [Vec<([u32; 4], u64)>; 3],
-    terms: Vec<(u32, Range<usize>)>,
+    terms: Vec<(u32, Range<usize>, u64)>,
     texts: Vec<u8>,
 }
 
@@ -49,10 +49,10 @@ impl Builder {
         }
     }
 
-    /// Adds an encoded term.
-    pub fn add_term(&mut self, id: &TermId, term: &[u8]) {
+    /// Adds an encoded term. The value is at most [`VALUE_MAX`](crate::VALUE_MAX).
+    pub fn add_term(&mut self, id: &TermId, term: &[u8], value: u64) {
         let number = self.number(*id);
-        self.terms.push((number, self.texts.len()..self.texts.len() + term.len()));
+        self.terms.push((number, self.texts.len()..self.texts.len() + term.len(), value));
         self.texts.extend_from_slice(term);
     }
 
@@ -78,14 +78,15 @@ impl Builder {
         ids.sort_unstable_by_key(|(id, _)| *id);
         let (mut locals, mut stored) = (vec![0; ids.len()], vec![None; ids.len()]);
         (0..).zip(&ids).for_each(|(local, (_, number))| locals[*number as usize] = local);
-        for (number, bytes) in self.terms {
-            stored[locals[number as usize] as usize] = Some(&self.texts[bytes]);
+        for (number, bytes, value) in self.terms {
+            stored[locals[number as usize] as usize] = Some((&self.texts[bytes], value));
         }
 
         let (mut pages, mut index) = (PageWriter::new(out), Index::default());
         let entries = ids.iter().zip(&stored).map(|((id, _), term)| Ok((*id, term.is_some())));
         dictionary::write(&mut pages, &mut index, ids.len() as u32, entries)?;
-        index.texts = texts::write(&mut pages, (0..).zip(stored).filter_map(|(local, term)| Some(Ok((local, term?)))))?;
+        let terms = (0..).zip(stored).filter_map(|(local, term)| term.map(|(text, value)| Ok((local, text, value))));
+        index.texts = texts::write(&mut pages, terms)?;
         for (rows, index) in self.rows.iter_mut().zip(&mut index.tables) {
             rows.iter_mut().for_each(|(ids, _)| *ids = ids.map(|number| locals[number as usize]));
             sort(rows, ids.len());
@@ -94,7 +95,7 @@ impl Builder {
             rows.iter().try_for_each(|(ids, value)| table.add(&mut pages, *ids, *value))?;
             *index = table.finish(&mut pages)?;
         }
-        pages.finish(&index, MAGIC)
+        index.write(pages)
     }
 }
 

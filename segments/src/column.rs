@@ -201,6 +201,24 @@ fn unpack(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u
     Some(())
 }
 
+/// Appends any number of values: how many they are (LEB128), and a column for each 256.
+pub fn encode_array(array: &[u64], out: &mut Vec<u8>) {
+    write_number(array.len() as u64, out);
+    array.chunks(VALUES_MAX).for_each(|values| encode(values, out));
+}
+
+/// Reads what [`encode_array`] wrote. None if it is invalid.
+pub fn decode_array(mut input: &[u8]) -> Option<Vec<u64>> {
+    let length = read_number(&mut input)? as usize;
+    let (mut array, mut values) = (Vec::new(), Vec::new());
+    while array.len() < length {
+        let count = (length - array.len()).min(VALUES_MAX);
+        decode(&mut input, count, 0..count, &mut values)?;
+        array.extend_from_slice(&values);
+    }
+    Some(array)
+}
+
 /// Appends a number as LEB128.
 pub fn write_number(mut number: u64, out: &mut Vec<u8>) {
     while number >= 0x80 {

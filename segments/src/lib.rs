@@ -2,7 +2,7 @@
 //!
 //! A segment has a sorted *dictionary* of term ids. The position of an id in it is its *local id*, so local ids compare as
 //! term ids do. Facts are rows of local ids with one value each, in up to three [`Order`]s, stored as bit-packed columns.
-//! `docs/disk-view.md` specifies the bytes.
+//! A stored term has a value, too. `docs/disk-view.md` specifies the bytes.
 //!
 //! ```
 //! use beam_segments::{Builder, Memory, Order, Segment};

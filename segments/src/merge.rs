@@ -1,12 +1,13 @@
 //! Merges segments into one.
 //!
 //! Merging the dictionaries gives each input a rising map from its local ids to the new ones. So rows keep their order, and are
-//! merged without sorting. Only these maps are held in memory: about 7 bytes for each id of the inputs.
+//! merged without sorting. Only these maps are held in memory, about 7 bytes for each id of the inputs, and the packed values
+//! of the terms.
 
 use crate::dictionary::{self, DictionaryReader};
 use crate::error::Result;
 use crate::page::PageWriter;
-use crate::segment::{Index, MAGIC, Segment};
+use crate::segment::{Index, Segment};
 use crate::table::{Blocks, LocalKey, TableWriter, join, split};
 use crate::texts::{self, TextReader};
 use crate::{Order, TOMBSTONE};
@@ -35,7 +36,10 @@ pub fn merge(older: &[Arc<Segment>], inputs: &[Arc<Segment>], out: &mut dyn Writ
     dictionary::write(&mut pages, &mut index, count as u32, entries)?;
 
     let stored = (0..).zip(merged.sources()).filter(|(_, (.., keep))| *keep == Keep::Term);
-    let terms = stored.map(|(id, (input, local, _))| Ok((id, readers[input].1.term(&inputs[input], local)?)));
+    let terms = stored.map(|(id, (input, local, _))| {
+        let (text, value) = readers[input].1.term(&inputs[input], local)?;
+        Ok((id, text, value))
+    });
     index.texts = texts::write(&mut pages, terms)?;
 
     for order in Order::ALL {
@@ -45,7 +49,7 @@ pub fn merge(older: &[Arc<Segment>], inputs: &[Arc<Segment>], out: &mut dyn Writ
         })?;
         index.tables[order as usize] = table.finish(&mut pages)?;
     }
-    pages.finish(&index, MAGIC)
+    index.write(pages)
 }
 
 /// The inputs, with their dictionaries merged.

@@ -12,6 +12,7 @@ use beam_wire::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
+use std::ops::Range;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -150,16 +151,29 @@ impl PageReader {
     }
 }
 
-/// Reads what [`PageWriter::finish`] wrote.
-pub(crate) fn read_index<T: DeserializeOwned>(file: &dyn ReadAt, magic: &[u8; 8]) -> Result<T> {
-    let end = file.bytes().checked_sub(16).ok_or_else(|| damaged(file, "it is truncated"))?;
-    let mut footer = [[0; 8]; 2];
-    file.read_at(end, footer.as_flattened_mut())?;
-    let start = u64::from_le_bytes(footer[0]);
-    if footer[1] != *magic || start > end {
-        return Err(damaged(file, "its footer is invalid"));
+/// The end of a file, as [`PageWriter::finish`] wrote it.
+pub(crate) struct Footer {
+    pub magic: [u8; 8],
+    index: Range<u64>,
+}
+
+impl Footer {
+    pub fn read(file: &dyn ReadAt) -> Result<Footer> {
+        let end = file.bytes().checked_sub(16).ok_or_else(|| damaged(file, "it is truncated"))?;
+        let mut bytes = [[0; 8]; 2];
+        file.read_at(end, bytes.as_flattened_mut())?;
+        let [start, magic] = bytes;
+        Ok(Footer { magic, index: u64::from_le_bytes(start)..end })
     }
-    PageReader::default().read(file, &Section(vec![start, end]), 0, |content| codec::decode(content).ok())
+
+    /// Reads the index of a file that must have this magic.
+    pub fn index<T: DeserializeOwned>(&self, file: &dyn ReadAt, magic: &[u8; 8]) -> Result<T> {
+        let Range { start, end } = self.index;
+        if self.magic != *magic || start > end {
+            return Err(damaged(file, "its footer is invalid"));
+        }
+        PageReader::default().read(file, &Section(vec![start, end]), 0, |content| codec::decode(content).ok())
+    }
 }
 
 pub(crate) fn damaged(file: &dyn ReadAt, what: &str) -> SegmentError {

@@ -130,7 +130,7 @@ impl Iterator for Rows {
     }
 }
 
-/// Terms by ascending id.
+/// Terms by ascending id, each with its value.
 pub struct Terms {
     segment: Arc<Segment>,
     next: u32,
@@ -139,11 +139,12 @@ pub struct Terms {
 }
 
 impl Terms {
-    fn read(&mut self) -> Result<Option<(TermId, Text)>> {
+    fn read(&mut self) -> Result<Option<(TermId, Text, u64)>> {
         while let Some((id, stored)) = self.dictionary.entry(&self.segment, self.next)? {
             self.next += 1;
             if stored {
-                return Ok(Some((id, self.texts.term(&self.segment, self.next - 1)?)));
+                let (text, value) = self.texts.term(&self.segment, self.next - 1)?;
+                return Ok(Some((id, text, value)));
             }
         }
         Ok(None)
@@ -151,7 +152,7 @@ impl Terms {
 }
 
 impl Iterator for Terms {
-    type Item = Result<(TermId, Text)>;
+    type Item = Result<(TermId, Text, u64)>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.read().transpose()

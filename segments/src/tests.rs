@@ -13,6 +13,11 @@ struct Model {
     terms: BTreeMap<TermId, Vec<u8>>,
 }
 
+/// Most are 0, so that some small segments have no others.
+fn value_of(id: &TermId) -> u64 {
+    [0, 0, 0, 7, VALUE_MAX][usize::from(id.0[2] % 5)]
+}
+
 /// One of `n` ids, hashed or inline.
 fn id(chance: &mut StdRng, n: u32) -> TermId {
     let number = chance.random_range(0..n);
@@ -37,7 +42,7 @@ impl Model {
     fn file(&self) -> Vec<u8> {
         let (mut builder, mut file) = (Builder::default(), Vec::new());
         self.facts.iter().for_each(|(fact, value)| builder.add_fact(fact, &Order::ALL, *value));
-        self.terms.iter().for_each(|(id, term)| builder.add_term(id, term));
+        self.terms.iter().for_each(|(id, term)| builder.add_term(id, term, value_of(id)));
         builder.write(&mut file).unwrap();
         file
     }
@@ -97,8 +102,9 @@ fn a_segment_has_what_was_added_whatever_memory_it_gets() {
         for id in (0..100).map(|_| id(&mut chance, n)) {
             assert_eq!(segment.term(&id).unwrap().as_deref(), model.terms.get(&id).map(Vec::as_slice));
             assert_eq!(segment.has_term(&id).unwrap(), model.terms.contains_key(&id));
-            let from = segment.terms_from(&id).unwrap().map(Result::unwrap).map(|(id, term)| (id, term.to_vec()));
-            assert!(from.eq(model.terms.clone().split_off(&id)));
+            let from = segment.terms_from(&id).unwrap().map(Result::unwrap);
+            let expected = model.terms.range(id..).map(|(id, term)| (*id, term.clone(), value_of(id)));
+            assert!(from.map(|(id, term, value)| (id, term.to_vec(), value)).eq(expected));
         }
         assert!(memory.used() <= limit.max(index_bytes), "{} of {limit} bytes", memory.used());
         drop(segment);
@@ -119,6 +125,17 @@ fn a_merged_segment_equals_one_that_is_built_at_once() {
         let (older, mut expected) = (Model::stacked(&models[..first]), Model::stacked(&models[first..]));
         expected.facts.retain(|fact, value| *value != TOMBSTONE || older.facts.get(fact) > Some(&TOMBSTONE));
         assert!(merged == expected.file(), "{sizes:?} from {first} on");
+    }
+}
+
+/// Backups have such segments, and earlier versions read them.
+#[test]
+fn a_segment_whose_terms_have_no_values_is_of_the_first_format() {
+    for (value, magic) in [(0, b"BEAMSEG1"), (1, b"BEAMSEG2")] {
+        let (mut builder, mut file) = (Builder::default(), Vec::new());
+        builder.add_term(&TermId::of(&Term::Iri("urn:a".into())), b"a", value);
+        builder.write(&mut file).unwrap();
+        assert!(file.ends_with(magic), "value {value}");
     }
 }
 

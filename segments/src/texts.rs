@@ -1,11 +1,12 @@
-//! The encoded terms of a segment, by local id.
+//! The encoded terms of a segment, by local id. Each has a value, which only scans and merges read, so it has other pages.
 //!
 //! ```text
-//! page   size of the rest when decompressed(LEB128)  zstd(for each term: distance from the local id before(LEB128)
-//!        length(LEB128)  bytes)
+//! page     size of the rest when decompressed(LEB128)  zstd(for each term: distance from the local id before(LEB128)
+//!          length(LEB128)  bytes)
+//! values   number of terms in the page of the same number(LEB128)  a column for each 256 of them
 //! ```
 
-use crate::column::{read_number, write_number};
+use crate::column::{decode_array, encode_array, read_number, write_number};
 use crate::error::Result;
 use crate::page::{PageReader, PageWriter, Section, damaged};
 use crate::segment::Segment;
@@ -37,11 +38,18 @@ pub(crate) struct TextIndex {
     pub section: Section,
     /// The first local id of each page.
     first: Vec<u32>,
+    /// The values of each page's terms. It has no pages if all are 0.
+    #[serde(skip)]
+    pub values: Section,
 }
 
 impl TextIndex {
     pub fn is_valid(&self) -> bool {
         self.first.len() == self.section.pages()
+    }
+
+    pub fn has_values(&self) -> bool {
+        self.values.pages() > 0
     }
 
     fn page_of(&self, local: u32) -> usize {
@@ -106,14 +114,15 @@ impl TextPage {
     }
 }
 
-/// Writes terms by ascending local id.
+/// Writes terms by ascending local id, each with its value.
 pub(crate) fn write<T: Deref<Target = [u8]>>(
     pages: &mut PageWriter<'_>,
-    terms: impl Iterator<Item = Result<(u32, T)>>,
+    terms: impl Iterator<Item = Result<(u32, T, u64)>>,
 ) -> Result<TextIndex> {
     let (mut index, mut zstd) = (TextIndex::default(), Compressor::new(LEVEL)?);
     let (mut terms, mut plain, mut previous) = (terms.peekable(), Vec::new(), 0);
-    while let Some((local, term)) = terms.next().transpose()? {
+    let (mut values, mut value_pages, mut has_values) = (Vec::new(), Vec::new(), false);
+    while let Some((local, term, value)) = terms.next().transpose()? {
         if plain.is_empty() {
             index.first.push(local);
             previous = local;
@@ -121,6 +130,8 @@ pub(crate) fn write<T: Deref<Target = [u8]>>(
         write_number((local - previous).into(), &mut plain);
         write_number(term.len() as u64, &mut plain);
         plain.extend_from_slice(&term);
+        values.push(value);
+        has_values |= value != 0;
         (previous, index.terms) = (local, index.terms + 1);
         if plain.len() >= PAGE_BYTES || terms.peek().is_none() {
             let mut content = Vec::new();
@@ -128,7 +139,14 @@ pub(crate) fn write<T: Deref<Target = [u8]>>(
             content.extend(zstd.compress(&plain)?);
             pages.write(&mut index.section, &content)?;
             plain.clear();
+            let mut packed = Vec::new();
+            encode_array(&values, &mut packed);
+            value_pages.push(packed);
+            values.clear();
         }
+    }
+    if has_values {
+        value_pages.iter().try_for_each(|packed| pages.write(&mut index.values, packed))?;
     }
     Ok(index)
 }
@@ -196,16 +214,33 @@ impl Segment {
 /// Reads the terms of one segment in ascending order, past the cache.
 #[derive(Default)]
 pub(crate) struct TextReader {
-    reader: PageReader,
+    texts_reader: PageReader,
+    values_reader: PageReader,
     page: Arc<TextPage>,
+    /// Those of the terms in `page`.
+    values: Vec<u64>,
 }
 
 impl TextReader {
-    /// The term of a local id that has one.
-    pub fn term(&mut self, segment: &Segment, local: u32) -> Result<Text> {
+    /// The term of a local id that has one, and its value.
+    pub fn term(&mut self, segment: &Segment, local: u32) -> Result<(Text, u64)> {
         if self.page.terms.last().is_none_or(|(last, _)| *last < local) {
-            self.page = Arc::new(segment.read_text_page(&mut self.reader, segment.index.texts.page_of(local))?);
+            self.read_page(segment, segment.index.texts.page_of(local))?;
         }
-        self.page.clone().find(segment, local)
+        let text = self.page.clone().find(segment, local)?;
+        let value = self.values[text.position];
+        Ok((text, value))
+    }
+
+    fn read_page(&mut self, segment: &Segment, number: usize) -> Result<()> {
+        let index = &segment.index.texts;
+        let page = segment.read_text_page(&mut self.texts_reader, number)?;
+        let decode = |content: &[u8]| decode_array(content).filter(|values| values.len() == page.terms.len());
+        self.values = match index.has_values() {
+            true => self.values_reader.read(&*segment.file, &index.values, number, decode)?,
+            false => vec![0; page.terms.len()],
+        };
+        self.page = Arc::new(page);
+        Ok(())
     }
 }

@@ -18,7 +18,7 @@ pub(super) fn write(piece: &Piece) -> Result<Option<Vec<u8>>, SegmentError> {
                 builder.add_fact(fact, &[Order::Spog], Row::Live(*inserted).value());
             }
         }
-        Piece::Terms(terms) => terms.iter().for_each(|(id, term)| builder.add_term(id, term)),
+        Piece::Terms(terms) => terms.iter().for_each(|(id, term)| builder.add_term(id, term, 0)),
         Piece::Facts(_) | Piece::Checkpoint(_) => return Ok(None),
     }
     builder.write(&mut file)?;
@@ -29,7 +29,8 @@ pub(super) fn write(piece: &Piece) -> Result<Option<Vec<u8>>, SegmentError> {
 pub(super) fn read(file: Vec<u8>) -> Result<Piece, SegmentError> {
     let (segment, lowest) = (Segment::open(file, &Memory::new(MEMORY_BYTES))?, TermId::DEFAULT_GRAPH);
     if segment.terms() > 0 {
-        let terms = segment.terms_from(&lowest)?.map(|term| term.map(|(id, term)| (id, Bytes::copy_from_slice(&term))));
+        let terms =
+            segment.terms_from(&lowest)?.map(|term| term.map(|(id, term, _)| (id, Bytes::copy_from_slice(&term))));
         return terms.collect::<Result<_, _>>().map(Piece::Terms);
     }
     let version = |(terms, value)| match Row::from_value(value) {

@@ -414,7 +414,7 @@ fn a_reopened_store_has_the_limits_of_its_options() {
     let store = open(64 << 10);
     for n in 0..=u8::MAX {
         let mut batch = store.batch();
-        batch.put_term(&TermId([n; 17]), &[n; 4096]);
+        batch.put_term(&TermId([n; 17]), &[n; 4096], LogIndex(1));
         batch.commit().unwrap();
     }
     let largest = store.largest_memtable();
@@ -432,7 +432,7 @@ fn a_copy_waits_for_compactions_so_that_commits_need_not() {
     for piece in 0..60 {
         let fact = |n: u64| Fact { subject: term(n * 61 + piece), predicate: term(1), object: term(n), graph: term(2) };
         let facts: Vec<_> = (0..2000).map(|n| (fact(n), LogIndex(1), Some(LogIndex(2)))).collect();
-        store.ingest(facts.iter().map(|fact| (std::slice::from_ref(&order), fact)), &[]).unwrap();
+        store.ingest(facts.iter().map(|fact| (std::slice::from_ref(&order), fact)), []).unwrap();
         most = most.max(store.new_tables());
     }
     println!("{most} new tables");

@@ -53,6 +53,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 22378",
     // The cluster was healthy while a spare replica on a slow machine still copied, and the last comparison did not wait for it.
     "--seeds 23583",
+    // A view went back to the version that a recovery had kept, with the terms of the lost entries. It then differed from its replicas.
+    "--seeds 24820",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

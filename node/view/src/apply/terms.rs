@@ -41,8 +41,7 @@ impl TermWriter {
                 }
             }
         }
-        // A term can be listed twice if the cache dropped it in between. Its first entry is the one that changes the
-        // checksum.
+        // A term can be listed twice if the cache dropped it in between. Its first entry is the one that inserts it.
         unknown.sort_unstable_by_key(|(id, index, ..)| (*id, *index));
         unknown.dedup_by_key(|(id, ..)| *id);
         let snapshot = self.store.snapshot();
@@ -51,7 +50,7 @@ impl TermWriter {
             if !snapshot.has_term(&id, folded)? {
                 encoded.clear();
                 codec::append(term, &mut encoded);
-                batch.put_term(&id, &encoded);
+                batch.put_term(&id, &encoded, index);
                 checksums.add(index, range, hash_term(&id, &encoded));
             }
         }

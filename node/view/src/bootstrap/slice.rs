@@ -1,12 +1,12 @@
 //! Reads a view's data key by key, as of an earlier version, for other views to copy.
 //!
 //! A view keeps every version back to its oldest one, live or past. So the state at a version can be derived from any
-//! later state: facts that were inserted since are skipped, and those that were deleted since are live. A copy may
+//! later state: facts and terms that were inserted since are skipped, and facts that were deleted since are live. A copy may
 //! therefore consist of slices that were read at different times, from different views, and is still exactly the state
 //! at its version. Live and past versions of a fact are read together, because a version may become past between two
 //! slices.
 
-use crate::storage::{Scan, Snapshot, StorageError, StoredBytes};
+use crate::storage::{Snapshot, StorageError, StoredBytes, StoredTerm, TermScan};
 use beam_remote::copy::intervals::{Intervals, contains};
 use beam_segments::keys::{ID_BYTES, Key, Order, read_past_key};
 use beam_wire::env::{Size, Sizes};
@@ -166,18 +166,15 @@ impl PointFilter {
 /// Records, and the first key after them if there may be more.
 type Read = (Vec<Record>, Option<Bytes>);
 
-fn terms(scan: Scan, sizes: &Sizes) -> Result<Read, StorageError> {
+fn terms(scan: TermScan, sizes: &Sizes) -> Result<Read, StorageError> {
     let (mut records, mut bytes) = (Vec::new(), 0);
     for row in scan {
-        let (key, text) = row?;
-        if key.len() != ID_BYTES {
-            return Err(StorageError::Damaged(format!("a key of {} bytes is no id of a term", key.len())));
-        }
+        let (id, StoredTerm { inserted, text }) = row?;
         if sizes.is_reached(Size::CopySliceRecords, records.len()) || bytes >= SLICE_BYTES {
-            return Ok((records, Some(Bytes::copy_from_slice(&key))));
+            return Ok((records, Some(Bytes::copy_from_slice(&id.0))));
         }
         bytes += text.len();
-        records.push(Record { key, inserted: LogIndex(0), deleted: None, text });
+        records.push(Record { key: id.0.into(), inserted, deleted: None, text });
     }
     Ok((records, None))
 }

@@ -6,7 +6,7 @@ use crate::apply::{Applied, Applier};
 use crate::lookup::read_term;
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
-use crate::storage::{Store, StoreOptions};
+use crate::storage::{Store, StoreOptions, StoredTerm};
 use crate::tests::model;
 use crate::tests::model::Model;
 use crate::tests::{all, check_checksums, compare, open_with, run, settle};
@@ -22,10 +22,10 @@ use beam_wire::env::Sizes;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::Entry;
 use beam_wire::message::view::{
-    CheckpointChunk, CopyChunk, FileBlock, Served, ViewBlock, ViewCopy, ViewImage, ViewState,
+    CheckpointChunk, CopyChunk, FileBlock, KeyInterval, Served, ViewBlock, ViewCopy, ViewImage, ViewState,
 };
 use beam_wire::message::{Call, Kind};
-use beam_wire::{CallError, Code, LogIndex, Name, Range, Space};
+use beam_wire::{CallError, Code, LogIndex, Name, Range, Space, TermId};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{self, BoxStream, StreamExt};
@@ -39,6 +39,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 mod image;
+mod rollback;
 
 /// A view from which others copy.
 struct Source {
@@ -253,6 +254,11 @@ async fn copy(cluster: &Cluster, directory: &Path, serves: &[Served], chance: &m
     }
 }
 
+fn terms(store: &Store) -> Vec<(TermId, StoredTerm)> {
+    let all = KeyInterval { from: Bytes::new(), to: None };
+    store.snapshot().terms_range(&all).unwrap().map(Result::unwrap).collect()
+}
+
 fn state(applier: &Applier) -> (Vec<Vec<u8>>, Vec<(LogIndex, beam_wire::TransactionId)>) {
     let slots = applier.verdicts().history();
     let chunks = (0..slots.chunks()).map(|chunk| slots.chunk(chunk).to_vec()).collect();
@@ -323,6 +329,9 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
         assert_eq!(applier.applied().progress.applied, LogIndex(least), "after {kills} kills");
         assert_eq!(cluster.is_repartitioned(), partitions[0] != partitions[1], "the copy was finished before");
         assert!(store.awaits_comparison().unwrap(), "the copy has not been compared yet");
+        let twin = Source::new(&env, "twin".into(), serves.clone(), &model.entries, least, u32::MAX);
+        let ids = |store: &Store| terms(store).into_iter().map(|(id, _)| id).collect::<Vec<_>>();
+        assert_eq!(ids(&store), ids(&twin.store), "the copy has no terms of later entries");
         applier.apply(&run(&model.entries, applier.next(), length as u64)).unwrap();
 
         let control = tempfile::tempdir().unwrap();

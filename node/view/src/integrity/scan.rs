@@ -6,7 +6,7 @@
 
 use crate::storage;
 use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact, hash_past_version, hash_term};
-use crate::storage::{LiveScan, Snapshot, StorageError, Store, StoredFile, orders, read_counter};
+use crate::storage::{LiveScan, Snapshot, StorageError, Store, StoredFile, TermScan, orders, read_counter};
 use crate::verdicts::checkpoint;
 use beam_segments::keys;
 use beam_segments::keys::Order;
@@ -52,6 +52,7 @@ enum Part {
 /// The rows of a part.
 enum Rows {
     Live(Order, LiveScan),
+    Terms(TermScan),
     Stored(storage::Scan),
 }
 
@@ -163,7 +164,7 @@ impl Scan {
             Part::Live(order) => Rows::Live(order, self.snapshot.live_range(order, &all)?),
             Part::Past(order) => Rows::Stored(self.snapshot.past_range(order, &all)),
             Part::Hot => Rows::Stored(self.snapshot.hot_rows()),
-            Part::Terms => Rows::Stored(self.snapshot.terms_range(&all)?),
+            Part::Terms => Rows::Terms(self.snapshot.terms_range(&all)?),
             Part::Counters => Rows::Stored(self.snapshot.counters()),
             Part::Checkpoint => Rows::Stored(self.snapshot.checkpoint_pieces()?),
         })
@@ -180,6 +181,11 @@ impl Scan {
                 self.add_hash(part, term_of(part.space(), &fact), hash_fact(&fact, inserted))?;
                 Ok(Some(3 * keys::ID_BYTES))
             }
+            Rows::Terms(terms) => {
+                let Some((id, term)) = terms.next().transpose()? else { return Ok(None) };
+                self.add_hash(part, id, hash_term(&id, &term.text))?;
+                Ok(Some(keys::ID_BYTES + term.text.len()))
+            }
             Rows::Stored(rows) => {
                 let Some((key, value)) = rows.next().transpose()? else { return Ok(None) };
                 self.add(part, &key, &value).map(|()| Some(key.len() + value.len()))
@@ -188,21 +194,17 @@ impl Scan {
     }
 
     fn add(&mut self, part: Part, key: &[u8], value: &[u8]) -> Result<(), StorageError> {
-        let (id, hash) = match part {
-            Part::Live(_) => unreachable!("live facts are not read as bytes"),
+        match part {
+            Part::Live(_) | Part::Terms => unreachable!("live facts and terms are not read as bytes"),
             Part::Past(order) => {
                 let (fact, deleted, inserted) = keys::read_past(order, key)?;
                 let (after, until) = self.deleted;
                 if deleted <= after || deleted > until {
                     return Ok(());
                 }
-                (term_of(part.space(), &fact), hash_past_version(&fact, inserted, deleted))
+                self.add_hash(part, term_of(part.space(), &fact), hash_past_version(&fact, inserted, deleted))
             }
-            Part::Terms => {
-                let id = keys::read_id(key)?;
-                (id, hash_term(&id, value))
-            }
-            Part::Hot => return self.add_hot(&keys::read_live(Order::Spog, key)?),
+            Part::Hot => self.add_hot(&keys::read_live(Order::Spog, key)?),
             Part::Counters => {
                 let (of, counter) = read_counter(key, value)?;
                 // Counters of existing facts were compared when the facts were read. This one stays, at 0, after its
@@ -210,11 +212,10 @@ impl Scan {
                 if !self.counts.contains_key(&of) {
                     self.compare_counter(&of.0, counter, 0);
                 }
-                return Ok(());
+                Ok(())
             }
-            Part::Checkpoint => return self.checkpoint.add(key, value),
-        };
-        self.add_hash(part, id, hash)
+            Part::Checkpoint => self.checkpoint.add(key, value),
+        }
     }
 
     /// Adds a record to the checksum of the range that contains a term.

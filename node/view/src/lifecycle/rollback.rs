@@ -1,6 +1,7 @@
 //! Rebuilds a view whose last entries a recovery has not kept, when its own old files are the only source.
 //!
-//! The log from its beginning, or a replica, is preferred: only those give the very terms that other replicas have. For the same
+//! The log from its beginning, or a replica, is preferred: old files keep those terms of lost entries whose
+//! [entry is unknown](crate::storage::StoredTerm::inserted), and would then differ from other replicas. For the same
 //! reason only one view of a range [goes back](crate::bootstrap::rollback), and the others copy from it. It is the one whose node
 //! has the lowest name.
 //!

@@ -8,10 +8,11 @@ use super::generation::Table;
 use super::hot::{self, Heat};
 use super::progress::{Progress, count_key, write_progress};
 use super::row::Row;
-use super::snapshot::{Snapshot, StoredBytes};
+use super::snapshot::Snapshot;
 use super::store::{
     CHECKSUM_FORMAT, META_PROGRESS, META_SUMMED, META_SUMS, META_UNFINISHED, Store, checksum_key, write_checksum,
 };
+use super::term::StoredTerm;
 use beam_segments::Builder;
 use beam_segments::keys::{Key, Order};
 use beam_wire::env::Size;
@@ -24,7 +25,7 @@ pub struct Batch<'a> {
     store: &'a Store,
     inner: fjall::OwnedWriteBatch,
     facts: Vec<(Fact, &'static [Order], Row)>,
-    terms: Vec<(TermId, StoredBytes)>,
+    terms: Vec<(TermId, StoredTerm)>,
     history: Option<Box<dyn Iterator<Item = Vec<u64>>>>,
 }
 
@@ -79,9 +80,9 @@ impl Batch<'_> {
         self.inner.remove(&self.store.past[&order], key);
     }
 
-    /// Adds an encoded term.
-    pub fn put_term(&mut self, id: &TermId, term: &[u8]) {
-        self.terms.push((*id, term.into()));
+    /// Adds an encoded term that an entry is the first to write.
+    pub fn put_term(&mut self, id: &TermId, text: &[u8], inserted: LogIndex) {
+        self.terms.push((*id, StoredTerm { inserted, text: text.into() }));
     }
 
     /// Sets the number of facts with a predicate, in the default graph or in named graphs.
@@ -171,7 +172,7 @@ impl Batch<'_> {
                 None => builder.add_fact(&fact, orders, row.value()),
             }
         }
-        self.terms.drain(..).for_each(|(id, term)| builder.add_term(&id, &term));
+        self.terms.drain(..).for_each(|(id, term)| builder.add_term(&id, &term.text, term.inserted.0));
         Ok(builder)
     }
 
@@ -183,7 +184,7 @@ impl Batch<'_> {
             }
         }
         for (id, term) in self.terms.drain(..) {
-            active.put(&mut self.inner, Table::Terms, &Key::prefix(&[id]), term);
+            active.put(&mut self.inner, Table::Terms, &Key::prefix(&[id]), term.bytes());
         }
     }
 }

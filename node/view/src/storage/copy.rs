@@ -4,6 +4,7 @@ use super::error::StorageError;
 use super::progress::Progress;
 use super::row::Row;
 use super::store::{META_UNCOMPARED, META_UNFINISHED, Store};
+use super::term::StoredTerm;
 use beam_segments::Builder;
 use beam_segments::keys::{Key, Order};
 use beam_wire::{Fact, LogIndex, TermId, codec};
@@ -29,14 +30,15 @@ impl Store {
         self.persist()
     }
 
-    /// Adds versions of facts (fact, inserted, deleted), each to some orders, and encoded terms. The live facts and the terms
+    /// Adds versions of facts (fact, inserted, deleted), each to some orders, and terms. The live facts and the terms
     /// become a segment. What is there already may be added again.
     pub fn ingest<'a>(
         &self,
         facts: impl Iterator<Item = (&'a [Order], &'a (Fact, LogIndex, Option<LogIndex>))>,
-        terms: &[(TermId, Bytes)],
+        terms: impl IntoIterator<Item = (TermId, StoredTerm)>,
     ) -> Result<(), StorageError> {
-        let records = facts.size_hint().0 + terms.len();
+        let terms = terms.into_iter();
+        let records = facts.size_hint().0 + terms.size_hint().0;
         let (mut builder, mut past) = (Builder::with_room_for_ids(records), Vec::new());
         for (orders, (fact, inserted, deleted)) in facts.filter(|(orders, _)| !orders.is_empty()) {
             match deleted {
@@ -44,7 +46,7 @@ impl Store {
                 Some(deleted) => past.extend(orders.iter().map(|o| (*o, Key::past(*o, fact, *deleted, *inserted)))),
             }
         }
-        terms.iter().for_each(|(id, term)| builder.add_term(id, term));
+        terms.for_each(|(id, term)| builder.add_term(&id, &term.text, term.inserted.0));
         self.ingest_past(past)?;
         let segment = self.write_segment(builder)?;
         let mut writer = self.writer();

@@ -14,6 +14,7 @@ use super::merge_policy::{Candidate, Candidates};
 use super::row::Row;
 use super::snapshot::Snapshot;
 use super::store::Store;
+use super::term::StoredTerm;
 use crate::disk_space::Reserve;
 use beam_segments::keys;
 use beam_segments::keys::Key;
@@ -231,7 +232,8 @@ fn read_piece(
             }
             rows += 1;
             let Table::Facts(order) = table else {
-                builder.add_term(&keys::read_id(key.as_ref())?, &value);
+                let term = StoredTerm::from_bytes(value)?;
+                builder.add_term(&keys::read_id(key.as_ref())?, &term.text, term.inserted.0);
                 continue;
             };
             let (fact, row) = (keys::read_live(order, key.as_ref())?, Row::from_bytes(&value)?);

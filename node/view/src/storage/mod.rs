@@ -71,6 +71,7 @@ mod row;
 mod scan;
 mod snapshot;
 mod store;
+mod term;
 #[cfg(test)]
 mod testing;
 mod writer;
@@ -91,6 +92,7 @@ pub use options::{Disks, StoreOptions};
 pub use progress::{Clear, Progress, Rules, Unsettled, read_counter};
 pub use prune::Pruned;
 pub use row::Row;
-pub use scan::LiveScan;
+pub use scan::{LiveScan, TermScan};
 pub use snapshot::{Scan, Snapshot, StoredBytes};
 pub use store::Store;
+pub use term::StoredTerm;

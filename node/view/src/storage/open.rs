@@ -30,8 +30,8 @@ use std::path::Path;
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 
-/// The version of the disk format. Layout 1 had no segments, and is converted.
-pub const LAYOUT: u16 = 2;
+/// The version of the disk format. Layout 1 had no segments, and is converted. The terms of layout 2 lack their entries.
+pub const LAYOUT: u16 = 3;
 
 pub(super) const IDENTITY: &str = "view.txt";
 pub(super) const ENGINE: &str = "facts";
@@ -59,7 +59,7 @@ impl Store {
         };
         let is_current = found.as_ref() == Some(&wanted);
         match found {
-            Some(found) if is_current || found == identity(1, cluster, serves) => {}
+            Some(found) if (1..=LAYOUT).any(|layout| found == identity(layout, cluster, serves)) => {}
             Some(found) => return Err(OpenError::OtherView { directory: directory.into(), found, wanted }),
             // Discarded, or its creation was interrupted: nothing in it is valid.
             None => remove_engine(directory)?,
@@ -68,7 +68,7 @@ impl Store {
             StorageError::Engine(fjall::Error::Locked) => OpenError::InUse { directory: directory.into() },
             why => OpenError::Storage { directory: directory.into(), why },
         })?;
-        // From here on, programs that know only layout 1 refuse the directory.
+        // From here on, programs that know only earlier layouts refuse the directory.
         if !is_current {
             write_durably(directory, IDENTITY, &wanted).map_err(io)?;
         }

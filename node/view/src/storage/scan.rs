@@ -3,7 +3,8 @@
 use super::error::StorageError;
 use super::generation::{FreshRows, Table};
 use super::row::Row;
-use super::snapshot::{Scan, Snapshot, StoredBytes};
+use super::snapshot::Snapshot;
+use super::term::StoredTerm;
 use beam_segments::Rows;
 use beam_segments::keys;
 use beam_segments::keys::{Key, Order};
@@ -73,30 +74,50 @@ impl Snapshot {
         LiveScan::new(self, order, layers, Some(keys.clone()).filter(|keys| !keys.from.is_empty() || keys.to.is_some()))
     }
 
-    /// The encoded terms whose ids are in an interval.
-    pub fn terms_range(&self, ids: &KeyInterval) -> Result<Scan> {
-        let ([first, ..], mut layers) = (keys::padded(&ids.from), Vec::new());
+    /// The terms whose ids are in an interval.
+    pub fn terms_range(&self, ids: &KeyInterval) -> Result<TermScan> {
+        let [first, ..] = keys::padded(&ids.from);
+        let mut layers: Vec<TermLayer> = Vec::new();
         for generation in self.layers().fresh() {
             let rows = generation.range(self.engine(), Table::Terms, &Key::prefix(&[]), &Key::prefix(&[first]));
-            layers.push(Scan::new(self, rows.map(|row| row.map(|(id, term)| (id.as_ref().into(), term)))));
+            layers.push(Box::new(rows.map(|row| {
+                let (id, bytes) = row?;
+                Ok((keys::read_id(id.as_ref())?, StoredTerm::from_bytes(bytes)?))
+            })));
         }
         for segment in self.layers().folded() {
-            let terms = segment.terms_from(&first)?;
-            layers.push(Scan::new(self, terms.map(|row| Ok(row.map(|(id, term)| (id.0.into(), term[..].into()))?))));
+            layers.push(Box::new(segment.terms_from(&first)?.map(|row| {
+                let (id, text, value) = row?;
+                Ok((id, StoredTerm { inserted: LogIndex(value), text: text[..].into() }))
+            })));
         }
         let KeyInterval { from, to } = ids.clone();
-        let is_before =
-            |row: &Result<(StoredBytes, _)>, key: &Bytes| row.as_ref().is_ok_and(|(id, _)| id[..] < key[..]);
+        let is_before = |row: &Result<(TermId, _)>, key: &Bytes| row.as_ref().is_ok_and(|(id, _)| id.0[..] < key[..]);
         let terms = Newest::of(layers)?.skip_while(move |row| is_before(row, &from));
-        Ok(Scan::new(
-            self,
-            terms.take_while(move |row| row.is_err() || to.as_ref().is_none_or(|to| is_before(row, to))),
-        ))
+        let terms = terms.take_while(move |row| row.is_err() || to.as_ref().is_none_or(|to| is_before(row, to)));
+        Ok(TermScan { terms: Box::new(terms.fuse()), _snapshot: self.clone() })
     }
 
     fn fresh_layers(&self, order: Order, prefix: &Key, from: &Key) -> Vec<Layer> {
         let rows = self.layers().fresh().map(|fresh| fresh.range(self.engine(), Table::Facts(order), prefix, from));
         rows.map(Layer::Fresh).collect()
+    }
+}
+
+type TermLayer = Box<dyn Iterator<Item = Result<(TermId, StoredTerm)>> + Send>;
+
+/// Terms by ascending id.
+pub struct TermScan {
+    terms: TermLayer,
+    /// Keeps what it reads on the disk.
+    _snapshot: Snapshot,
+}
+
+impl Iterator for TermScan {
+    type Item = Result<(TermId, StoredTerm)>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.terms.next()
     }
 }
 

@@ -8,6 +8,7 @@ use super::layers::Layers;
 use super::progress::{Progress, count_key, read_count, read_progress};
 use super::row::Row;
 use super::store::{META_PROGRESS, Store};
+use super::term::StoredTerm;
 use beam_segments::Holders;
 use beam_segments::keys::{Key, Order};
 use beam_wire::env::Sizes;
@@ -90,7 +91,7 @@ impl Snapshot {
     /// An encoded term.
     pub fn term(&self, id: &TermId) -> Result<Option<StoredBytes>, StorageError> {
         if let Some(term) = self.fresh(Table::Terms, &Key::prefix(&[*id]))? {
-            return Ok(Some(term));
+            return Ok(Some(StoredTerm::from_bytes(term)?.text));
         }
         let folded = self.layers().folded().find_map(|segment| segment.term(id).transpose()).transpose()?;
         Ok(folded.map(|term| term[..].into()))

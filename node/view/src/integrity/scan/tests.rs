@@ -115,11 +115,10 @@ fn a_past_version_that_only_one_order_has_is_found() {
 #[test]
 fn a_changed_term_is_found() {
     let found = difference_after(|store, batch| {
-        let row = store.snapshot().terms_range(&everything()).unwrap().next().expect("there are terms").unwrap();
-        let id = TermId(row.0[..].try_into().unwrap());
-        let mut term = row.1.to_vec();
-        *term.last_mut().unwrap() ^= 1;
-        batch.put_term(&id, &term);
+        let (id, term) = store.snapshot().terms_range(&everything()).unwrap().next().expect("there are terms").unwrap();
+        let mut text = term.text.to_vec();
+        *text.last_mut().unwrap() ^= 1;
+        batch.put_term(&id, &text, term.inserted);
     });
     assert!(found.contains("are not all as they were written in the terms"), "{found}");
 }

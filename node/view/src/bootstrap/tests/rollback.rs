@@ -1,0 +1,28 @@
+//! Views that go back to an earlier version of their own files.
+
+use super::*;
+use crate::bootstrap::rollback::roll_back;
+
+/// After each of two recoveries, it must agree with a replica that has never applied the lost entries.
+#[test]
+fn a_view_that_goes_back_has_no_terms_of_the_lost_entries() {
+    let mut given_up = [0; 2];
+    for seed in 1..8 {
+        let model = Model::random_with_bulks(seed, 100);
+        let given_up = &mut given_up;
+        simulate(seed, |env| async move {
+            let serves = all(Range::partition(0, 1 + seed as u32 % 2));
+            let view = |applied| Source::new(&env, "a".into(), serves.clone(), &model.entries, applied, u32::MAX);
+            let (ahead, directories) = (view(100), [(); 2].map(|()| tempfile::tempdir().unwrap()));
+            let mut old = ahead.store.clone();
+            for (recovery, kept) in [20, 8].into_iter().enumerate() {
+                let new = opened(directories[recovery].path(), &serves);
+                roll_back(&env, &old, &new, &serves, LogIndex(kept), drop).await.unwrap();
+                assert_eq!(terms(&new), terms(&view(kept).store), "seed {seed}, at entry {kept}");
+                given_up[recovery] += terms(&old).len() - terms(&new).len();
+                old = new;
+            }
+        });
+    }
+    assert!(!given_up.contains(&0), "the lost entries had no new terms: {given_up:?}");
+}
