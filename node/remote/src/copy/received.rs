@@ -64,6 +64,12 @@ impl From<InvalidChunk> for CallError {
     }
 }
 
+/// Checks that an encoded term is the one of an id.
+pub fn check_term(id: &TermId, text: &[u8]) -> Result<(), InvalidChunk> {
+    let term = codec::decode::<Term>(text).map_err(|_| InvalidChunk::InvalidTerm)?;
+    if TermId::of(&term) == *id { Ok(()) } else { Err(InvalidChunk::WrongTermId) }
+}
+
 impl Received {
     /// Adds a chunk, if it is what was requested.
     pub fn add(&mut self, chunk: CopyChunk, at: LogIndex, served: Served) -> Result<(), InvalidChunk> {
@@ -96,10 +102,7 @@ impl Received {
             if served.space != Space::Term || !served.range.contains(copied.id.point()) {
                 return Err(InvalidChunk::OutOfRange);
             }
-            let term = codec::decode::<Term>(&copied.text).map_err(|_| InvalidChunk::InvalidTerm)?;
-            if TermId::of(&term) != copied.id {
-                return Err(InvalidChunk::WrongTermId);
-            }
+            check_term(&copied.id, &copied.text)?;
             self.bytes += copied.text.len();
             self.terms.push((copied.id, copied.text));
         }

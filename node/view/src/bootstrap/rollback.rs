@@ -4,7 +4,7 @@ use super::slice::{Slice, Wanted};
 use crate::storage::{Progress, StorageError, Store};
 use crate::verdicts::checkpoint;
 use beam_remote::copy::intervals::Intervals;
-use beam_remote::copy::received::Received;
+use beam_remote::copy::received::{Received, check_term};
 use beam_remote::copy::target::{Target, wait_for_room};
 use beam_wire::env::{Env, Size};
 use beam_wire::message::view::{KeyInterval, Served};
@@ -102,6 +102,7 @@ fn copy_terms(
             break;
         }
         if term.inserted <= at && served.range.contains(id.point()) {
+            check_term(&id, &term.text).map_err(|invalid| StorageError::Damaged(invalid.to_string()))?;
             bytes += term.text.len();
             terms.push((id, term));
         }

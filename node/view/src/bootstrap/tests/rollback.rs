@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::bootstrap::rollback::roll_back;
+use beam_wire::{Term, codec};
 
 /// After each of two recoveries, it must agree with a replica that has never applied the lost entries.
 #[test]
@@ -25,4 +26,19 @@ fn a_view_that_goes_back_has_no_terms_of_the_lost_entries() {
         });
     }
     assert!(!given_up.contains(&0), "the lost entries had no new terms: {given_up:?}");
+}
+
+/// The new files get new checksums, so no scan would find it later.
+#[test]
+fn a_view_does_not_go_back_with_a_damaged_term() {
+    simulate(1, |env| async move {
+        let (serves, directories) = (all(Range::ALL), [(); 2].map(|()| tempfile::tempdir().unwrap()));
+        let [old, new] = directories.each_ref().map(|directory| opened(directory.path(), &serves));
+        let [written, found] = ["urn:written", "urn:found"].map(|iri| Term::Iri(iri.into()));
+        let mut batch = old.batch();
+        batch.put_term(&TermId::of(&written), &codec::encode(&found), LogIndex(1));
+        batch.commit().unwrap();
+        let error = roll_back(&env, &old, &new, &serves, LogIndex(1), drop).await.unwrap_err();
+        assert!(error.is_damage() && error.to_string().contains("the id of another one"), "{error}");
+    });
 }
