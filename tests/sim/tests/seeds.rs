@@ -55,6 +55,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 23583",
     // A view went back to the version that a recovery had kept, with the terms of the lost entries. It then differed from its replicas.
     "--seeds 24820",
+    // The status was HEALTHY although a voter with an older disk had stopped between its two reports.
+    "--seeds 25382",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -15,6 +15,8 @@ use std::collections::BTreeSet;
 pub(super) struct Log<'a> {
     status: &'a ApiStatusReply,
     details: &'a [LogStatusReply],
+    /// Whether all log nodes were asked for their details.
+    is_checked: bool,
     paces: &'a [(Name, Pace)],
     /// The leader, else the node that knows most; none if no log node responds.
     authority: Option<&'a LogInfoReply>,
@@ -58,6 +60,7 @@ impl<'a> Log<'a> {
         Self {
             status: reports.status,
             details: reports.checks.map_or(reports.log, |checks| &checks.log),
+            is_checked: reports.checks.is_some(),
             paces: reports.checks.map_or(&[], |checks| &checks.members),
             authority: infos.max_by_key(|info| (info.epoch, leads(info), info.term, info.committed)),
         }
@@ -109,7 +112,10 @@ impl<'a> Log<'a> {
         let has_older_disk = self.details(node).is_some_and(LogStatusReply::has_older_disk);
         // It may have restarted with an empty log between its two reports.
         let has_new_id = self.details(node).is_some_and(|details| details.info.raft_id != info.raft_id);
+        // Or it has stopped between them. Only the second says whether it is in step, and whether its disk is sound.
+        let has_stopped = self.is_checked && self.details(node).is_none();
         match self.members().iter().find(|member| member.raft_id == info.raft_id) {
+            Some(member) if member.voter && has_stopped => Standing::Silent,
             Some(member) if member.voter && !has_older_disk && !has_new_id => Standing::Voter,
             _ if self.is_listed_as_voter(node) => Standing::LostDisk,
             Some(_) => Standing::Learner,
@@ -211,7 +217,10 @@ impl<'a> Log<'a> {
                 let add = Remedy::AddMembers { add: vec![node.clone()], promote: Vec::new() };
                 self.warnings(&node, if_led(add))
             }
-            Standing::Learner | Standing::Silent => self.warnings(&node, None),
+            Standing::Learner => self.warnings(&node, None),
+            Standing::Silent => {
+                vec![self.unreachable(&node, &reported.datacenter, "it answered only one of two requests")]
+            }
         }
     }
 

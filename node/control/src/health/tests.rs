@@ -57,6 +57,8 @@ enum Command {
     Superseded(Vec<String>),
     /// These log nodes respond under another Raft id than the leader lists.
     Wiped(Vec<String>),
+    /// These log nodes stop after they have answered the status of the api node, and before its checks.
+    Stopping(Vec<String>),
     /// These voters and views lack one entry, and do not advance.
     Stalled(Vec<String>),
     /// These views are ahead of the log.
@@ -124,6 +126,7 @@ struct Cluster {
     learners: Vec<Name>,
     superseded: Vec<Name>,
     wiped: Vec<Name>,
+    stopping: Vec<Name>,
     stalled: Vec<Name>,
     ahead: Vec<Name>,
     cannot_apply: Vec<Name>,
@@ -154,6 +157,7 @@ impl Cluster {
             learners: vec![],
             superseded: vec![],
             wiped: vec![],
+            stopping: vec![],
             stalled: vec![],
             ahead: vec![],
             cannot_apply: vec![],
@@ -258,7 +262,8 @@ impl Cluster {
             views: vec![],
         };
         let up = (0..self.log.len()).filter(|i| self.log[*i].2 == Reachable::Up);
-        let log: Vec<LogStatusReply> = up.map(|i| self.log_status(i)).collect();
+        let checked = up.filter(|i| !self.stopping.contains(&self.log[*i].0));
+        let log: Vec<LogStatusReply> = checked.map(|i| self.log_status(i)).collect();
         let checks = self.checks(log);
         let load = Some((&status.node, &load));
         let health = diagnose(&Reports {
@@ -327,6 +332,7 @@ impl goldenscript::Runner for Cluster {
             Command::Learners(nodes) => self.learners = names(nodes),
             Command::Superseded(nodes) => self.superseded = names(nodes),
             Command::Wiped(nodes) => self.wiped = names(nodes),
+            Command::Stopping(nodes) => self.stopping = names(nodes),
             Command::Stalled(nodes) => self.stalled = names(nodes),
             Command::Ahead(nodes) => self.ahead = names(nodes),
             Command::CannotApply(nodes) => self.cannot_apply = names(nodes),
