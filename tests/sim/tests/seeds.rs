@@ -13,6 +13,8 @@ const REGRESSIONS: &[&str] = &[
     "--seeds 5498 --only 0",
     // A verification took the terms of a fresh copy for wrong ones, because the view was lost before they were compared again.
     "--seeds 11480",
+    // A leader with a slow disk reported truncated entries as flushed, and took its disk for an older copy after a power cut.
+    "--seeds 25699 --only 1,2,3",
 ];
 
 /// The same for runs that take minutes without optimisation.

@@ -261,6 +261,29 @@ fn unflushed_entries_may_be_lost_and_were_not_reported() {
     });
 }
 
+/// A leader with a slow disk truncates entries that only the others have flushed. If it told them that it has these on disk, it
+/// would be taken for an older copy after a crash.
+#[test]
+fn a_truncation_that_waits_for_the_disk_makes_no_entry_count_as_flushed() {
+    run(async {
+        tokio::time::pause();
+        let slow = SimDiskOptions { sync: Duration::from_millis(20), ..Default::default() };
+        let disk = SimDisk::new(&Env::current(), slow);
+        let mut store = open(&disk).await.unwrap();
+        let being_written = append_only(&mut store, [data(1, 0), data(1, 1)]).await.unwrap();
+        Env::current().sleep(Duration::from_millis(1)).await;
+        append_only(&mut store, [data(1, 2), data(1, 3)]).await.unwrap();
+        tokio::select! {
+            biased;
+            _ = store.purge(id(1, 3)) => panic!("the truncation has overtaken earlier entries"),
+            written = being_written => written.unwrap().unwrap(),
+        }
+        assert_eq!(store.state().flushed, Some(1));
+        store.save().await.unwrap();
+        assert_eq!(store.state().flushed, Some(3));
+    });
+}
+
 /// Prevents acknowledgements before a sync ends. Here syncs take time, and stall; the crash comes at any moment.
 #[test]
 fn a_crash_of_a_slow_disk_loses_nothing_acknowledged() {

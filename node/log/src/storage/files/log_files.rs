@@ -74,6 +74,11 @@ impl LogFiles {
         self.last
     }
 
+    /// The newest entry that the metadata names as removed.
+    pub fn purged(&self) -> Option<LogId> {
+        self.metadata.purged
+    }
+
     /// The newest entry that the metadata names as applied.
     pub fn applied(&self) -> Option<LogId> {
         self.metadata.machine.applied

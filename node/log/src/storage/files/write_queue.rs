@@ -77,9 +77,11 @@ impl WriteQueue {
         self.files.segments()
     }
 
-    /// The newest index on disk.
-    pub fn last(&self) -> Option<u64> {
-        self.files.last()
+    /// The index at which the log would end after a crash: that of its newest entry on disk, or of the last removed one.
+    pub fn durable_end(&self) -> Option<u64> {
+        // An interrupted change may not have saved the metadata.
+        let purged = self.files.purged().filter(|_| !self.interrupted);
+        self.files.last().max(purged.map(|id| id.index))
     }
 
     /// The newest index in the segments.

@@ -84,7 +84,7 @@ impl Shared {
         state.bytes = bytes;
         // Entries that are being removed are still on disk.
         let newest = state.last.map(|id| id.index);
-        state.flushed = queue.last().max(state.purged.map(|id| id.index)).min(newest);
+        state.flushed = queue.durable_end().min(newest);
         if let Some(in_segments) = queue.last_in_segments().min(state.flushed) {
             state.cache.evict(in_segments);
         }
