@@ -9,7 +9,7 @@ use beam_testbed::output::text;
 use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
-use stored::{A26F149, CHECKSUMS, FORMAT_2, FORMAT_3, JOURNAL, SEGMENTS, Sample};
+use stored::{A26F149, CHECKSUMS, FORMAT_2, FORMAT_3, JOURNAL, SEGMENTS, Sample, TERMS};
 
 const EXAMPLES: [(&str, &str); 6] = [
     ("read_your_write", env!("CARGO_BIN_EXE_a26f149-read_your_write")),
@@ -111,13 +111,23 @@ fn views_and_backups_with_segments_open_with_the_same_content() {
 
 #[test]
 fn checksums_in_one_row_are_those_of_the_facts() {
+    assert_is_sound(CHECKSUMS, "11,974");
+}
+
+/// The log is truncated, so no view could be rebuilt from it.
+#[test]
+fn terms_with_their_entries_open_with_the_same_content() {
+    assert_is_sound(TERMS, "20,975");
+}
+
+fn assert_is_sound(sample: Sample, facts: &str) {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
-    CHECKSUMS.unpack("beam-data.tar.zst", home.path());
+    sample.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.start();
-    CHECKSUMS.assert_complete(&home, "latest");
+    sample.assert_complete(&home, "latest");
     home.run_until_success(&["verify"]).unwrap();
     let report = home.succeeds(&["verify", "--scan"]);
-    assert!(report.contains("all replicas are identical: 11,974 facts"), "{report}");
+    assert!(report.contains(&format!("all replicas are identical: {facts} facts")), "{report}");
     cluster.stop().unwrap();
 }
 

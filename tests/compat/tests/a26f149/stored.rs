@@ -27,6 +27,9 @@ pub const SEGMENTS: Sample = Sample("segments");
 /// The same views after a load, which has written all their checksums as one row.
 pub const CHECKSUMS: Sample = Sample("checksums");
 
+/// The same views in layout 3, after another load. Its terms have their entries, in a segment and in a generation.
+pub const TERMS: Sample = Sample("terms");
+
 impl Sample {
     fn file(self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join(self.0).join(name)
