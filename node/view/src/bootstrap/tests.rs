@@ -284,6 +284,23 @@ fn from_four_to_five_partitions_and_from_five_to_three() {
     }
 }
 
+/// A recovery may give up the later entries before the copying view has applied them.
+#[test]
+fn a_copy_gets_no_terms_of_later_entries() {
+    let model = Model::random_with_bulks(1, 100);
+    simulate(1, |env| async move {
+        let view = |applied| Source::new(&env, "a".into(), all(Range::ALL), &model.entries, applied, u32::MAX);
+        let (ahead, twin) = (view(100), view(8));
+        let wanted = Wanted { at: LogIndex(8), range: Range::ALL, keys: Intervals::all() };
+        let (mut subscription, mut sent) = (ahead.scan.subscribe(Space::Term, wanted), Vec::new());
+        while let Some(chunks) = subscription.next().await.unwrap() {
+            sent.extend(chunks.iter().flat_map(|chunk| &chunk.terms).map(|term| term.id));
+        }
+        assert_eq!(sent, Vec::from_iter(terms(&twin.store).into_iter().map(|(id, _)| id)));
+        assert!(!sent.is_empty() && sent.len() < terms(&ahead.store).len(), "{} terms", sent.len());
+    });
+}
+
 /// After a repartition, no view holds all of a unit whose copy had begun. Its missing keys come from several views.
 #[test]
 fn a_copy_continues_when_the_cluster_is_repartitioned() {
@@ -329,9 +346,6 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
         assert_eq!(applier.applied().progress.applied, LogIndex(least), "after {kills} kills");
         assert_eq!(cluster.is_repartitioned(), partitions[0] != partitions[1], "the copy was finished before");
         assert!(store.awaits_comparison().unwrap(), "the copy has not been compared yet");
-        let twin = Source::new(&env, "twin".into(), serves.clone(), &model.entries, least, u32::MAX);
-        let ids = |store: &Store| terms(store).into_iter().map(|(id, _)| id).collect::<Vec<_>>();
-        assert_eq!(ids(&store), ids(&twin.store), "the copy has no terms of later entries");
         applier.apply(&run(&model.entries, applier.next(), length as u64)).unwrap();
 
         let control = tempfile::tempdir().unwrap();
