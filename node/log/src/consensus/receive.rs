@@ -25,10 +25,14 @@ use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendRe
 use openraft::storage::Snapshot;
 use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 /// The limit of keepalives that openraft has not processed yet. Further ones, as during a long stall of the disk, are
 /// ignored.
 const KEEPALIVES_MAX: usize = 64;
+
+/// How often the answer to a snapshot looks whether the disk has caught up.
+const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// The dependencies of the calls that receive Raft messages. Cheap to clone.
 #[derive(Clone)]
@@ -76,8 +80,26 @@ impl Receive {
     pub async fn snapshot(&self, mut call: Handle<RaftSnapshot>) -> Result<(), CallError> {
         self.admit(&call.request.envelope, &call.peer).await?;
         let SnapshotBody { vote, meta, data } = codec::decode(&call.request.body.0)?;
+        let last = meta.last_log_id.map(|id| id.index);
         let answer = self.group.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await;
-        call.reply(&encode(&answer.map_err(stopped)?)).await
+        let answer = answer.map_err(stopped)?;
+        // openraft answers at once if the entries are committed here, even if only in memory. The leader takes them for flushed.
+        self.wait_until_flushed(last).await?;
+        call.reply(&encode(&answer)).await
+    }
+
+    /// Waits until the log is on disk up to an index, or up to its end if it is shorter. Fails if the disk hangs or is full.
+    async fn wait_until_flushed(&self, index: Option<u64>) -> Result<(), CallError> {
+        loop {
+            let state = self.store.state();
+            if state.flushed >= index.min(state.last.map(|id| id.index)) {
+                return Ok(());
+            }
+            if self.store.hangs() || self.store.waits_for_space() {
+                return Err(CallError::elsewhere(Code::Storage, "the disk of this log node hangs or is full"));
+            }
+            self.group.env.sleep(LOOK_EVERY).await;
+        }
     }
 
     pub async fn transfer(&self, mut call: Handle<RaftTransfer>) -> Result<(), CallError> {

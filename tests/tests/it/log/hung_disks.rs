@@ -2,6 +2,7 @@
 
 use super::cluster::Cluster;
 use super::{disk, ms, wan};
+use beam_disk::sim::Loss;
 use beam_testbed::name;
 use beam_wire::env::sim::SimWorld;
 
@@ -50,6 +51,38 @@ fn hang_at_the_leader(seed: u64, truncates: bool) {
 fn a_leader_whose_disk_hangs_hands_over_within_two_seconds() {
     hang_at_the_leader(180, false);
     hang_at_the_leader(181, true);
+}
+
+/// The follower has the truncated entries in memory, so openraft would acknowledge the snapshot of them at once.
+#[test]
+fn a_follower_whose_disk_hangs_during_a_truncation_keeps_its_vote_after_a_power_cut() {
+    SimWorld::run(183, |world| async move {
+        let mut cluster = Cluster::new(&world, disk(), wan());
+        cluster.options.preferred = Some(name("va"));
+        cluster.start_all().await;
+        cluster.wait_until_led_by("log-va").await;
+        let client = cluster.client("va");
+        let mut last = client.append(vec!["before".into()], cluster.deadline_in(10)).await.unwrap()[0];
+        cluster.env.sleep(ms(3000)).await;
+        let (raft_id, on_disk) = (cluster.info("log-ie").unwrap().raft_id, last.index);
+
+        cluster.machines["log-ie"].disk.hang_syncs(true);
+        for _ in 0..5 {
+            last = client.append(vec!["during".into()], cluster.deadline_in(5)).await.unwrap()[0];
+        }
+        // Until then, the leader keeps what the follower lacks.
+        cluster.env.sleep(ms(65_000)).await;
+        client.discard(last.epoch, last.index, cluster.deadline_in(5)).await.unwrap();
+        cluster.env.sleep(ms(5000)).await;
+        let members = cluster.info("log-va").unwrap().members;
+        assert_eq!(members.iter().find(|member| member.raft_id == raft_id).unwrap().matched, Some(on_disk));
+
+        cluster.kill("log-ie", Loss::Unsynced);
+        cluster.machines["log-ie"].disk.hang_syncs(false);
+        cluster.start("log-ie").await;
+        cluster.wait_until_committed("log-ie", last.index).await;
+        assert_eq!(cluster.info("log-ie").unwrap().raft_id, raft_id);
+    });
 }
 
 /// Only its progress is unsaved, for which openraft does not wait: it would go on answering heartbeats.
