@@ -134,6 +134,7 @@ impl Log {
             commits: self.commits.clone(),
             succession: self.succession.clone(),
             promises: self.promises.clone(),
+            identity: self.identity.clone(),
         }
     }
 

@@ -6,6 +6,9 @@
 //! 2. the identity that another member knows;
 //! 3. a hash of the id of the entry that made the members what they are, if all members are at that entry, and none has 1 or 2.
 //!
+//! A new member of a truncated log [gets the leader's](Identity::learn) with the snapshot, and saves it first. Otherwise it could be the
+//! only survivor before it has asked anybody, and would make up another.
+//!
 //! Only logs that an older release has truncated come to 3. A node decides and answers others under one lock, so two members that
 //! decide at the same time have the same members, and compute the same hash.
 
@@ -21,6 +24,7 @@ use crate::types::{EntryContent, Watch, leader_of};
 use beam_disk::Disk;
 use beam_wire::codec;
 use beam_wire::env::Env;
+use beam_wire::error::{CallError, Code};
 use beam_wire::ids::{LogIndex, Name, Origin};
 use beam_wire::message::log::{LeaderId, Lineage, LogIdentity, LogProve, LogProveReply};
 use bytes::Bytes;
@@ -29,7 +33,7 @@ use openraft::async_runtime::watch::Watch as _;
 use openraft::async_runtime::{WatchReceiver, WatchSender};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, oneshot};
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -80,10 +84,26 @@ impl Identity {
         (self.get(), members(group).0)
     }
 
-    /// Makes a lineage durable, and then known. One that was made up from members that have changed since is dropped.
+    /// Makes the lineage of another member durable, unless this node has one.
+    pub async fn learn(self: &Arc<Self>, group: &Group, lineage: Lineage) -> Result<(), CallError> {
+        // In a task: a caller that gives up must not release the lock while the file is being written.
+        let (done, saved) = oneshot::channel();
+        let (identity, of_task) = (self.clone(), group.clone());
+        let save = async move {
+            let result = identity.decide(&of_task, Found::Known(lineage)).await;
+            // The caller may have given up. It then learns the result from its next attempt.
+            done.send(result).ok();
+        };
+        group.env.tasks().serve("log.identity.learn", save).detach();
+        let saved = saved.await.map_err(|_| CallError::elsewhere(Code::Unavailable, "the node is shutting down"))?;
+        saved.map_err(|e| CallError::elsewhere(Code::Storage, format!("cannot save the identity of the log: {e}")))
+    }
+
+    /// Makes the first lineage durable, and then known. One that was made up from members that have changed since is dropped.
     async fn decide(&self, group: &Group, found: Found) -> Result<(), StoreError> {
         let _deciding = self.deciding.lock().await;
         let lineage = match found {
+            _ if self.get().is_some() => return Ok(()),
             Found::MadeUp(_, at) if members(group).0 != at => return Ok(()),
             Found::Known(lineage) | Found::MadeUp(lineage, _) => lineage,
         };

@@ -98,8 +98,8 @@ pub(super) async fn start(
     let bootstrap = Arc::new(Bootstrap::new());
     let machine = Machine::new(store.clone(), bootstrap.on_apply());
     let truncated = machine.truncated();
-    let network =
-        Network::new(env.clone(), options.cluster.clone(), options.node.clone(), peers, directory, store.clone());
+    let (cluster, node) = (options.cluster.clone(), options.node.clone());
+    let network = Network::new(env.clone(), cluster, node, peers, directory, store.clone(), identity.watch());
     network.witness().load(disk.clone()).await;
     let round_trips = match options.timer_settings.is_complete() {
         true => BTreeMap::new(),

@@ -15,6 +15,8 @@ const REGRESSIONS: &[&str] = &[
     "--seeds 11480",
     // A leader with a slow disk reported truncated entries as flushed, and took its disk for an older copy after a power cut.
     "--seeds 25699 --only 1,2,3",
+    // A new member was the only survivor before it had learned the identity of the log, and made up another.
+    "--seeds 30850 --only 4,8,12",
 ];
 
 /// The same for runs that take minutes without optimisation.

@@ -15,18 +15,20 @@ use super::votes::Accepted;
 use crate::membership::witness;
 use crate::membership::witness::Witness;
 use crate::storage::store::LogStore;
-use crate::types::{LogId, LogNode, LogTypes, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Vote};
+use crate::types::{LogId, LogNode, LogTypes, Snapshot, SnapshotData, SnapshotMeta, StoredMembership, Vote, Watch};
 use beam_wire::codec;
 use beam_wire::env::{Env, Task};
 use beam_wire::error::{CallError, Code};
 use beam_wire::identity::Role;
 use beam_wire::ids::Name;
 use beam_wire::message::Call;
+use beam_wire::message::log::Lineage;
 use beam_wire::message::raft::{Envelope, RaftBytes, RaftHeartbeat, RaftPipe, RaftSnapshot, RaftTransfer, RaftVote};
 use beam_wire::quic::directory::Directory;
 use beam_wire::quic::{CallOptions, Lane, Peer, PeerInfo, Peers, Target};
 use futures::{Stream, StreamExt, stream};
 use openraft::OptionalSend;
+use openraft::async_runtime::WatchReceiver;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
@@ -83,7 +85,7 @@ pub enum HeartbeatBody {
     Promise { vote: Vote },
 }
 
-/// The body of a [`RaftSnapshot`].
+/// The body of a [`RaftSnapshot`]. The [`Lineage`] of the log follows it, if the sender knows it.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct SnapshotBody {
     pub vote: Vote,
@@ -104,6 +106,7 @@ struct Shared {
     peers: Peers,
     directory: Directory,
     store: LogStore,
+    lineage: Watch<Option<Lineage>>,
     witness: Witness,
     /// Why each sender was refused last.
     refused: Mutex<BTreeMap<Name, Misdirected>>,
@@ -118,12 +121,33 @@ struct Shared {
 }
 
 impl Network {
-    pub fn new(env: Env, cluster: Name, me: Name, peers: Peers, directory: Directory, store: LogStore) -> Self {
+    pub fn new(
+        env: Env,
+        cluster: Name,
+        me: Name,
+        peers: Peers,
+        directory: Directory,
+        store: LogStore,
+        lineage: Watch<Option<Lineage>>,
+    ) -> Self {
         let (refused, asked, voters, accepted) = Default::default();
         let succeeds = AtomicBool::new(false);
         let witness = Witness::new(env.clone(), store.clone());
-        let shared =
-            Shared { env, cluster, me, peers, directory, store, witness, refused, succeeds, asked, voters, accepted };
+        let shared = Shared {
+            env,
+            cluster,
+            me,
+            peers,
+            directory,
+            store,
+            lineage,
+            witness,
+            refused,
+            succeeds,
+            asked,
+            voters,
+            accepted,
+        };
         Self { shared: Arc::new(shared) }
     }
 
@@ -447,12 +471,20 @@ impl RaftNetworkV2<LogTypes> for Client {
         option: RPCOption,
     ) -> Result<SnapshotResponse<LogTypes>, StreamingError<LogTypes>> {
         let body = SnapshotBody { vote, meta: snapshot.meta, data: snapshot.snapshot };
-        let body = encode(&body);
+        let lineage = *self.network.shared.lineage.borrow_watched();
+        let (with_lineage, plain) = (lineage.map(|lineage| encode(&(&body, lineage))), encode(&body));
+        let send = |body| self.ask(option.hard_ttl(), |envelope| RaftSnapshot { envelope, body });
+        let sending = async {
+            let Some(with_lineage) = with_lineage else { return send(plain).await };
+            match send(with_lineage).await {
+                // A node of an older version refuses what follows the body.
+                Err(e) if e.code == Code::Invalid => send(plain).await,
+                answer => answer,
+            }
+        };
         tokio::select! { biased;
             closed = cancel => Err(StreamingError::Closed(closed)),
-            answer = self.ask(option.hard_ttl(), |envelope| RaftSnapshot { envelope, body }) => {
-                answer.map_err(|e| StreamingError::Network(NetworkError::new(&e)))
-            }
+            answer = sending => answer.map_err(|e| StreamingError::Network(NetworkError::new(&e))),
         }
     }
 

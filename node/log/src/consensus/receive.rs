@@ -10,6 +10,7 @@ use super::network::{HeartbeatBody, Network, SnapshotBody, VoteBody, encode};
 use super::read_index::position;
 use super::succession::Succession;
 use super::transfer::Transfers;
+use crate::identity::Identity;
 use crate::membership::witness;
 use crate::storage::read_budget::{entry_bytes, is_data};
 use crate::storage::store::LogStore;
@@ -45,6 +46,7 @@ pub(crate) struct Receive {
     pub commits: Arc<Commits>,
     pub succession: Arc<Succession>,
     pub promises: Arc<Promises>,
+    pub identity: Arc<Identity>,
 }
 
 impl Receive {
@@ -79,7 +81,10 @@ impl Receive {
 
     pub async fn snapshot(&self, mut call: Handle<RaftSnapshot>) -> Result<(), CallError> {
         self.admit(&call.request.envelope, &call.peer).await?;
-        let SnapshotBody { vote, meta, data } = codec::decode(&call.request.body.0)?;
+        let (SnapshotBody { vote, meta, data }, lineage) = codec::take(&call.request.body.0)?;
+        if !lineage.is_empty() {
+            self.identity.learn(&self.group, codec::decode(lineage)?).await?;
+        }
         let last = meta.last_log_id.map(|id| id.index);
         let answer = self.group.raft.install_full_snapshot(vote, Snapshot { meta, snapshot: data }).await;
         let answer = answer.map_err(stopped)?;

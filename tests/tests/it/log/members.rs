@@ -404,6 +404,41 @@ fn a_new_member_starts_at_the_truncation_point() {
     }
 }
 
+/// As the only survivor, a member without the identity would make up another, and take all other nodes for those of another database.
+#[test]
+fn a_new_member_of_a_truncated_log_knows_its_identity_as_soon_as_it_has_the_log() {
+    story_of_small_segments(262, async |mut cluster| {
+        let (client, operator) = (cluster.client("va"), cluster.operator("va"));
+        let versions = client.append(vec![Bytes::from(vec![1; 512]); 64], cluster.deadline_in(20)).await.unwrap();
+        let Version { epoch, index: last } = *versions.last().unwrap();
+        client.discard(epoch, last, cluster.deadline_in(20)).await.unwrap();
+        cluster.wait(|c| c.machines.keys().all(|h| c.info(h).unwrap().first == last).then_some(())).await;
+        let known = operator.prove(&name("log-va"), Vec::new(), cluster.deadline_in(5)).await.unwrap().lineage;
+        assert!(known.is_some());
+
+        // All members that it can ask are far away.
+        cluster.kill("log-ie", Loss::Unsynced);
+        cluster.add("log-ie-2", "ie");
+        cluster.start("log-ie-2").await;
+        cluster.env.sleep(ms(8000)).await;
+        let (change, deadline) = (add("log-ie-2", "ie"), cluster.deadline_in(20));
+        let plan = operator.change(&change, None, deadline).await.unwrap().plan;
+        let has_log = || cluster.wait(|c| (c.info("log-ie-2")?.first == last).then_some(()));
+        tokio::select! { biased;
+            () = has_log() => {}
+            added = operator.change(&change, Some(Apply { seen: plan.at, force: true }), deadline) => {
+                added.unwrap();
+                has_log().await;
+            }
+        }
+        cluster.kill("log-va", Loss::Unsynced);
+        cluster.kill("log-or", Loss::Unsynced);
+
+        let learned = operator.prove(&name("log-ie-2"), Vec::new(), cluster.deadline_in(5)).await.unwrap().lineage;
+        assert_eq!(learned, known);
+    });
+}
+
 #[test]
 fn truncation_waits_for_a_member_that_catches_up_but_not_for_a_lost_one() {
     story_of_small_segments(270, async |mut cluster| {
