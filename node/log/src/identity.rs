@@ -9,8 +9,8 @@
 //! A new member of a truncated log [gets the leader's](Identity::learn) with the snapshot, and saves it first. Otherwise it could be the
 //! only survivor before it has asked anybody, and would make up another.
 //!
-//! Only logs that an older release has truncated come to 3. A node decides and answers others under one lock, so two members that
-//! decide at the same time have the same members, and compute the same hash.
+//! A log comes to 3 if it was truncated before any member had saved the identity, as by an older release. A node decides and answers
+//! others under one lock, so two members that decide at the same time have the same members, and compute the same hash.
 
 use super::readiness::Readiness;
 use crate::consensus::group::Group;

@@ -17,6 +17,8 @@ const REGRESSIONS: &[&str] = &[
     "--seeds 25699 --only 1,2,3",
     // A new member was the only survivor before it had learned the identity of the log, and made up another.
     "--seeds 30850 --only 4,8,12",
+    // A backup had parts of entries after its version. The restored view kept them, and later found its checkpoint damaged.
+    "--seeds 32871 --only 2,3,6,7,9,10",
 ];
 
 /// The same for runs that take minutes without optimisation.

@@ -472,13 +472,12 @@ impl RaftNetworkV2<LogTypes> for Client {
     ) -> Result<SnapshotResponse<LogTypes>, StreamingError<LogTypes>> {
         let body = SnapshotBody { vote, meta: snapshot.meta, data: snapshot.snapshot };
         let lineage = *self.network.shared.lineage.borrow_watched();
-        let (with_lineage, plain) = (lineage.map(|lineage| encode(&(&body, lineage))), encode(&body));
         let send = |body| self.ask(option.hard_ttl(), |envelope| RaftSnapshot { envelope, body });
         let sending = async {
-            let Some(with_lineage) = with_lineage else { return send(plain).await };
-            match send(with_lineage).await {
+            let Some(lineage) = lineage else { return send(encode(&body)).await };
+            match send(encode(&(&body, lineage))).await {
                 // A node of an older version refuses what follows the body.
-                Err(e) if e.code == Code::Invalid => send(plain).await,
+                Err(e) if e.code == Code::Invalid => send(encode(&body)).await,
                 answer => answer,
             }
         };

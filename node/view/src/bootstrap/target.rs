@@ -38,9 +38,10 @@ impl Target for Store {
 
     /// Durable. Counters and checksums are computed when the store is next opened.
     fn finish_copy(&self, at: Version, oldest: LogIndex) -> Result<(), StorageError> {
+        let (verdicts, _) = checkpoint::load(&self.snapshot())?;
+        checkpoint::remove_later_parts(self, verdicts.judged())?;
         // The facts may be of a newer epoch than the checkpoint.
-        let rules =
-            checkpoint::load(&self.snapshot())?.0.rules().map(|rules| Rules { epoch: at.epoch, ..rules.clone() });
+        let rules = verdicts.rules().map(|rules| Rules { epoch: at.epoch, ..rules.clone() });
         Store::finish_copy(self, &Progress { applied: at.index, oldest, rules, ..Progress::default() })
     }
 }

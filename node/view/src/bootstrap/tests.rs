@@ -9,12 +9,13 @@ use crate::status::SharedStatus;
 use crate::storage::{Store, StoreOptions, StoredTerm};
 use crate::tests::model;
 use crate::tests::model::Model;
-use crate::tests::{all, check_checksums, compare, open_with, run, settle};
+use crate::tests::{all, apply_options, check_checksums, compare, open_with, run, settle};
 use crate::verdicts::checkpoint;
 use beam_remote::copy::error::BootstrapError;
 use beam_remote::copy::intervals::Intervals;
 use beam_remote::copy::receive::{Bootstrap, UNITS_MAX};
 use beam_remote::copy::replicas;
+use beam_remote::copy::target::Target;
 use beam_remote::testing::view;
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::env::Env;
@@ -299,6 +300,32 @@ fn a_copy_gets_no_terms_of_later_entries() {
         assert_eq!(sent, Vec::from_iter(terms(&twin.store).into_iter().map(|(id, _)| id)));
         assert!(!sent.is_empty() && sent.len() < terms(&ahead.store).len(), "{} terms", sent.len());
     });
+}
+
+/// A source sends the parts that it has by then. A restore or a recovery may give their entries up before the copy has read them.
+#[test]
+fn a_copy_keeps_no_parts_of_later_entries() {
+    const LENGTH: u64 = 60;
+    let (model, serves) = (Model::random_with_bulks(1, LENGTH as usize), all(Range::ALL));
+    let of_source = tempfile::tempdir().unwrap();
+    let (source, mut applier) = open_with(of_source.path(), &serves, u64::MAX, u64::MAX);
+    applier.apply(&run(&model.entries, LogIndex(1), LENGTH)).unwrap();
+    let at = checkpoint::version(&source.snapshot()).unwrap().unwrap();
+    let pieces = source.snapshot().checkpoint_pieces().unwrap().chunk(usize::MAX).unwrap();
+    assert!(pieces.iter().any(|(key, _)| checkpoint::is_part_after(key, at.index)));
+
+    let directory = tempfile::tempdir().unwrap();
+    let store = opened(directory.path(), &serves);
+    store.put_checkpoint(&pieces).unwrap();
+    Target::finish_copy(&store, at, LogIndex(0)).unwrap();
+
+    let mut restored = model.entries[..at.index.0 as usize].to_vec();
+    restored.push(model::begin(at.epoch.0 + 1, at.index.0));
+    restored.resize(LENGTH as usize, Entry::Skip);
+    let mut applier = Applier::open(store.clone(), apply_options(&serves, 1, u64::MAX)).unwrap();
+    applier.apply(&run(&restored, applier.next(), LENGTH)).unwrap();
+    let (saved, _) = checkpoint::load(&store.snapshot()).unwrap();
+    assert_eq!((saved.judged(), saved.hash()), (LogIndex(LENGTH), applier.verdicts().hash()));
 }
 
 /// After a repartition, no view holds all of a unit whose copy had begun. Its missing keys come from several views.

@@ -139,6 +139,19 @@ pub fn is_part_after(key: &[u8], index: LogIndex) -> bool {
     key.starts_with(PART) && key > &part_key(index)[..]
 }
 
+/// Removes the parts of entries after `judged` from a checkpoint that was copied. They are stored again when their entries are
+/// judged. But a restore or a recovery may have replaced those entries by then, and a later checkpoint would count the parts as staged.
+pub fn remove_later_parts(store: &Store, judged: LogIndex) -> Result<(), StorageError> {
+    let mut batch = store.batch();
+    for row in store.snapshot().checkpoint_rows(PART) {
+        let (key, _) = row?;
+        if is_part_after(&key, judged) {
+            batch.remove_checkpoint_piece(&key);
+        }
+    }
+    batch.commit()
+}
+
 /// Stores the body of a part, or its stub.
 pub fn write_part(batch: &mut Batch<'_>, index: LogIndex, body: &[u8]) {
     batch.put_checkpoint_piece(&part_key(index), body);

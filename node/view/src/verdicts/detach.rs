@@ -3,7 +3,7 @@
 //! A view needs the entries after its checkpoint to start, and those of evicted parts to commit their transactions. A backup that was taken
 //! without the log has neither. All views that are restored from it get the same replacement, so their verdicts agree.
 
-use super::checkpoint::{self, PART, index_of_part};
+use super::checkpoint;
 use crate::storage::{StorageError, Store};
 use beam_wire::LogIndex;
 
@@ -19,12 +19,6 @@ pub fn detach_from_log(store: &Store, to: LogIndex) -> Result<bool, StorageError
     if let Some(rules) = verdicts.rules().filter(|_| from < to) {
         checkpoint::write_blank(&mut batch, &snapshot, to, rules.clone())?;
         return batch.commit().map(|()| true);
-    }
-    for row in snapshot.checkpoint_rows(PART) {
-        let (key, _) = row?;
-        if index_of_part(&key)? > from {
-            batch.remove_checkpoint_piece(&key);
-        }
     }
     verdicts.drop_evicted();
     checkpoint::write(&mut batch, &mut verdicts, &outcomes, from);
