@@ -142,10 +142,77 @@ pub async fn begin_at(env: &Env, views: &impl Views, base: &Base, at: Version) -
             }
         };
         let now = newest_among(usable(&views.table(), LogIndex(0)));
-        let Some(at) = now.filter(|now| now.index >= checkpoint.index) else { continue };
+        if let Some(now) = now.filter(|now| now.epoch > at.epoch) {
+            // The recovery may have given up entries that the checkpoint is made from.
+            return Box::pin(begin_at(env, views, base, now)).await;
+        }
+        let Some(at) = now.filter(|now| now.epoch == at.epoch && now.index >= checkpoint.index) else { continue };
         let ranges = EVERYTHING.iter().filter_map(|served| parts(*served, &holders)).flatten();
         let units = ranges.map(|served| Unit { served, missing: Intervals::all() }).collect();
         return Ok(base.save_unfinished_copy(&Unfinished { at, oldest: LogIndex(0), units })?);
     }
     Err(DatabaseError::NoViews)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_remote::testing::view;
+    use beam_wire::env::sim::SimWorld;
+    use beam_wire::message::view::{CheckpointChunk, ViewCheckpoint};
+    use beam_wire::{Epoch, Name, Range, Space};
+    use std::any::Any;
+    use std::sync::Mutex;
+
+    /// A view that follows a recovery right after it has sent its first checkpoint.
+    #[derive(Default)]
+    struct Recovered {
+        /// The epoch of each checkpoint that it has sent.
+        sent: Mutex<Vec<Epoch>>,
+    }
+
+    impl Recovered {
+        fn version(&self) -> Version {
+            let epoch = if self.sent.lock().unwrap().is_empty() { Epoch(1) } else { Epoch(9) };
+            Version { epoch, index: LogIndex(50) }
+        }
+    }
+
+    impl Views for Recovered {
+        fn table(&self) -> Arc<[View]> {
+            let Version { epoch, index } = self.version();
+            let mut view = view("a", &[(Space::Subject, Range::ALL), (Space::Term, Range::ALL)], index.0);
+            view.set(|status| (status.epoch, status.checkpoint) = (Some(epoch), index));
+            Arc::new([view])
+        }
+
+        fn changed(&self) -> BoxFuture<'_, ()> {
+            Box::pin(std::future::pending())
+        }
+
+        fn call<C: Call>(
+            &self,
+            _: &View,
+            _: Asking,
+            request: C,
+            _: Instant,
+        ) -> BoxStream<'static, Result<C::Reply, CallError>> {
+            if !(&request as &dyn Any).is::<ViewCheckpoint>() {
+                return futures::stream::empty().boxed();
+            }
+            let at = self.version();
+            self.sent.lock().unwrap().push(at.epoch);
+            let chunk: Box<dyn Any> = Box::new(CheckpointChunk { at, pieces: Vec::new() });
+            futures::stream::iter([Ok(*chunk.downcast().unwrap())]).boxed()
+        }
+    }
+
+    #[test]
+    fn a_checkpoint_is_taken_again_after_a_recovery() {
+        let (views, directory) = (Recovered::default(), tempfile::tempdir().unwrap());
+        let base = Base::open(directory.path(), &Name::new("test").unwrap()).unwrap();
+        SimWorld::run(1, async |world| begin_at(&world.env("a"), &views, &base, views.version()).await.unwrap());
+        assert_eq!(base.manifest().unfinished.unwrap().at.epoch, Epoch(9));
+        assert_eq!(*views.sent.lock().unwrap(), [Epoch(1), Epoch(9)]);
+    }
 }

@@ -92,7 +92,7 @@ pub enum ApplyError {
         found: Epoch,
         /// The last entry that both epochs have.
         kept: LogIndex,
-        /// The newest entry that the view has applied.
+        /// The newest entry that the view has applied, if only in part.
         applied: LogIndex,
     },
     /// The view reads the log of another cluster.
@@ -426,17 +426,14 @@ impl Applier {
         Ok(found)
     }
 
-    /// After a restart, entries that are already applied are judged again. If an unknown epoch begins among them, the
-    /// view has applied entries that are no longer in the log.
+    /// After a restart, entries that are already applied are judged again. If an unknown epoch begins among them, or in
+    /// place of a large transaction that is partly applied, the view has applied entries that are no longer in the log.
     fn check_epoch(&self, index: LogIndex, begin: NewEpoch) -> Result<(), ApplyError> {
-        let Progress { applied, rules, .. } = &self.progress;
-        match rules {
-            Some(rules) if index <= *applied && rules.epoch < begin.epoch => Err(ApplyError::LeftBehind {
-                ours: rules.epoch,
-                found: begin.epoch,
-                kept: begin.kept,
-                applied: *applied,
-            }),
+        let applied = self.progress.written();
+        match &self.progress.rules {
+            Some(rules) if index <= applied && rules.epoch < begin.epoch => {
+                Err(ApplyError::LeftBehind { ours: rules.epoch, found: begin.epoch, kept: begin.kept, applied })
+            }
             _ => Ok(()),
         }
     }

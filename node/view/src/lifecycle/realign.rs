@@ -99,7 +99,7 @@ impl Lifecycle {
     async fn set_aside(&self, store: Store, kept: LogIndex) -> Result<Data, ViewError> {
         let why = format!(
             "it has applied entries up to {}, and the log was recovered or restored with those up to {kept}",
-            store.progress().applied
+            store.progress().written()
         );
         reached(Branch::ViewSetAside);
         tracing::warn!("this view is being rebuilt, and keeps its old files until it serves again: {why}");

@@ -65,6 +65,11 @@ fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>, refu
         Some(base) if applied >= base.version.index => return Way::GoBack { kept: base.version.index, is_base: true },
         _ => {}
     }
+    let kept = shared_up_to(&any.epochs, epoch);
+    // The log knows only the view's place, which does not show a large transaction that is partly applied.
+    if let Some(kept) = kept.filter(|kept| progress.written() > applied.max(*kept)) {
+        return Way::GoBack { kept, is_base: false };
+    }
     let is_recovered = newest > Some(epoch);
     let said = |standing: Standing| replies.iter().any(|reply| reply.standings == [standing]);
     if said(Standing::Holds) || said(Standing::Truncated) {
@@ -77,7 +82,7 @@ fn way(place: &Place, progress: &Progress, mut replies: Vec<LogProveReply>, refu
         let is_its_entry = said(Standing::Holds) && (place.leader.is_some() || is_replaced);
         return Way::Follow { is_proved: is_recovered || is_at_base || is_its_entry };
     }
-    match shared_up_to(&any.epochs, epoch) {
+    match kept {
         Some(kept) if applied > kept => Way::GoBack { kept, is_base: false },
         _ => Way::None,
     }
@@ -162,6 +167,9 @@ mod tests {
         assert_eq!(of(60, None, vec![reply(9, NotYet), reply(9, Holds)]), Way::Follow { is_proved: true });
         assert_eq!(of(50, None, vec![founded(52, Truncated)]), Way::Rebase(BASE));
         assert_eq!(of(50, Some(51), vec![founded(52, Truncated)]), go_back(true), "a part of entry 51 is in its rows");
+        assert_eq!(of(50, Some(51), vec![reply(9, Holds)]), go_back(false), "so it is if the log has entry 50");
+        assert_eq!(of(49, Some(50), vec![reply(9, Holds)]), Way::Follow { is_proved: true });
+        assert_eq!(of(50, Some(51), vec![reply(1, Holds)]), Way::Follow { is_proved: true });
         assert_eq!(of(51, None, vec![founded(52, Lost)]), go_back(true));
         assert_eq!(of(49, None, vec![founded(52, Truncated)]), Way::Follow { is_proved: true }, "it must copy");
         assert_eq!(of(50, None, vec![founded(70, Truncated)]), Way::Follow { is_proved: true }, "it is too late");

@@ -26,6 +26,13 @@ pub struct Progress {
     pub unsettled: Unsettled,
 }
 
+impl Progress {
+    /// The newest entry that has changed rows: the last one applied, or the large transaction after it.
+    pub fn written(&self) -> LogIndex {
+        self.unsettled.applying.unwrap_or_default().max(self.applied)
+    }
+}
+
 /// Changes that are not in all rows yet. Counters and checksums are those of the rows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unsettled {

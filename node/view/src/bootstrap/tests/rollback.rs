@@ -1,7 +1,9 @@
 //! Views that go back to an earlier version of their own files.
 
 use super::*;
+use crate::apply::ApplyError;
 use crate::bootstrap::rollback::roll_back;
+use crate::tests::scan;
 use beam_wire::{Term, codec};
 
 /// After each of two recoveries, it must agree with a replica that has never applied the lost entries.
@@ -26,6 +28,32 @@ fn a_view_that_goes_back_has_no_terms_of_the_lost_entries() {
         });
     }
     assert!(!given_up.contains(&0), "the lost entries had no new terms: {given_up:?}");
+}
+
+/// The log has every entry that the view has applied, but its rows have a part of the next one.
+#[test]
+fn a_view_goes_back_if_a_recovery_has_lost_the_large_transaction_that_it_was_applying() {
+    let (model, serves) = (&Model::random_with_bulks(1, 100), &all(Range::ALL));
+    let directories = &[(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (old, mut applier) = open_with(directories[0].path(), serves, 7, u64::MAX);
+    while old.progress().unsettled.applying.is_none() {
+        applier.begin(&run(&model.entries, applier.next(), applier.next().0)).unwrap();
+        applier.advance().unwrap();
+    }
+    let kept = old.progress().applied;
+    let mut recovered = model.entries[..kept.0 as usize].to_vec();
+    recovered.push(model::begin(9, kept.0));
+    let follow = |store: &Store| {
+        let mut applier = Applier::open(store.clone(), apply_options(serves, 7, u64::MAX)).unwrap();
+        applier.apply(&run(&recovered, applier.next(), kept.next().0)).map(|_| applier)
+    };
+    assert!(matches!(follow(&old), Err(ApplyError::LeftBehind { applied, .. }) if applied == kept.next()));
+
+    let new = opened(directories[1].path(), serves);
+    simulate(1, async |env| roll_back(&env, &old, &new, serves, kept, drop).await.unwrap());
+    let applier = follow(&new).unwrap();
+    assert_eq!(new.progress().facts, model.versions[kept.0 as usize].len() as u64);
+    assert_eq!(scan(&new, &applier).unwrap(), None);
 }
 
 /// The new files get new checksums, so no scan would find it later.
