@@ -51,6 +51,8 @@ pub async fn roll_back(
 }
 
 fn copy_checkpoint(old: &Store, new: &Store, to: LogIndex) -> Result<(), StorageError> {
+    // An interrupted copy may have left that of a replica.
+    new.remove_checkpoint()?;
     let snapshot = old.snapshot();
     let Some(at) = checkpoint::version(&snapshot)?.filter(|at| at.index <= to) else { return Ok(()) };
     let mut pieces = snapshot.checkpoint_pieces()?;

@@ -3,7 +3,7 @@
 use super::options::ClusterContext;
 use super::retained::RetainedLog;
 use super::rollback::Refill;
-use super::run::{Lifecycle, checkpoint_of};
+use super::run::Lifecycle;
 use crate::bootstrap::image::{ImageCopy, ImageError};
 use crate::error::ViewError;
 use crate::storage::Store;
@@ -103,7 +103,7 @@ impl Lifecycle {
             status.set_copied(Some(0));
             let first = RetainedLog::ask(&env, log, None).await.first.unwrap_or_default();
             // The log no longer continues from the unfinished copy, so the rest of it would be copied for nothing.
-            if store.has_unfinished_copy()? && checkpoint_of(&store)?.next() < first {
+            if store.has_unfinished_copy()? && self.report_checkpoint(&store).await?.next() < first {
                 tracing::warn!("restarting the copy: the log was truncated beyond the version that was being copied");
                 drop(store);
                 store = self.discard_data().await?;
@@ -111,7 +111,7 @@ impl Lifecycle {
             let begun = Bootstrap::begin(env, cluster.node.clone(), views.clone(), store.clone(), serves, first);
             let copied = async {
                 let bootstrap = begun.await?.on_progress(move |records| status.add_copied(records));
-                self.report_checkpoint(&store)?;
+                self.report_checkpoint(&store).await?;
                 bootstrap.finish().await
             };
             match copied.await {
@@ -172,7 +172,7 @@ impl Lifecycle {
             let mut has_advanced = false;
             let copied = async {
                 let copy = ImageCopy::begin(&self.env, views, source, &store).await?;
-                self.report_checkpoint(&store)?;
+                self.report_checkpoint(&store).await?;
                 let report = |facts| {
                     has_advanced = true;
                     self.status.add_copied(facts);

@@ -7,6 +7,7 @@
 //!
 //! Going back needs the verdict state of the entry that was kept. A view lacks it if it has followed a superseded log past its next
 //! checkpoint. If no other view helps, it offers its old files to `beam log recover`, whose new log needs no earlier verdicts.
+//! So it does if the log is lost meanwhile, or another one has begun: the old files may then be the only copy.
 
 use super::options::ClusterContext;
 use super::rebuild::can_replicas_replace;
@@ -17,13 +18,13 @@ use crate::apply::Applied;
 use crate::bootstrap::rollback::roll_back;
 use crate::error::ViewError;
 use crate::status::SharedStatus;
-use crate::storage::{StorageError, Store};
+use crate::storage::{Progress, StorageError, Store};
 use beam_remote::view;
 use beam_remote::view::Views;
 use beam_wire::env::Task;
 use beam_wire::message::view::{Rollback, Served, ViewPlace, ViewProblem, ViewState};
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{LogIndex, Name};
+use beam_wire::{Epoch, LogIndex, Name};
 use std::time::Duration;
 
 /// Pause between two looks at the log and the other views.
@@ -73,10 +74,9 @@ struct Offer<'a> {
 }
 
 impl<'a> Offer<'a> {
-    fn new(status: &'a SharedStatus, old: &Store, kept: LogIndex) -> Result<Self, StorageError> {
+    fn new(status: &'a SharedStatus, old: &Store) -> Result<Self, StorageError> {
         let (place, checkpoint) = (old.place()?, checkpoint_of(old)?);
-        let why =
-            format!("a recovery did not keep the entries after {kept}, and the view cannot go back to that entry");
+        let why = "a recovery did not keep its last entries, and it cannot go back to a version of the log".to_owned();
         tracing::error!("this view answers nothing: {why}. Start other views of its ranges, or run `beam log recover`");
         let problem_before = status.problem();
         status.set_state(ViewState::Damaged);
@@ -118,31 +118,47 @@ impl Lifecycle {
 
     async fn refill_from(&self, cluster: &ClusterContext, old: &Store, store: &Store) -> Result<Refill, ViewError> {
         let (views, serves, began) = (cluster.views(&self.env), &self.options.serves, self.env.now());
-        let (oldest, checkpoint) = (old.progress().oldest, checkpoint_of(old)?);
+        let Progress { oldest, applied, .. } = old.progress();
+        let (checkpoint, place) = (checkpoint_of(old)?, old.place()?);
         let (mut was_announced, mut offer) = (false, None);
         let kept = loop {
             self.env.sleep(PAUSE).await;
-            let log = RetainedLog::ask(&self.env, &cluster.log, None).await;
-            let Some(first) = log.first else { continue };
+            let way = self.way(old).await?;
+            // Nodes that the recovery has left behind may be the only ones to answer the second question.
+            let is_recovered = matches!(way, Way::GoBack { .. } | Way::Rebase(_));
+            let later_epoch = place.filter(|_| is_recovered).map(|place| Epoch(place.version.epoch.0 + 1));
+            let log = RetainedLog::ask(&self.env, &cluster.log, later_epoch).await;
+            let is_patient = self.env.now() < began + REPLICAS_WITHIN;
+            let is_unrelated = place.is_some() && way == Way::None;
+            let Some(first) = log.first.filter(|_| !is_unrelated) else {
+                if !is_patient && offer.is_none() {
+                    offer = Some(Offer::new(&self.status, old)?);
+                }
+                continue;
+            };
             if first <= LogIndex(1) {
                 return Ok(Refill::Elsewhere);
             }
             if can_replicas_replace(&views.table(), &cluster.node, serves, &log) {
                 return Ok(Refill::Replicas);
             }
-            let Some(kept) = Kept::of(self.way(old).await?, oldest, checkpoint, first) else { continue };
+            let way = match way {
+                // The recovery was given up, or a later one has kept all that the old files have.
+                Way::Follow { is_proved: true } if !is_patient => Way::GoBack { kept: applied, is_base: false },
+                way => way,
+            };
+            let Some(kept) = Kept::of(way, oldest, checkpoint, first) else { continue };
             if is_planted(Bug::RecoveryIgnoresViews) {
                 return Ok(Refill::Elsewhere);
             }
             let is_able = kept.is_in_reach;
             self.status.set_rollback(if is_able { Rollback::Able } else { Rollback::No });
             let others = self.places_of_views(cluster).await;
-            let is_patient = self.env.now() < began + REPLICAS_WITHIN;
             let must_wait = others.iter().any(|(node, view)| goes_first(node, view, &cluster.node, serves, is_patient));
             if is_able || is_patient || must_wait {
                 offer = None;
             } else if offer.is_none() {
-                offer = Some(Offer::new(&self.status, old, kept.index)?);
+                offer = Some(Offer::new(&self.status, old)?);
             }
             // The others get one round to see this view's claim.
             if std::mem::replace(&mut was_announced, is_able) && is_able && !must_wait {

@@ -23,6 +23,7 @@ use crate::status::SharedStatus;
 use crate::storage::checksums::ChecksumRanges;
 use crate::storage::{HeldRanges, OpenError, StorageError, Store};
 use crate::verdicts::checkpoint;
+use crate::verdicts::evict::log_needed_after;
 use beam_wire::env::{Env, Task};
 use beam_wire::message::log::Entries;
 use beam_wire::probe::{Branch, reached};
@@ -71,7 +72,7 @@ impl Lifecycle {
             // meanwhile.
             let (opened, ranges) = (store.clone(), ChecksumRanges::of(&HeldRanges::new(&self.options.serves)));
             if !self.env.blocking(move || has_checksums(&opened, &ranges)).await? {
-                self.report_checkpoint(&store)?;
+                self.report_checkpoint(&store).await?;
                 return Ok(Data::WithoutChecksums(store));
             }
             Ok(self.serve_from(store).await?)
@@ -208,11 +209,12 @@ impl Lifecycle {
         Ok(self.cluster.is_some() && (empty || store.has_unfinished_copy()?))
     }
 
-    /// Reports which verdict checkpoint was copied: the log must not be truncated beyond it until the copy is finished.
-    pub(super) fn report_checkpoint(&self, store: &Store) -> Result<(), StorageError> {
-        let checkpoint = checkpoint_of(store)?;
+    /// Reports and returns the index after which a copied verdict checkpoint needs the log, so that it is not truncated beyond.
+    pub(super) async fn report_checkpoint(&self, store: &Store) -> Result<LogIndex, StorageError> {
+        let store = store.clone();
+        let checkpoint = self.env.blocking(move || log_needed_after(&store)).await?;
         self.status.set_applied(Applied { checkpoint, ..Applied::default() });
-        Ok(())
+        Ok(checkpoint)
     }
 
     /// Opens the data of the store, and answers calls from it.

@@ -3,7 +3,7 @@
 use super::*;
 use crate::apply::ApplyError;
 use crate::verdicts::JudgeError;
-use crate::verdicts::evict::{evict_parts, restore_part};
+use crate::verdicts::evict::{evict_parts, log_needed_after, restore_part};
 
 #[test]
 fn a_view_that_evicts_every_part_equals_one_that_keeps_them() {
@@ -23,6 +23,9 @@ fn evict_while_applying(seed: u64) -> usize {
     let (store, mut applier) = open(evicted.path(), &serves, 1);
     let mut restored = 0;
     while applier.next().0 <= LENGTH {
+        if applier.verdicts().rules().is_some() {
+            assert_eq!(log_needed_after(&store).unwrap(), applier.applied().checkpoint, "a copy would report another");
+        }
         match applier.apply(&run(&model.entries, applier.next(), applier.next().0)) {
             Ok(_) => {
                 evict_parts(&store, LogIndex(0)).unwrap();

@@ -4,7 +4,7 @@
 //! all that verdicts need. The log still has the body: the view holds truncation back for it. If the transaction is committed, the view
 //! reads the bodies from the log again. If it is abandoned, it has cost this view next to nothing.
 
-use super::checkpoint::{PART, index_of_part, part_key, write_part};
+use super::checkpoint::{PART, index_of_part, part_key, version, write_part};
 use super::parts::StagedPart;
 use crate::storage::{StorageError, Store};
 use beam_wire::LogIndex;
@@ -38,6 +38,19 @@ pub fn restore_part(store: &Store, index: LogIndex, body: &[u8]) -> Result<bool,
     let mut batch = store.batch();
     write_part(&mut batch, index, body);
     batch.commit().map(|()| true)
+}
+
+/// The index after which a store needs the log: that of its checkpoint, or the one before its first evicted part. Reads all parts.
+pub fn log_needed_after(store: &Store) -> Result<LogIndex, StorageError> {
+    let snapshot = store.snapshot();
+    let judged = version(&snapshot)?.map_or(LogIndex(0), |at| at.index);
+    for row in snapshot.checkpoint_rows(PART) {
+        let (key, value) = row?;
+        if StagedPart::is_stub(&value) {
+            return Ok(judged.min(LogIndex(index_of_part(&key)?.0.saturating_sub(1))));
+        }
+    }
+    Ok(judged)
 }
 
 /// The first evicted part among pieces of a checkpoint. A copy of the checkpoint needs the log from there on.

@@ -7,6 +7,7 @@ use beam_client::{Builder, ClientError, Position};
 use beam_control::verify::verify;
 use beam_disk::sim::SimDisk;
 use beam_log::recovery::plan::{NoRecovery, Source, Warning};
+use beam_view::storage::Store;
 use beam_wire::command::{Command, FORMAT};
 use beam_wire::message::log::{Place, Standing};
 use beam_wire::message::view::ViewState;
@@ -29,6 +30,14 @@ impl Story {
             Command::Transact(Builder::new().build(Epoch(1), id, LogIndex(1), vec![])).encode()
         };
         self.log.append((0..count).map(empty).collect(), self.env.now() + PATIENCE).await?;
+        Ok(())
+    }
+
+    /// Leaves the stopped views as a recovery does that has not kept their last entries.
+    fn set_views_aside(&self) -> Result<()> {
+        for view in VIEWS {
+            Store::set_aside(&self.cluster.view_directory(&name(view)), &*self.cluster.store_options().disks)?;
+        }
         Ok(())
     }
 
@@ -93,6 +102,35 @@ fn views_that_return_to_a_new_log_refuse_it_and_keep_their_data() {
             Ok(())
         });
     }
+}
+
+/// A second disaster comes before the views have gone back after the first.
+#[test]
+fn views_keep_their_old_files_if_the_log_is_lost_and_offer_them_to_a_recovery() {
+    story(12, async |story| {
+        story.write(5).await?;
+        story.env.sleep(seconds(3)).await;
+        story.kill(&[&LOGS[..], &VIEWS].concat()).await;
+        story.set_views_aside()?;
+        story.wipe_logs();
+        story.start(&[&LOGS[..], &VIEWS].concat()).await?;
+        story.until_state(&VIEWS, ViewState::Damaged).await?;
+        story.refuses_writes().await?;
+        story.recover_from_views().await.map(drop)
+    });
+}
+
+/// The only node of the new epoch is lost, and the old log returns.
+#[test]
+fn views_continue_from_their_old_files_if_the_log_has_all_their_entries_again() {
+    story(12, async |story| {
+        story.write_and_truncate().await?;
+        story.kill(&VIEWS).await;
+        story.set_views_aside()?;
+        story.start(&VIEWS).await?;
+        story.env.sleep(seconds(45)).await;
+        story.works(&VIEWS).await
+    });
 }
 
 /// Such a view knows neither the identity of its log nor the leader of its last entry.

@@ -56,6 +56,20 @@ fn a_view_goes_back_if_a_recovery_has_lost_the_large_transaction_that_it_was_app
     assert_eq!(scan(&new, &applier).unwrap(), None);
 }
 
+/// The replica that it had begun to copy is gone.
+#[test]
+fn a_view_that_goes_back_drops_the_checkpoint_of_an_interrupted_copy() {
+    let model = Model::random_with_bulks(1, 100);
+    simulate(1, |env| async move {
+        let (serves, directory) = (all(Range::ALL), tempfile::tempdir().unwrap());
+        let view = |applied| Source::new(&env, "a".into(), serves.clone(), &model.entries, applied, u32::MAX);
+        let (old, replica, new) = (view(20), view(100), opened(directory.path(), &serves));
+        new.put_checkpoint(&replica.pieces()).unwrap();
+        roll_back(&env, &old.store, &new, &serves, LogIndex(8), drop).await.unwrap();
+        assert_eq!(checkpoint::version(&new.snapshot()).unwrap(), None, "both checkpoints are of later entries");
+    });
+}
+
 /// The new files get new checksums, so no scan would find it later.
 #[test]
 fn a_view_does_not_go_back_with_a_damaged_term() {
