@@ -22,6 +22,7 @@ use crate::storage::{Progress, StorageError, Store};
 use beam_remote::view;
 use beam_remote::view::Views;
 use beam_wire::env::Task;
+use beam_wire::message::log::Place;
 use beam_wire::message::view::{Rollback, Served, ViewPlace, ViewProblem, ViewState};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{Epoch, LogIndex, Name};
@@ -121,27 +122,26 @@ impl Lifecycle {
         let Progress { oldest, applied, .. } = old.progress();
         let (checkpoint, place) = (checkpoint_of(old)?, old.place()?);
         let (mut was_announced, mut offer) = (false, None);
+        let mut log_seen = began;
         let kept = loop {
             self.env.sleep(PAUSE).await;
             let way = self.way(old).await?;
-            // Nodes that the recovery has left behind may be the only ones to answer the second question.
-            let is_recovered = matches!(way, Way::GoBack { .. } | Way::Rebase(_));
-            let later_epoch = place.filter(|_| is_recovered).map(|place| Epoch(place.version.epoch.0 + 1));
-            let log = RetainedLog::ask(&self.env, &cluster.log, later_epoch).await;
-            let is_patient = self.env.now() < began + REPLICAS_WITHIN;
-            let is_unrelated = place.is_some() && way == Way::None;
-            let Some(first) = log.first.filter(|_| !is_unrelated) else {
-                if !is_patient && offer.is_none() {
-                    offer = Some(Offer::new(&self.status, old)?);
-                }
+            let log = RetainedLog::ask(&self.env, &cluster.log, place.map(|place| lowest_epoch(&place, way))).await;
+            let Some(first) = log.first else {
+                was_announced = false;
+                self.status.set_rollback(Rollback::No);
+                let is_log_lost = self.env.now() >= log_seen + REPLICAS_WITHIN;
+                self.set_offer(&mut offer, old, is_log_lost && !self.must_wait(cluster, false).await)?;
                 continue;
             };
+            log_seen = self.env.now();
             if first <= LogIndex(1) {
                 return Ok(Refill::Elsewhere);
             }
             if can_replicas_replace(&views.table(), &cluster.node, serves, &log) {
                 return Ok(Refill::Replicas);
             }
+            let is_patient = self.env.now() < began + REPLICAS_WITHIN;
             let way = match way {
                 // The recovery was given up, or a later one has kept all that the old files have.
                 Way::Follow { is_proved: true } if !is_patient => Way::GoBack { kept: applied, is_base: false },
@@ -153,13 +153,8 @@ impl Lifecycle {
             }
             let is_able = kept.is_in_reach;
             self.status.set_rollback(if is_able { Rollback::Able } else { Rollback::No });
-            let others = self.places_of_views(cluster).await;
-            let must_wait = others.iter().any(|(node, view)| goes_first(node, view, &cluster.node, serves, is_patient));
-            if is_able || is_patient || must_wait {
-                offer = None;
-            } else if offer.is_none() {
-                offer = Some(Offer::new(&self.status, old)?);
-            }
+            let must_wait = self.must_wait(cluster, is_patient).await;
+            self.set_offer(&mut offer, old, !is_able && !is_patient && !must_wait)?;
             // The others get one round to see this view's claim.
             if std::mem::replace(&mut was_announced, is_able) && is_able && !must_wait {
                 break kept.index;
@@ -172,14 +167,23 @@ impl Lifecycle {
         Ok(Refill::Done)
     }
 
-    /// The places of all views that answer, each with its node.
-    async fn places_of_views(&self, cluster: &ClusterContext) -> Vec<(Name, ViewPlace)> {
-        let (peers, directory) = cluster.log.network();
-        let mut places = Vec::new();
-        for (node, views) in view::places(&self.env, peers, directory, self.env.now() + ANSWER_WITHIN).await {
-            places.extend(views.into_iter().flatten().map(|view| (node.clone(), view)));
+    /// Makes an offer of the old files, or withdraws it.
+    fn set_offer<'a>(&'a self, offer: &mut Option<Offer<'a>>, old: &Store, is_due: bool) -> Result<(), StorageError> {
+        if !is_due {
+            *offer = None;
+        } else if offer.is_none() {
+            *offer = Some(Offer::new(&self.status, old)?);
         }
-        places
+        Ok(())
+    }
+
+    /// Asks all views whether one [goes first](goes_first).
+    async fn must_wait(&self, cluster: &ClusterContext, is_patient: bool) -> bool {
+        let (peers, directory) = cluster.log.network();
+        let places = view::places(&self.env, peers, directory, self.env.now() + ANSWER_WITHIN).await;
+        places.iter().any(|(node, views)| {
+            views.iter().flatten().any(|view| goes_first(node, view, &cluster.node, &self.options.serves, is_patient))
+        })
     }
 
     /// Deletes the view's old files once it serves. None if it has none.
@@ -205,6 +209,15 @@ impl Lifecycle {
             }
         };
         Some(self.env.tasks().serve("view.remove_old_files", removing))
+    }
+}
+
+/// The lowest epoch of a log for which old files may be given up. Unless the log has their last entry, it must come from a later recovery
+/// or restore. That rules out nodes that a recovery has left behind, and a new log that empty nodes have begun.
+fn lowest_epoch(old: &Place, way: Way) -> Epoch {
+    match way {
+        Way::Follow { .. } => old.version.epoch,
+        Way::GoBack { .. } | Way::Rebase(_) | Way::None => Epoch(old.version.epoch.0 + 1),
     }
 }
 
