@@ -32,7 +32,7 @@ listed! {
         RecoveryKeepsOtherReaders,
         /// Empty log nodes begin a new log although views have data, and the views follow it.
         NewLogUnderOldViews,
-        /// A voter does not notice that its disk is an older copy.
+        /// A voter does not notice that its disk is an older copy, and the status does not notice that it lags.
         OlderDiskUnnoticed,
         /// A leader trusts the promise of a voter for as long as its own promises last.
         LeaseOfOwnTimers,
@@ -131,6 +131,8 @@ pub trait Observer {
     fn reached(&self, branch: Branch);
     /// See [`served`].
     fn served(&self, epoch: Epoch, first: LogIndex, entries: &[Entry]);
+    /// See [`leased`].
+    fn leased(&self, epoch: Epoch, last: LogIndex);
     /// See [`queued`].
     fn queued(&self, queue: &'static str, length: usize);
 }
@@ -176,6 +178,12 @@ pub fn reached(branch: Branch) {
 #[inline(always)]
 pub fn served(epoch: Epoch, first: LogIndex, entries: &[Entry]) {
     with(|observer| observer.served(epoch, first, entries))
+}
+
+/// A leader holds a read lease, so it takes the last entry of its log for the newest of all.
+#[inline(always)]
+pub fn leased(epoch: Epoch, last: LogIndex) {
+    with(|observer| observer.leased(epoch, last))
 }
 
 /// Reports the length of a queue whose type does not bound it.

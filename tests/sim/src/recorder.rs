@@ -164,6 +164,14 @@ impl Observer for Recorder {
         }
     }
 
+    fn leased(&self, epoch: Epoch, last: LogIndex) {
+        if let Some(served) = self.logs.borrow().last_served(epoch).filter(|served| *served > last) {
+            let leader = current_host();
+            let text = format!("{leader} holds a read lease at {epoch}.{last}, but a reader has got entry {served}");
+            self.violate(Checker::Leases, text);
+        }
+    }
+
     fn queued(&self, queue: &'static str, length: usize) {
         if length > QUEUE_MAX {
             self.violate(Checker::Resources, format!("the queue {queue} of {} has {length} items", current_host()));

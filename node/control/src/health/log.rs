@@ -8,6 +8,7 @@ use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
 use beam_wire::message::api::{ApiStatusReply, NodeStatus};
 use beam_wire::message::health::Pace;
 use beam_wire::message::log::{LogInfoReply, LogStatusReply, Member, OLDER_DISK};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Name};
 use std::collections::BTreeSet;
 
@@ -87,6 +88,9 @@ impl<'a> Log<'a> {
     }
 
     fn pace(&self, node: &Name) -> Option<Pace> {
+        if is_planted(Bug::OlderDiskUnnoticed) {
+            return None;
+        }
         self.paces.iter().find(|(other, _)| other == node).map(|(_, pace)| *pace)
     }
 

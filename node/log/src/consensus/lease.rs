@@ -24,11 +24,11 @@ use crate::storage::promise_file;
 use crate::storage::store::LogStore;
 use crate::types::{LogNode, Vote};
 use beam_disk::Disk;
-use beam_wire::codec;
 use beam_wire::env::{Env, Task};
 use beam_wire::error::CallError;
 use beam_wire::message::raft::RaftHeartbeat;
-use beam_wire::probe::{Bug, is_planted};
+use beam_wire::probe::{self, Bug, is_planted};
+use beam_wire::{LogIndex, codec};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -226,6 +226,12 @@ pub(crate) async fn run(lease: Arc<Lease>) {
     let mut asking: BTreeMap<u64, Vec<Task>> = BTreeMap::new();
     loop {
         group.env.sleep(group.options.keepalive).await;
+        // Few reads fall into the short time in which a wrong lease is stale. So the simulator judges the lease itself.
+        if probe::IS_ON
+            && let Some((epoch, last)) = store.epoch().zip(lease.read_index())
+        {
+            probe::leased(epoch, LogIndex(last));
+        }
         // A leader that hands over or steps down must be silent, or the others elect none.
         let silent = |vote: &Vote| leadership.has_stepped_down() || transfers.has_begun(vote);
         // So must one that hears no majority: their promises would not reach it, but bind them.

@@ -77,7 +77,9 @@ impl Totals {
         }
         let (hours, rate) = (self.simulated.as_secs_f64() / 3600.0, self.simulated.div_duration_f64(self.took));
         say!("\nSeeds: {}. Simulated: {hours:.2} cluster-hours, {rate:.0} for each core-hour.", self.runs);
-        say!("Slowest healing: {} s, of at most {} s.", self.slowest_healing.as_secs(), HEALTHY_WITHIN.as_secs());
+        if !self.slowest_healing.is_zero() {
+            say!("Slowest healing: {} s, of at most {} s.", self.slowest_healing.as_secs(), HEALTHY_WITHIN.as_secs());
+        }
     }
 }
 
@@ -110,17 +112,7 @@ pub fn failure(order: &Order, outcome: &Outcome) {
     let scenario = order.scenario();
     say!("\nSeed {}: {}", order.seed, Scenario::draw(order.seed));
     say!("A node is named by its datacenter and its roles: l for log, v for view, a for api.\n\nEvents of this run");
-    for event in &scenario.events {
-        let fired = outcome.timeline.iter().find(|line| line.text.starts_with(&format!("{event}:")));
-        say!(
-            "{}",
-            fired.map_or(format!("{:>9}  {event} has not fired", ""), |line| format!(
-                "{:>9.3}  {}",
-                line.at.as_secs_f64(),
-                line.text
-            ))
-        );
-    }
+    events(&scenario, &outcome.timeline).iter().for_each(|line| say!("{line}"));
     let before = outcome.timeline.partition_point(|line| line.at <= violation.at);
     let lines = lines(&outcome.timeline[..before], CHARACTERS_MAX);
     let shown = &lines[lines.len().saturating_sub(LINES_MAX)..];
@@ -128,6 +120,20 @@ pub fn failure(order: &Order, outcome: &Outcome) {
     say!("VIOLATION of {:?} at {:.3} s: {}", violation.checker, violation.at.as_secs_f64(), violation.text);
     let how = if violation.checker == Checker::Determinism { "--twice" } else { "--no-shrink" };
     say!("\nTo repeat it: cargo run --release -p beam-sim -- {} --timeline {how}", order.arguments().join(" "));
+}
+
+/// What each event has done first, in the order of time. That of their numbers differs, because operations wait for one another.
+fn events(scenario: &Scenario, timeline: &[Line]) -> Vec<String> {
+    let (mut fired, mut others) = (Vec::new(), Vec::new());
+    for event in &scenario.events {
+        let beginnings = [format!("{event}:"), format!("{event} is not done")];
+        match timeline.iter().find(|line| beginnings.iter().any(|beginning| line.text.starts_with(beginning))) {
+            Some(line) => fired.push(line),
+            None => others.push(format!("{:>9}  {event} has not fired", "")),
+        }
+    }
+    fired.sort_by_key(|line| line.at);
+    fired.iter().map(|line| format!("{:>9.3}  {}", line.at.as_secs_f64(), line.text)).chain(others).collect()
 }
 
 /// Leaves out a line if its node has said the same just before.

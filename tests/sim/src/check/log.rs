@@ -56,6 +56,12 @@ impl Logs {
         Ok(())
     }
 
+    /// The newest entry that a log node of this epoch has served.
+    pub fn last_served(&self, epoch: Epoch) -> Option<LogIndex> {
+        let at = |index| Version { epoch, index: LogIndex(index) };
+        self.served.range(at(0)..=at(u64::MAX)).next_back().map(|(version, _)| version.index)
+    }
+
     pub fn announce(&mut self, epoch: Epoch, origin: Origin) {
         self.origins.insert(epoch, origin);
         self.announced.push(epoch);

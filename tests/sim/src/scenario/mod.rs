@@ -97,12 +97,15 @@ impl fmt::Display for Scenario {
         write!(f, "datacenters: {} (round trips up to {farthest:?}); ", topology.datacenters.len())?;
         write!(
             f,
-            "nodes: {} ({} log, {} view, {} api); ",
+            "nodes: {} (roles: {} log, {} view, {} api); ",
             topology.nodes.len(),
             count(Role::Log),
             count(Role::View),
             count(Role::Api)
         )?;
+        if topology.log.read_lease {
+            write!(f, "read leases; ")?;
+        }
         write!(f, "events: {} in {} s", events.len(), length.as_secs())
     }
 }
