@@ -16,6 +16,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 /// The engine's first journal, below a view's directory. It begins another after 64 MB, which no simulation writes.
 const JOURNAL: &str = "facts/0.jnl";
 const TOTAL_BYTES: u64 = 1 << 40;
+/// What the engine reserves for its journal. Its tables are far smaller in a simulation.
+const ENGINE_BYTES: u64 = 64 << 20;
 
 /// The disks of all views of a cluster.
 #[derive(Debug)]
@@ -127,6 +129,10 @@ impl Disks for ViewDisks {
     fn space(&self, directory: &Path) -> Option<DiskSpace> {
         let is_full = self.state().full.iter().any(|full| directory.starts_with(full));
         Some(DiskSpace { free_bytes: if is_full { 0 } else { TOTAL_BYTES / 2 }, total_bytes: TOTAL_BYTES })
+    }
+
+    fn engine_bytes(&self, _measured: u64) -> u64 {
+        ENGINE_BYTES
     }
 
     fn note_synced(&self, directory: &Path) {

@@ -63,6 +63,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 24820",
     // The status was HEALTHY although a voter with an older disk had stopped between its two reports.
     "--seeds 25382",
+    // Views reported the real size of their engine's files, which a thread of the engine was compacting after a copy.
+    "--seeds 34001 --twice",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -89,6 +89,12 @@ pub trait Disks: Debug + Send + Sync {
         space(directory)
     }
 
+    /// The size of the engine's files, which it has measured. It compacts them on a thread of its own, so a simulation must answer
+    /// with a size that does not depend on that thread.
+    fn engine_bytes(&self, measured: u64) -> u64 {
+        measured
+    }
+
     /// The engine in a view's directory has synced its journal. It always writes real files, so a simulation must know how much of
     /// them survives a power cut.
     fn note_synced(&self, _directory: &Path) {}

@@ -196,7 +196,8 @@ impl Store {
 
     /// The size on disk, in bytes.
     pub fn disk_bytes(&self) -> Result<u64, StorageError> {
-        Ok(self.db.disk_space()? + self.snapshot().files().map(|file| file.hashes().bytes).sum::<u64>())
+        let engine_bytes = self.options.disks.engine_bytes(self.db.disk_space()?);
+        Ok(engine_bytes + self.snapshot().files().map(|file| file.hashes().bytes).sum::<u64>())
     }
 
     /// Allows past versions that were deleted at or before `oldest` to be removed. The caller has made durable that no
