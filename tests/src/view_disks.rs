@@ -135,6 +135,10 @@ impl Disks for ViewDisks {
         ENGINE_BYTES
     }
 
+    fn prunes_in_compactions(&self) -> bool {
+        false
+    }
+
     fn note_synced(&self, directory: &Path) {
         let bytes = File::open(directory.join(JOURNAL)).and_then(|journal| written_bytes(&journal));
         self.state().synced.insert(directory.to_owned(), bytes.expect("an open view has a journal"));

@@ -65,6 +65,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 25382",
     // Views reported the real size of their engine's files, which a thread of the engine was compacting after a copy.
     "--seeds 34001 --twice",
+    // That thread also pruned past versions, so the number of rows that a scan counted differed between runs.
+    "--seeds 34005 --twice",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

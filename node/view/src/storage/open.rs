@@ -155,7 +155,8 @@ fn open_engine(path: &Path, cache_bytes: u64, prunable: Arc<AtomicU64>) -> Resul
 fn open_store(directory: &Path, serves: &[Served], options: &StoreOptions) -> Result<Store, StorageError> {
     let StoreOptions { cache_bytes, memtable_bytes, .. } = *options;
     let prunable = Arc::<AtomicU64>::default();
-    let db = open_engine(&directory.join(ENGINE), cache_bytes / 8, prunable.clone())?;
+    let prunable_in_compactions = if options.disks.prunes_in_compactions() { prunable.clone() } else { Arc::default() };
+    let db = open_engine(&directory.join(ENGINE), cache_bytes / 8, prunable_in_compactions)?;
     let mut past = BTreeMap::new();
     for order in serves.iter().flat_map(|served| orders(served.space)) {
         let name = format!("{PAST}{}", order.name());

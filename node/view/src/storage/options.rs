@@ -95,6 +95,12 @@ pub trait Disks: Debug + Send + Sync {
         measured
     }
 
+    /// Whether that thread may drop past versions that are too old. In a simulation, only the regular pass may: scans count the rows
+    /// that are left.
+    fn prunes_in_compactions(&self) -> bool {
+        true
+    }
+
     /// The engine in a view's directory has synced its journal. It always writes real files, so a simulation must know how much of
     /// them survives a power cut.
     fn note_synced(&self, _directory: &Path) {}
