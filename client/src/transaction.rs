@@ -212,12 +212,13 @@ impl Client {
             };
             let again = match value {
                 None => None,
-                Some(value) => match transaction.commit(id, provided).await {
+                Some(value) => match transaction.clone().commit(id, provided).await {
                     Ok((version, duplicate)) => return Ok((Committed { value, version, attempts }, duplicate)),
                     Err(error @ ClientError::EpochChanged { .. }) => {
                         // An earlier request with this id may have been committed before the recovery.
                         if let Some(sent) = *id {
-                            let (now, made) = self.committed_before_recovery(sent).await?;
+                            let epoch = transaction.inner.version.lock().await.map(|at| at.epoch);
+                            let (now, made) = self.committed_before_recovery(sent, epoch).await?;
                             if let Some(version) = made {
                                 return Ok((Committed { value, version, attempts }, provided));
                             }
@@ -360,7 +361,7 @@ impl Transaction {
             return Ok((known, false));
         }
         let id = *id.get_or_insert(fresh);
-        let at = read.unwrap_or(known);
+        let at = *self.inner.version.lock().await.get_or_insert(known);
         let reads = if work.read { work.reads.within_bounds() } else { Vec::new() };
         let transact = work.facts.build(at.epoch, id, at.index, reads);
         // With a provided id, wait for the verdict: another call may have committed first, and its value is unknown.

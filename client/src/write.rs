@@ -24,7 +24,7 @@ use beam_wire::message::api::{
 };
 use beam_wire::message::options::ApiUpdateWith;
 use beam_wire::message::scope::ApiUpdateScoped;
-use beam_wire::{Code, Position, TransactionId, Version};
+use beam_wire::{Code, Epoch, Position, TransactionId, Version};
 use bytes::Bytes;
 
 impl Client {
@@ -108,7 +108,8 @@ impl Client {
                 Err(error @ ClientError::EpochChanged { .. }) => error,
                 outcome => return outcome,
             };
-            let (now, committed) = self.committed_before_recovery(key.id()).await?;
+            // An update fails like this only if none of its requests is still under way.
+            let (now, committed) = self.committed_before_recovery(key.id(), None).await?;
             if let Some(version) = committed {
                 return Ok((Outcome { version, attempts: 1 }, None));
             }
@@ -199,7 +200,8 @@ impl Client {
     /// Commits an empty transaction with an idempotency key, so that no later request with this key can commit. If one has
     /// already committed, returns its version.
     async fn claim(&self, id: TransactionId, at: Version) -> Result<Option<Version>, ClientError> {
-        let mut write = Write { key: Key::Provided(id), command: empty_transaction(id, at)?, is_sent: false };
+        let mut write =
+            Write { key: Key::Provided(id), epoch: at.epoch, command: empty_transaction(id, at)?, is_sent: false };
         let claimed = self.send(&mut write, true).await;
         let reply = claimed.map_err(|error| error.outcome_unknown(id))?;
         Ok(matches!(reply.verdict, Some(Verdict::Duplicate { .. })).then_some(reply.version))
@@ -239,7 +241,7 @@ impl Client {
     pub(crate) async fn prepare(&self, facts: Builder) -> Result<Write, ClientError> {
         let (version, id) = self.generate_id().await?;
         let command = self.command_of(facts.build(version.epoch, id, version.index, Vec::new())).await?;
-        Ok(Write { key: Key::Generated(id), command, is_sent: false })
+        Ok(Write { key: Key::Generated(id), epoch: version.epoch, command, is_sent: false })
     }
 
     /// Sends a write, which is committed at most once, however often it is sent. With `wait`, the reply says whether it is a
@@ -251,13 +253,15 @@ impl Client {
             let id = write.key.id();
             match client.commit_command(id, write.command.clone(), wait).await {
                 // The write has no conditions, so it is also valid in the new epoch.
-                Err(ClientError::EpochChanged { .. }) => match client.committed_before_recovery(id).await? {
-                    (now, None) => write.renew(now, client.env())?,
-                    (_, Some(version)) => {
-                        let verdict = Some(Verdict::Duplicate { of: version.index });
-                        return Ok(TransactReply { version, verdict });
+                Err(ClientError::EpochChanged { .. }) => {
+                    match client.committed_before_recovery(id, Some(write.epoch)).await? {
+                        (now, None) => write.renew(now, client.env())?,
+                        (_, Some(version)) => {
+                            let verdict = Some(Verdict::Duplicate { of: version.index });
+                            return Ok(TransactReply { version, verdict });
+                        }
                     }
-                },
+                }
                 other => return other,
             }
         }
@@ -383,13 +387,20 @@ impl Client {
     }
 
     /// Checks whether a request from before a recovery was committed and retained. Returns the current version, and that of the
-    /// request. If it was not committed, it cannot be committed later, because its epoch is over.
+    /// request. If it was not committed, it cannot be committed later. `valid_in` is the epoch of requests that may still be under way.
     pub(crate) async fn committed_before_recovery(
         &self,
         id: TransactionId,
+        valid_in: Option<Epoch>,
     ) -> Result<(Version, Option<Version>), ClientError> {
         // If the check fails, the request may have been committed.
-        self.committed(id).await.map_err(|error| error.outcome_unknown(id))
+        let (now, committed) = self.committed(id).await.map_err(|error| error.outcome_unknown(id))?;
+        // While the majority of an old epoch still runs, one api node may refuse the request, and another may answer the check from a
+        // log that can still commit it.
+        if committed.is_none() && valid_in.is_some_and(|epoch| now.epoch <= epoch) {
+            return Err(ClientError::OutcomeUnknown { id, last: None });
+        }
+        Ok((now, committed))
     }
 }
 
@@ -426,6 +437,8 @@ impl Key {
 /// An encoded write without conditions.
 pub(crate) struct Write {
     key: Key,
+    /// The only epoch that commits the command.
+    epoch: Epoch,
     command: Bytes,
     /// Whether an earlier call has sent it.
     is_sent: bool,
@@ -435,6 +448,7 @@ impl Write {
     /// Encodes the write again for a new epoch.
     fn renew(&mut self, now: Version, env: &Env) -> Result<(), ClientError> {
         self.key = self.key.valid_at(now, env)?;
+        self.epoch = now.epoch;
         let renewed = |transact| Transact { epoch: now.epoch, id: self.key.id(), read_index: now.index, ..transact };
         self.command = match Command::decode(&self.command)? {
             Command::Transact(transact) => renewed(transact).into_body()?,

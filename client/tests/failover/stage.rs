@@ -29,6 +29,8 @@ pub enum Step {
     Fails(Code),
     /// Sends this number of rows, then fails.
     Breaks(usize),
+    /// Begins the next epoch at the same index, and refuses the call for that reason.
+    Recovers,
     /// Never answers.
     Hangs,
 }
@@ -67,7 +69,11 @@ impl Script {
     fn step(&self) -> Step {
         let mut shared = self.shared.lock().unwrap();
         shared.asked.push(self.node.to_string());
-        shared.steps.get_mut(&self.node).and_then(VecDeque::pop_front).unwrap_or(Answers(1))
+        let step = shared.steps.get_mut(&self.node).and_then(VecDeque::pop_front).unwrap_or(Answers(1));
+        let Recovers = step else { return step };
+        let now = shared.now.get_or_insert(AT);
+        now.epoch = Epoch(now.epoch.0 + 1);
+        Fails(Code::WrongEpoch)
     }
 
     async fn query(self, call: Incoming) -> Result<(), CallError> {
@@ -78,7 +84,7 @@ impl Script {
         let head = QueryReply::Head { version: self.now(), shape };
         match step {
             Fails(code) => Err(fault(code)),
-            Hangs | Late(_) => std::future::pending().await,
+            Hangs | Late(_) | Recovers => std::future::pending().await,
             Answers(rows) => {
                 call.reply(&head).await?;
                 for row in 0..rows {
@@ -104,7 +110,7 @@ impl Script {
         match self.late(self.step()).await {
             Fails(code) => Err(fault(code)),
             Answers(changes) => call.reply(&Outcome { version: self.now(), attempts: changes as u32 }).await,
-            Hangs | Late(_) | Breaks(_) => std::future::pending().await,
+            Hangs | Late(_) | Recovers | Breaks(_) => std::future::pending().await,
         }
     }
 
@@ -127,7 +133,7 @@ impl Script {
                 let verdict = call.request.wait.then_some(verdict);
                 call.reply(&TransactReply { version, verdict }).await
             }
-            Hangs | Late(_) | Breaks(_) => std::future::pending().await,
+            Hangs | Late(_) | Recovers | Breaks(_) => std::future::pending().await,
         }
     }
 
@@ -137,7 +143,7 @@ impl Script {
         match self.late(self.step()).await {
             Fails(code) => Err(fault(code)),
             Answers(_) => call.reply(&CommittedReply { at: self.now(), committed }).await,
-            Hangs | Late(_) | Breaks(_) => std::future::pending().await,
+            Hangs | Late(_) | Recovers | Breaks(_) => std::future::pending().await,
         }
     }
 

@@ -123,16 +123,16 @@ fn a_transaction_during_a_recovery_is_committed_once() {
             *tries.lock().unwrap() = 0;
             stage.shared.lock().unwrap().committed = kept;
             stage.will("api-va", &[Answers(1), Fails(Code::Disconnected)]);
-            stage.will("api-or", &[Fails(Code::WrongEpoch)]);
+            stage.will("api-or", &[Recovers]);
             let done = transaction().await.unwrap();
-            let ids = stage.ids();
+            let (ids, now) = (stage.ids(), stage.shared.lock().unwrap().now.unwrap());
             match kept {
                 Some(index) => {
-                    assert_eq!((done.value, done.attempts, done.version), (1, 1, Version { index, ..AT }));
+                    assert_eq!((done.value, done.attempts, done.version), (1, 1, Version { index, ..now }));
                     assert!(ids.len() == 2 && ids[0] == ids[1], "{ids:?}");
                 }
                 None => {
-                    assert_eq!((done.value, done.attempts, done.version), (2, 2, AT));
+                    assert_eq!((done.value, done.attempts, done.version), (2, 2, now));
                     assert!(ids.len() == 3 && ids[0] == ids[1] && ids[1] != ids[2], "{ids:?}");
                 }
             }
@@ -141,13 +141,34 @@ fn a_transaction_during_a_recovery_is_committed_once() {
         // A provided id is not replaced.
         let id = stage.client.new_id().await.unwrap().1;
         // The call first checks for an earlier commit.
-        stage.will("api-va", &[Answers(1), Fails(Code::WrongEpoch), Answers(1), Answers(1)]);
+        stage.will("api-va", &[Answers(1), Recovers, Answers(1), Answers(1)]);
         let iri = |text: &str| Term::Iri(text.to_owned());
         let fact = [iri("urn:a"), iri("urn:b"), iri("urn:c")];
         let done = stage.client.transaction_as(id, async |tx| tx.insert(fact.clone(), None));
         done.await.unwrap();
         assert_eq!(stage.ids(), [id, id]);
     });
+}
+
+/// One node is in a new epoch, but the old majority still runs and answers the check. It may yet commit the first request.
+#[test]
+fn a_request_that_an_old_epoch_may_still_commit_is_not_made_again() {
+    for is_transaction in [false, true] {
+        play(|stage| async move {
+            stage.query().await.unwrap();
+            stage.will("api-va", &[Fails(Code::Disconnected)]);
+            stage.will("api-or", &[Fails(Code::WrongEpoch)]);
+            let fact = ["urn:a", "urn:b", "urn:c"].map(|iri| Term::Iri(iri.into()));
+            let mut facts = Builder::new();
+            facts.insert(fact.clone(), None).unwrap();
+            let error = match is_transaction {
+                true => stage.client.transaction(async |tx| tx.insert(fact.clone(), None)).await.unwrap_err(),
+                false => stage.client.write(facts).await.unwrap_err(),
+            };
+            let ClientError::OutcomeUnknown { id, .. } = error else { panic!("{error}") };
+            assert_eq!(stage.ids(), [id, id]);
+        });
+    }
 }
 
 /// Its result does not depend on the cluster.

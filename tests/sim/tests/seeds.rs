@@ -67,6 +67,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 34001 --twice",
     // That thread also pruned past versions, so the number of rows that a scan counted differed between runs.
     "--seeds 34005 --twice",
+    // A node of a new epoch refused a write, and one of the old majority said that it was not committed. Its first copy was then.
+    "--seeds 37833",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.
