@@ -387,7 +387,9 @@ impl Client {
     }
 
     /// Checks whether a request from before a recovery was committed and retained. Returns the current version, and that of the
-    /// request. If it was not committed, it cannot be committed later. `valid_in` is the epoch of requests that may still be under way.
+    /// request. If it was not committed, it cannot be committed later, because its epoch is over.
+    ///
+    /// `valid_in` is the epoch of requests that may still be under way. The outcome is unknown unless a later epoch answers.
     pub(crate) async fn committed_before_recovery(
         &self,
         id: TransactionId,

@@ -63,11 +63,12 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 24820",
     // The status was HEALTHY although a voter with an older disk had stopped between its two reports.
     "--seeds 25382",
+    // Without their fixes, the next two fail only in some runs, because they depend on real time.
     // Views reported the real size of their engine's files, which a thread of the engine was compacting after a copy.
     "--seeds 34001 --twice",
     // That thread also pruned past versions, so the number of rows that a scan counted differed between runs.
     "--seeds 34005 --twice",
-    // A node of a new epoch refused a write, and one of the old majority said that it was not committed. Its first copy was then.
+    // A node of a new epoch refused a write, and one of the old majority said that it was not committed, but committed it later.
     "--seeds 37833",
 ];
 

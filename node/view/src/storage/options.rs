@@ -95,8 +95,8 @@ pub trait Disks: Debug + Send + Sync {
         measured
     }
 
-    /// Whether that thread may drop past versions that are too old. In a simulation, only the regular pass may: scans count the rows
-    /// that are left.
+    /// Whether compactions may drop past versions that are too old. In a simulation, only the regular pass may: scans count the rows
+    /// that are left, and no seed controls when the engine compacts.
     fn prunes_in_compactions(&self) -> bool {
         true
     }
