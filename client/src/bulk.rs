@@ -176,7 +176,7 @@ impl BulkTransaction {
         match client.append(self.id, bulk.encode(), true).await {
             // The recovery may have kept an earlier request of this call.
             Err(error @ ClientError::EpochChanged { .. }) => {
-                client.committed_before_recovery(self.id, Some(read.epoch)).await?.1.ok_or(error)
+                client.committed_before_recovery(self.id, Some(read.epoch), &error).await?.1.ok_or(error)
             }
             appended => Ok(appended?.version),
         }

@@ -248,12 +248,12 @@ impl ClientError {
     }
 
     /// The error if the outcome of a write could not be determined.
-    pub(crate) fn outcome_unknown(self, id: TransactionId) -> ClientError {
+    pub(crate) fn outcome_unknown(&self, id: TransactionId) -> ClientError {
         let last = match self {
-            ClientError::OutcomeUnknown { last, .. } | ClientError::Unavailable { last, .. } => last,
+            ClientError::OutcomeUnknown { last, .. } | ClientError::Unavailable { last, .. } => last.clone(),
             ClientError::Refused { node, error }
             | ClientError::EpochChanged { node, error }
-            | ClientError::NodeTooOld { node, error } => Some(Box::new((node, error))),
+            | ClientError::NodeTooOld { node, error } => Some(Box::new((node.clone(), error.clone()))),
             _ => None,
         };
         ClientError::OutcomeUnknown { id, last }

@@ -218,7 +218,7 @@ impl Client {
                         // An earlier request with this id may have been committed before the recovery.
                         if let Some(sent) = *id {
                             let epoch = transaction.inner.version.lock().await.map(|at| at.epoch);
-                            let (now, made) = self.committed_before_recovery(sent, epoch).await?;
+                            let (now, made) = self.committed_before_recovery(sent, epoch, &error).await?;
                             if let Some(version) = made {
                                 return Ok((Committed { value, version, attempts }, provided));
                             }

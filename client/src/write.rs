@@ -109,7 +109,7 @@ impl Client {
                 outcome => return outcome,
             };
             // An update fails like this only if none of its requests is still under way.
-            let (now, committed) = self.committed_before_recovery(key.id(), None).await?;
+            let (now, committed) = self.committed_before_recovery(key.id(), None, &error).await?;
             if let Some(version) = committed {
                 return Ok((Outcome { version, attempts: 1 }, None));
             }
@@ -253,8 +253,8 @@ impl Client {
             let id = write.key.id();
             match client.commit_command(id, write.command.clone(), wait).await {
                 // The write has no conditions, so it is also valid in the new epoch.
-                Err(ClientError::EpochChanged { .. }) => {
-                    match client.committed_before_recovery(id, Some(write.epoch)).await? {
+                Err(error @ ClientError::EpochChanged { .. }) => {
+                    match client.committed_before_recovery(id, Some(write.epoch), &error).await? {
                         (now, None) => write.renew(now, client.env())?,
                         (_, Some(version)) => {
                             let verdict = Some(Verdict::Duplicate { of: version.index });
@@ -389,18 +389,20 @@ impl Client {
     /// Checks whether a request from before a recovery was committed and retained. Returns the current version, and that of the
     /// request. If it was not committed, it cannot be committed later, because its epoch is over.
     ///
-    /// `valid_in` is the epoch of requests that may still be under way. The outcome is unknown unless a later epoch answers.
+    /// `valid_in` is the epoch of requests that may still be under way. The outcome is unknown unless a later epoch answers, and
+    /// the error then names `refusal` as its cause.
     pub(crate) async fn committed_before_recovery(
         &self,
         id: TransactionId,
         valid_in: Option<Epoch>,
+        refusal: &ClientError,
     ) -> Result<(Version, Option<Version>), ClientError> {
         // If the check fails, the request may have been committed.
         let (now, committed) = self.committed(id).await.map_err(|error| error.outcome_unknown(id))?;
         // While the majority of an old epoch still runs, one api node may refuse the request, and another may answer the check from a
         // log that can still commit it.
         if committed.is_none() && valid_in.is_some_and(|epoch| now.epoch <= epoch) {
-            return Err(ClientError::OutcomeUnknown { id, last: None });
+            return Err(refusal.outcome_unknown(id));
         }
         Ok((now, committed))
     }

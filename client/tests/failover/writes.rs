@@ -165,7 +165,9 @@ fn a_request_that_an_old_epoch_may_still_commit_is_not_made_again() {
                 true => stage.client.transaction(async |tx| tx.insert(fact.clone(), None)).await.unwrap_err(),
                 false => stage.client.write(facts).await.unwrap_err(),
             };
-            let ClientError::OutcomeUnknown { id, .. } = error else { panic!("{error}") };
+            assert!(error.may_be_known_later());
+            let ClientError::OutcomeUnknown { id, last: Some(last) } = error else { panic!("{error}") };
+            assert_eq!((last.0.as_str(), last.1.code), ("api-or", Code::WrongEpoch));
             assert_eq!(stage.ids(), [id, id]);
         });
     }
