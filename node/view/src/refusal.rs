@@ -23,7 +23,7 @@ pub enum Refusal {
     /// Its data is damaged, or its disk failed.
     #[error("{0}")]
     Failed(Arc<ViewError>),
-    /// The same, for a call that only this view can answer.
+    /// Its data is damaged, and the call is one that only this view can answer.
     #[error("{0}. The view is not rebuilt yet")]
     NotRebuilt(Arc<ViewError>),
     /// The view keeps intact data that the log does not continue.
@@ -134,6 +134,20 @@ pub enum Refusal {
     ScanAborted,
 }
 
+impl Refusal {
+    /// The refusal of a view that has stopped answering for this reason. Only its own data or disk gives [`Code::Storage`], which
+    /// `beam verify` reports as damage.
+    pub fn of_stopped_view(why: Arc<ViewError>) -> Refusal {
+        match *why {
+            // A recovery from the views leaves a log that begins after the entry that they need.
+            ViewError::Log { .. } => Refusal::OutOfLine(why),
+            _ if why.is_out_of_line() => Refusal::OutOfLine(why),
+            _ if why.is_disk_full() => Refusal::Closed,
+            _ => Refusal::Failed(why),
+        }
+    }
+}
+
 fn listed(held: &[Range]) -> String {
     match held {
         [] => "nothing of it".into(),
@@ -164,6 +178,30 @@ impl From<Refusal> for CallError {
                 CallError::never(Code::Invalid, message)
             }
             VerdictNotKept(_) => CallError::never(Code::OutcomeUnknown, message),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::StorageError;
+    use std::io::ErrorKind;
+
+    #[test]
+    fn a_stopped_view_blames_its_storage_only_for_damage_and_failed_disks() {
+        let of_log = |code| ViewError::Log { from: LogIndex(7), why: CallError::never(code, "the log refuses") };
+        let of_disk = |kind: ErrorKind| ViewError::from(StorageError::Io(kind.into()));
+        for (why, code) in [
+            (of_log(Code::Discarded), Code::Unavailable),
+            (of_log(Code::WrongEpoch), Code::Unavailable),
+            (ViewError::OtherEpoch { found: Epoch(1), ours: Epoch(2) }, Code::Unavailable),
+            (of_disk(ErrorKind::StorageFull), Code::Unavailable),
+            (of_disk(ErrorKind::Other), Code::Storage),
+            (StorageError::Damaged("a block".into()).into(), Code::Storage),
+        ] {
+            let refusal = Refusal::of_stopped_view(Arc::new(why));
+            assert_eq!(CallError::from(refusal.clone()).code, code, "{refusal}");
         }
     }
 }

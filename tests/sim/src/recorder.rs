@@ -45,6 +45,8 @@ pub struct Recorder {
     pub logs: RefCell<Logs>,
     /// The nodes and roles whose stored data a fault has damaged. All others must never find damage.
     damaged: RefCell<BTreeSet<(String, Role)>>,
+    /// The nodes whose disks have returned errors.
+    pub failed_disks: RefCell<BTreeSet<Name>>,
     violation: RefCell<Option<Violation>>,
     violated: Notify,
 }
@@ -59,6 +61,7 @@ impl Recorder {
             counters: RefCell::default(),
             logs: RefCell::default(),
             damaged: RefCell::default(),
+            failed_disks: RefCell::default(),
             violation: RefCell::default(),
             violated: Notify::new(),
         });

@@ -222,8 +222,8 @@ fn exactly(instances: Vec<Arc<Instance>>, serves: &[Served]) -> Result<ViewServi
     let instance = instances.iter().find(|instance| instance.shared_status().serves() == serves);
     let instance = instance.ok_or(Refusal::RangesChanged)?;
     instance.service().ok_or_else(|| match instance.shared_status().damage() {
-        Some(why) if why.is_out_of_line() => Refusal::OutOfLine(why),
-        Some(why) => Refusal::NotRebuilt(why),
+        Some(why) if why.is_damage() => Refusal::NotRebuilt(why),
+        Some(why) => Refusal::of_stopped_view(why),
         None => Refusal::NoData,
     })
 }

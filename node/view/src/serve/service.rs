@@ -118,7 +118,7 @@ impl ViewService {
         tokio::select! {
             biased;
             () = self.closed.wait_for(|closed| closed.then_some(())) => Err(match self.status.damage() {
-                Some(why) => Refusal::Failed(why).into(),
+                Some(why) => Refusal::of_stopped_view(why).into(),
                 None => Refusal::Closed.into(),
             }),
             outcome = answering => outcome,

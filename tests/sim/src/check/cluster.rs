@@ -9,6 +9,7 @@ use crate::site::{Machine, Site};
 use crate::work::data::Query;
 use crate::work::{Worker, read_latest, write_once};
 use anyhow::{Result, bail, ensure};
+use beam_control::verify::compare::Finding;
 use beam_control::verify::verify;
 use beam_disk::sim::Loss;
 use beam_wire::{Name, Role};
@@ -59,8 +60,11 @@ fn tasks_at_rest(site: &Site, machine: &Machine) -> usize {
 /// As `beam verify`. Fails if a view was not compared, or has found its data damaged.
 pub async fn compare_views(site: &Site, scan: bool) -> Result<()> {
     let report = verify(&site.env, &site.operator.views(), scan, site.env.now() + ANSWERS_WITHIN).await;
-    // Whether a view may be damaged is judged when it finds that.
-    if let Some(finding) = report.findings.iter().find(|finding| !finding.is_damage()) {
+    let has_bad_disk = |node: &Name| {
+        site.recorder.is_damaged(node.as_str(), Role::View) || site.recorder.failed_disks.borrow().contains(node)
+    };
+    let is_explained = |finding: &Finding| finding.is_damage() && finding.wrong.iter().all(has_bad_disk);
+    if let Some(finding) = report.findings.iter().find(|finding| !is_explained(finding)) {
         site.recorder.violate(Checker::Checksums, format!("{finding}").replace('\n', " "));
     }
     if let Some((node, why)) = report.missing.first() {

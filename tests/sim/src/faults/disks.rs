@@ -42,6 +42,7 @@ pub async fn fail(fault: &Fault<'_>) {
     }
     let failing_reads = if chance.one_in(3) { chance.scaled(1..=20) } else { 0 };
     fault.fire(format!("{} fails {}", machine.name, if failing_reads > 0 { "some reads" } else { "all syncs" }));
+    site.recorder.failed_disks.borrow_mut().insert(machine.name.clone());
     for disk in &disks {
         disk.fail_syncs(failing_reads == 0);
         disk.fail_reads(failing_reads);
