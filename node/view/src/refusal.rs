@@ -139,7 +139,7 @@ impl Refusal {
     /// `beam verify` reports as damage.
     pub fn of_stopped_view(why: Arc<ViewError>) -> Refusal {
         match *why {
-            // A recovery from the views leaves a log that begins after the entry that they need.
+            // After a recovery from the views, the log begins beyond the entry that a sound view asks for.
             ViewError::Log { .. } => Refusal::OutOfLine(why),
             _ if why.is_out_of_line() => Refusal::OutOfLine(why),
             _ if why.is_disk_full() => Refusal::Closed,

@@ -7,7 +7,7 @@ const REGRESSIONS: &[&str] = &[
     // A large transaction was reported as failed, although a recovery had kept it.
     "--seeds 20",
     // A new voter had not saved the identity of the log, and made up another as the only survivor. The seed also renews certificates,
-    // which woke connections in random order, and compares views during a recovery, which called a sound one damaged.
+    // which woke connections in random order, and runs a verification during a recovery, which called a sound view damaged.
     "--seeds 1084 --twice",
     // A write was acknowledged with the version of its second copy, because the first had left the cache of its log node.
     "--seeds 5498 --only 0",
