@@ -1,7 +1,7 @@
 //! The rows of one predicate, decoded for joins. A key is found in them without reading a page.
 
 use crate::error::Result;
-use crate::{Lists, Order, Ranks, Segment, TOMBSTONE};
+use crate::{Lists, Order, Ranks, Segment, Table};
 use std::sync::Arc;
 
 /// Decoding this many rows is assumed to take as long as finding one key in a page.
@@ -20,14 +20,14 @@ pub struct Edges {
     pub inverse: bool,
 }
 
-/// Adjacency lists, without tombstones.
+/// Adjacency lists of the rows in a live table, whether or not they were deleted since.
 pub struct Adjacency {
     /// Numbers the subjects, or the objects.
     pub keys: Ranks,
     /// The objects of each subject, or the subjects of each object, ascending.
     pub lists: Lists,
-    /// The lowest and the highest value of its rows.
-    pub values: [u64; 2],
+    /// The last index at which one of its rows was inserted.
+    pub inserted: u64,
 }
 
 impl Adjacency {
@@ -41,22 +41,22 @@ impl Segment {
     /// The lists, if they are in memory, or fit there and are worth decoding for so many keys.
     pub fn adjacency(self: &Arc<Self>, edges: Edges, keys: usize) -> Result<Option<Arc<Adjacency>>> {
         self.account.adjacency(edges.clone(), |bytes_max| {
-            let rows = self.count(Order::Posg, &[edges.predicate])?;
+            let rows = self.count(Table::Live(Order::Posg), &[edges.predicate])?;
             let is_worth = rows + u64::from(self.ids()) / 256 <= keys as u64 * ROWS_PER_KEY;
             (is_worth && 8 * rows + u64::from(self.ids()) / 4 <= bytes_max).then(|| self.decode(&edges)).transpose()
         })
     }
 
     fn decode(self: &Arc<Self>, edges: &Edges) -> Result<Adjacency> {
-        let (mut blocks, mut values) = (self.blocks(Order::Posg, &[edges.predicate]), [u64::MAX, 0]);
+        let (mut blocks, mut inserted) = (self.blocks(Table::Live(Order::Posg), &[edges.predicate]), 0);
         let (mut from, mut to) = (Vec::new(), Vec::new());
         while let Some(block) = blocks.read()? {
-            for (i, value) in block.values.iter().copied().enumerate() {
+            for i in 0..block.len() {
                 let [_, object, subject, graph] = block.row(i);
-                if edges.graphs.binary_search(&graph).is_ok() == edges.in_other_graphs || value == TOMBSTONE {
+                if edges.graphs.binary_search(&graph).is_ok() == edges.in_other_graphs {
                     continue;
                 }
-                values = [values[0].min(value), values[1].max(value)];
+                inserted = block.inserted[i].max(inserted);
                 // The graph is the last column, so the rows of one triple are neighbours.
                 if (from.last(), to.last()) != (Some(&subject), Some(&object)) {
                     from.push(subject);
@@ -68,6 +68,6 @@ impl Segment {
             std::mem::swap(&mut from, &mut to);
         }
         let keys = Ranks::new(&from, usize::MAX).expect("any span is allowed");
-        Ok(Adjacency { lists: Lists::new(keys.members(), &keys.find(&from), &to), keys, values })
+        Ok(Adjacency { lists: Lists::new(keys.members(), &keys.find(&from), &to), keys, inserted })
     }
 }

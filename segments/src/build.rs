@@ -1,41 +1,41 @@
 //! Writes a segment from facts and terms in memory.
 
 use crate::error::Result;
+use crate::lifetimes::NEVER;
 use crate::page::PageWriter;
-use crate::segment::Index;
-use crate::table::{TableWriter, join};
+use crate::segment::{Index, MAGIC};
+use crate::table::{Table, TableWriter, join};
 use crate::{Order, dictionary, texts};
 use beam_wire::{Fact, TermId};
 use foldhash::HashMap;
 use std::io::Write;
 use std::ops::Range;
 
-/// Collects facts and terms in any order. Each row and each term should be added once: if not, one of them is kept.
+/// Collects facts and terms in any order. What is added twice is written once.
 #[derive(Default)]
 pub struct Builder {
     /// Ids are numbered as they come. Only [`Builder::write`] sorts them.
     numbers: HashMap<TermId, u32>,
     /// The terms of the previous fact, with their numbers.
     previous: [Option<(TermId, u32)>; 4],
-    rows: [Vec<([u32; 4], u64)>; 3],
-    terms: Vec<(u32, Range<usize>, u64)>,
+    /// The rows of each order, each with the index of its insertion.
+    live: [Vec<([u32; 4], u64)>; 4],
+    /// The same, and with the index of its deletion.
+    past: [Vec<([u32; 4], u64, u64)>; 4],
+    pins: Vec<u32>,
+    /// For each number, where its term is in `texts`.
+    terms: Vec<Option<Range<usize>>>,
     texts: Vec<u8>,
 }
 
 impl Builder {
-    /// With room for so many facts in all orders.
-    pub fn with_capacity(facts: usize) -> Builder {
-        let numbers = HashMap::with_capacity_and_hasher(facts / 2, Default::default());
-        Builder { numbers, rows: [facts; 3].map(Vec::with_capacity), ..Builder::default() }
+    /// Makes room for so many further distinct terms.
+    pub fn reserve_ids(&mut self, ids: usize) {
+        self.numbers.reserve(ids);
     }
 
-    /// With room for so many distinct terms.
-    pub fn with_room_for_ids(ids: usize) -> Builder {
-        Builder { numbers: HashMap::with_capacity_and_hasher(ids, Default::default()), ..Builder::default() }
-    }
-
-    /// Adds a row for a fact to some orders. The value is at most [`VALUE_MAX`](crate::VALUE_MAX).
-    pub fn add_fact(&mut self, fact: &Fact, orders: &[Order], value: u64) {
+    /// Adds a version of a fact to some orders. It is live if `deleted` is [`NEVER`].
+    pub fn add_fact(&mut self, fact: &Fact, orders: &[Order], inserted: u64, deleted: u64) {
         let terms = Order::Spog.arrange(fact);
         let numbers = std::array::from_fn(|i| match self.previous[i] {
             Some((same, number)) if same == terms[i] => number,
@@ -44,16 +44,30 @@ impl Builder {
                 self.previous[i].insert((terms[i], number)).1
             }
         });
-        for order in orders {
-            self.rows[*order as usize].push((order.permute(numbers), value));
+        for order in orders.iter().filter(|order| order.has_graph(&fact.graph)) {
+            match deleted {
+                NEVER => self.live[*order as usize].push((order.permute(numbers), inserted)),
+                _ => self.past[*order as usize].push((order.permute(numbers), inserted, deleted)),
+            }
         }
     }
 
-    /// Adds an encoded term. The value is at most [`VALUE_MAX`](crate::VALUE_MAX).
-    pub fn add_term(&mut self, id: &TermId, term: &[u8], value: u64) {
+    /// Adds an encoded term.
+    pub fn add_term(&mut self, id: &TermId, term: &[u8]) {
         let number = self.number(*id);
-        self.terms.push((number, self.texts.len()..self.texts.len() + term.len(), value));
+        self.terms[number as usize] = Some(self.texts.len()..self.texts.len() + term.len());
         self.texts.extend_from_slice(term);
+    }
+
+    /// Makes merges keep the term of an id, whether or not a fact has it.
+    pub fn pin(&mut self, id: &TermId) {
+        let number = self.number(*id);
+        self.pins.push(number);
+    }
+
+    /// Whether a fact or a pin has an id whose term was not added.
+    pub fn lacks_term(&self, id: &TermId) -> bool {
+        self.numbers.get(id).is_some_and(|number| self.terms[*number as usize].is_none())
     }
 
     /// Whether nothing was added.
@@ -61,41 +75,74 @@ impl Builder {
         self.numbers.is_empty()
     }
 
+    /// The number of rows in all orders.
+    pub fn rows(&self) -> usize {
+        self.live.iter().map(Vec::len).sum::<usize>() + self.past.iter().map(Vec::len).sum::<usize>()
+    }
+
+    /// The size of all terms together.
+    pub fn term_bytes(&self) -> usize {
+        self.texts.len()
+    }
+
     /// About how much memory it takes while it is written.
     pub fn memory_bytes(&self) -> usize {
-        let rows: usize = self.rows.iter().map(|rows| size_of_val(&**rows)).sum();
-        rows + 64 * self.numbers.len() + size_of_val(&*self.terms) + self.texts.len()
+        32 * self.rows() + 96 * self.numbers.len() + self.texts.len()
     }
 
     fn number(&mut self, id: TermId) -> u32 {
-        let next = self.numbers.len() as u32;
-        *self.numbers.entry(id).or_insert(next)
+        *self.numbers.entry(id).or_insert_with(|| {
+            self.terms.push(None);
+            self.terms.len() as u32 - 1
+        })
     }
 
     /// Writes the segment, in many small writes.
-    pub fn write(mut self, out: &mut dyn Write) -> Result<()> {
+    pub fn write(self, out: &mut dyn Write) -> Result<()> {
+        let mut pages = PageWriter::new(out);
+        let index = self.write_pages(&mut pages)?;
+        pages.finish(&index, MAGIC)
+    }
+
+    pub(crate) fn write_pages(self, pages: &mut PageWriter<'_>) -> Result<Index> {
         let mut ids: Vec<(TermId, u32)> = self.numbers.into_iter().collect();
         ids.sort_unstable_by_key(|(id, _)| *id);
-        let (mut locals, mut stored) = (vec![0; ids.len()], vec![None; ids.len()]);
+        let mut locals = vec![0; ids.len()];
         (0..).zip(&ids).for_each(|(local, (_, number))| locals[*number as usize] = local);
-        for (number, bytes, value) in self.terms {
-            stored[locals[number as usize] as usize] = Some((&self.texts[bytes], value));
-        }
+        let localize = |numbers: [u32; 4]| numbers.map(|number| locals[number as usize]);
+        let term = |number: &u32| self.terms[*number as usize].clone().map(|bytes| &self.texts[bytes]);
 
-        let (mut pages, mut index) = (PageWriter::new(out), Index::default());
-        let entries = ids.iter().zip(&stored).map(|((id, _), term)| Ok((*id, term.is_some())));
-        dictionary::write(&mut pages, &mut index, ids.len() as u32, entries)?;
-        let terms = (0..).zip(stored).filter_map(|(local, term)| term.map(|(text, value)| Ok((local, text, value))));
-        index.texts = texts::write(&mut pages, terms)?;
-        for (rows, index) in self.rows.iter_mut().zip(&mut index.tables) {
-            rows.iter_mut().for_each(|(ids, _)| *ids = ids.map(|number| locals[number as usize]));
-            sort(rows, ids.len());
-            rows.dedup_by_key(|(ids, _)| *ids);
-            let mut table = TableWriter::default();
-            rows.iter().try_for_each(|(ids, value)| table.add(&mut pages, *ids, *value))?;
-            *index = table.finish(&mut pages)?;
+        let mut index = Index::default();
+        let entries = ids.iter().map(|(id, number)| Ok((*id, term(number).is_some())));
+        dictionary::write(pages, &mut index, ids.len() as u32, entries)?;
+        let terms = (0..).zip(&ids).filter_map(|(local, (_, number))| Some(Ok((local, term(number)?))));
+        index.texts = texts::write(pages, terms)?;
+
+        let mut write_table = |table: Table, rows: &mut dyn Iterator<Item = ([u32; 4], u64, u64)>| -> Result<()> {
+            let mut writer = TableWriter::new(table);
+            for (ids, inserted, deleted) in rows {
+                writer.add(pages, ids, inserted, deleted)?;
+            }
+            index.tables[table.number()] = writer.finish(pages)?;
+            Ok(())
+        };
+        for (order, mut rows) in Order::ALL.into_iter().zip(self.live) {
+            rows.iter_mut().for_each(|(ids, _)| *ids = localize(*ids));
+            sort(&mut rows, ids.len());
+            rows.dedup();
+            write_table(Table::Live(order), &mut rows.into_iter().map(|(ids, inserted)| (ids, inserted, NEVER)))?;
         }
-        index.write(pages)
+        for (order, mut rows) in Order::ALL.into_iter().zip(self.past) {
+            rows.iter_mut().for_each(|(ids, ..)| *ids = localize(*ids));
+            rows.sort_unstable_by_key(|(ids, inserted, _)| (join(*ids), *inserted));
+            rows.dedup();
+            write_table(Table::Past(order), &mut rows.into_iter())?;
+        }
+        let mut pins: Vec<[u32; 4]> = self.pins.iter().map(|number| localize([*number; 4])).collect();
+        pins.sort_unstable();
+        pins.dedup();
+        write_table(Table::Pins, &mut pins.into_iter().map(|ids| (ids, 0, NEVER)))?;
+        Ok(index)
     }
 }
 

@@ -8,7 +8,7 @@
 
 use crate::error::Result;
 use crate::filter::FilterWriter;
-use crate::memory::Share;
+use crate::memory::PageKind;
 use crate::page::{PageReader, PageWriter, Section, damaged};
 use crate::segment::{Index, Segment};
 use beam_wire::TermId;
@@ -32,6 +32,11 @@ pub(crate) struct DictionaryIndex {
 impl DictionaryIndex {
     pub fn is_valid(&self) -> bool {
         [self.section.pages(), self.first.len()] == [(self.ids as usize).div_ceil(PAGE_IDS); 2]
+    }
+
+    /// It has the lowest of all ids.
+    pub fn has_default_graph(&self) -> bool {
+        self.first.first() == Some(&TermId::DEFAULT_GRAPH)
     }
 }
 
@@ -95,8 +100,42 @@ impl Segment {
         Ok(if self.may_have(id)? { self.search(id)?.ok() } else { None })
     }
 
+    /// The local ids of up to four terms; none if the dictionary lacks one.
+    pub fn local_ids(&self, terms: &[TermId]) -> Result<Option<[u32; 4]>> {
+        for term in terms {
+            if !self.may_have(term)? {
+                return Ok(None);
+            }
+        }
+        let mut ids = [0; 4];
+        for (id, term) in ids.iter_mut().zip(terms) {
+            let Ok(found) = self.search(term)? else { return Ok(None) };
+            *id = found;
+        }
+        Ok(Some(ids))
+    }
+
+    /// The terms of a row.
+    pub fn terms_of_row(&self, [a, b, c, d]: [u32; 4]) -> Result<[TermId; 4]> {
+        Ok([self.term_id(a)?, self.term_id(b)?, self.term_id(c)?, self.term_id(d)?])
+    }
+
+    /// The lowest row whose terms would not be below these.
+    pub fn lower_bound(&self, terms: &[TermId; 4]) -> Result<[u32; 4]> {
+        let mut row = [0; 4];
+        for (local, term) in row.iter_mut().zip(terms) {
+            let found = self.search(term)?;
+            *local = found.unwrap_or_else(|next| next);
+            if found.is_err() {
+                break;
+            }
+        }
+        Ok(row)
+    }
+
+    /// Whether the segment stores the term of a local id.
     #[inline]
-    pub(crate) fn is_stored(&self, local: u32) -> Result<bool> {
+    pub fn is_stored(&self, local: u32) -> Result<bool> {
         self.check_local(local)?;
         self.with_page(local as usize / PAGE_IDS, |page| page.is_stored(local as usize % PAGE_IDS))
     }
@@ -107,8 +146,15 @@ impl Segment {
             |local: &u32| self.dictionary.get(*local as usize / PAGE_IDS)?.get()?.ids.get(*local as usize % PAGE_IDS);
         let places: Vec<Option<&TermId>> = locals.iter().map(resident).collect();
         let mut ids: Vec<TermId> = places.iter().map(|place| *place.unwrap_or(&TermId::DEFAULT_GRAPH)).collect();
-        for i in (0..locals.len()).filter(|i| places[*i].is_none() && locals[*i] < self.ids()) {
-            ids[i] = self.term_id(locals[i])?;
+        // Each page that is not resident is fetched once.
+        let mut missing: Vec<_> =
+            (0..locals.len()).filter(|i| places[*i].is_none() && locals[*i] < self.ids()).collect();
+        missing.sort_unstable_by_key(|i| locals[*i]);
+        let page_of = |i: &usize| locals[*i] as usize / PAGE_IDS;
+        for of_page in missing.chunk_by(|a, b| page_of(a) == page_of(b)) {
+            self.with_page(page_of(&of_page[0]), |page| {
+                of_page.iter().for_each(|i| ids[*i] = page.ids[locals[*i] as usize % PAGE_IDS]);
+            })?;
         }
         Ok(ids)
     }
@@ -154,10 +200,9 @@ impl Segment {
         if let Some(page) = self.dictionary[number].get() {
             return Ok(read(page));
         }
-        let page = self.read_dictionary_page(&mut PageReader::default(), number)?;
-        let (found, bytes) = (read(&page), size_of_val(&*page.ids));
-        self.account.keep(&self.dictionary[number], page, bytes, Share::Dictionaries);
-        Ok(found)
+        let bytes = (self.ids() as usize - number * PAGE_IDS).min(PAGE_IDS) * ID_BYTES;
+        let from_file = || self.read_dictionary_page(&mut PageReader::default(), number);
+        self.account.with_page(&self.dictionary[number], (PageKind::Dictionary, number), bytes, from_file, read)
     }
 
     fn read_dictionary_page(&self, reader: &mut PageReader, number: usize) -> Result<DictionaryPage> {
@@ -208,17 +253,14 @@ pub(crate) struct DictionaryReader {
 }
 
 impl DictionaryReader {
-    /// None after the last entry.
+    /// The entry of a local id that the segment has.
     #[inline]
-    pub fn entry(&mut self, segment: &Segment, local: u32) -> Result<Option<Entry>> {
-        if local >= segment.ids() {
-            return Ok(None);
-        }
+    pub fn entry(&mut self, segment: &Segment, local: u32) -> Result<Entry> {
         let number = local as usize / PAGE_IDS;
         if self.number != Some(number) {
             self.page = segment.read_dictionary_page(&mut self.reader, number)?;
             self.number = Some(number);
         }
-        Ok(Some(self.page.entry(local as usize % PAGE_IDS)))
+        Ok(self.page.entry(local as usize % PAGE_IDS))
     }
 }

@@ -3,7 +3,7 @@
 //! Each id sets five bits in one word of 64, so a test reads one word. With 12.8 bits an id, about 1 % of absent ids pass.
 
 use crate::error::Result;
-use crate::memory::Share;
+use crate::memory::PageKind;
 use crate::page::{PageReader, PageWriter, Section};
 use crate::segment::Segment;
 use beam_wire::TermId;
@@ -97,12 +97,13 @@ impl Segment {
     #[cold]
     fn read_word(&self, number: usize, word: usize) -> Result<u64> {
         let length = (words(self.ids()) - number * PAGE_WORDS).min(PAGE_WORDS);
-        let page: FilterPage = PageReader::default().read(&*self.file, &self.index.filter, number, |content| {
-            Some(content.as_chunks().0.get(..length)?.iter().copied().map(u64::from_le_bytes).collect())
-        })?;
-        let word = page[word];
-        self.account.keep(&self.filter[number], page, 8 * length, Share::Filters);
-        Ok(word)
+        let from_file = || {
+            PageReader::default().read(&*self.file, &self.index.filter, number, |content| {
+                Some(content.as_chunks().0.get(..length)?.iter().copied().map(u64::from_le_bytes).collect())
+            })
+        };
+        let read = |page: &FilterPage| page[word];
+        self.account.with_page(&self.filter[number], (PageKind::Filter, number), 8 * length, from_file, read)
     }
 }
 

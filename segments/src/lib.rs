@@ -1,72 +1,76 @@
-//! Column segments: immutable files of facts and terms, in which views keep most of their data.
+//! Column segments: immutable files of facts and terms, in which views keep their data.
 //!
 //! A segment has a sorted *dictionary* of term ids. The position of an id in it is its *local id*, so local ids compare as
-//! term ids do. Facts are rows of local ids with one value each, in up to three [`Order`]s, stored as bit-packed columns.
-//! A stored term has a value, too. `docs/disk-view.md` specifies the bytes.
+//! term ids do. Versions of facts are rows of local ids, in up to four [`Order`]s, stored as bit-packed columns. Each order has a
+//! [`Table`] of live facts and one of past versions. `docs/disk-view.md` specifies the bytes.
 //!
 //! ```
-//! use beam_segments::{Builder, Memory, Order, Segment};
+//! use beam_segments::{Builder, Memory, NEVER, Order, Segment, Table};
 //! use beam_wire::{Fact, Term, TermId};
 //!
 //! let [subject, predicate, object] = ["urn:s", "urn:p", "urn:o"].map(|iri| TermId::of(&Term::Iri(iri.into())));
 //! let fact = Fact { subject, predicate, object, graph: TermId::DEFAULT_GRAPH };
 //! let (mut builder, mut file) = (Builder::default(), Vec::new());
-//! builder.add_fact(&fact, &Order::ALL, 7);
+//! builder.add_fact(&fact, &Order::ALL, 7, NEVER);
 //! builder.write(&mut file)?;
 //!
 //! let segment = Segment::open(file, &Memory::new(1 << 20))?;
-//! let found: Vec<_> = segment.rows_with(Order::Posg, &[predicate])?.into_iter().flatten().collect::<Result<_, _>>()?;
-//! assert_eq!(found, [(Order::Posg.arrange(&fact), 7)]);
+//! let local = segment.local_id(&predicate)?.expect("a fact has it");
+//! let mut blocks = segment.blocks(Table::Live(Order::Posg), &[local]);
+//! let block = blocks.read()?.expect("there is a row");
+//! assert_eq!((segment.terms_of_row(block.row(0))?, block.inserted[0]), (Order::Posg.arrange(&fact), 7));
 //! # Ok::<(), beam_segments::SegmentError>(())
 //! ```
 //!
-//! Segments form a stack, in which the newest row of a fact counts. [`merge`] replaces neighbours by one segment. The same
+//! A live row that is deleted later gets a [`Tombstone`] in another file. [`merge`] replaces any segments by one. The same
 //! content always gives the same bytes, whether it was built at once or merged.
 //!
-//! Every page is checked whenever it is read from its file. This crate opens no files, starts no threads, and gives no
-//! meaning to values other than [`TOMBSTONE`].
+//! Every page is checked whenever it is read from its file. This crate opens no files and starts no threads.
 
 #![deny(missing_docs)]
 
 mod adjacency;
-mod arrays;
+mod blocks;
 mod build;
 mod column;
 mod dictionary;
 mod error;
 mod filter;
+pub mod first_format;
+mod id_map;
 pub mod keys;
+mod lifetimes;
 mod lists;
 mod memory;
 mod merge;
 pub mod numbering;
 mod order;
 mod page;
-mod rows;
+mod pieces;
 mod segment;
 mod table;
 mod texts;
+mod tombstones;
 
 pub use adjacency::{Adjacency, Edges};
-pub use arrays::Arrays;
+pub use blocks::Blocks;
 pub use build::Builder;
 pub use error::SegmentError;
 pub use filter::Holders;
+pub use lifetimes::{Lifetimes, NEVER};
 pub use lists::{Lists, Ranks};
 pub use memory::Memory;
-pub use merge::merge;
+pub use merge::{MERGE_BYTES_PER_ID, Surroundings, merge};
 pub use order::Order;
 pub use page::ReadAt;
-pub use rows::{Row, Rows, Terms};
+pub use pieces::{Packed, Pieces};
 pub use segment::Segment;
-pub use table::{Block, Blocks};
-pub use texts::Text;
+pub use table::{Block, Table};
+pub use texts::{Terms, Text};
+pub use tombstones::{Target, Tombstone, TombstoneGroup, Tombstones};
 
-/// The value of a row that hides the same fact in older segments.
-pub const TOMBSTONE: u64 = 0;
-
-/// The highest value of a row.
-pub const VALUE_MAX: u64 = (1 << column::BITS_MAX) - 1;
+/// The highest number in a column.
+const VALUE_MAX: u64 = (1 << column::BITS_MAX) - 1;
 
 #[cfg(test)]
 mod tests;

@@ -1,26 +1,40 @@
-//! The memory that the segments of one view share.
+//! The memory that the files of one view share.
 //!
 //! Pages of filters and dictionaries are read at random, up to four times a row, and a cache with locks would take most of the
 //! time of a scan. So such a page becomes *resident* when it is first read, if there is room, and stays until its segment is
-//! closed. Decompressed terms, adjacency lists and the rows of single keys are cached. Everything else is read from the page cache of the operating
-//! system each time.
+//! closed. The others share a cache with the pages of tombstones. Decompressed terms, adjacency lists and the rows of single keys
+//! have a cache each. Everything else is read from the page cache of the operating system each time.
 
 use crate::adjacency::{Adjacency, Edges};
+use crate::blocks::{KeyRows, Prefix};
 use crate::error::Result;
-use crate::table::{KeyRows, Prefix};
 use crate::texts::TextPage;
 use foldhash::fast::FixedState;
 use quick_cache::Weighter;
 use quick_cache::sync::{Cache, DefaultLifecycle};
+use std::any::Any;
+use std::hash::Hash;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 
-/// The cache of rows is searched whenever a segment is closed, so it stays small.
+/// The cache of rows is searched when a large segment is closed, so it stays small.
 const ROW_BYTES_MAX: u64 = 32 << 20;
-/// The memory of a key in it, without its rows.
-const KEY_BYTES: usize = 96;
+/// The memory of an entry in a cache, without its content.
+const ENTRY_BYTES: usize = 96;
 
-/// A limit on the memory of open segments. Clones share it.
+/// Sixteenths of the limit. Pages of dictionaries become resident up to the first, and those of filters up to the second:
+/// applying reads these for every fact.
+const DICTIONARY_SHARE: u64 = 5;
+const FILTER_SHARE: u64 = 8;
+const PAGE_SHARE: u64 = 2;
+const TEXT_AND_ROW_SHARE: u64 = 4;
+const LIST_SHARE: u64 = 2;
+
+/// What a closed file has cached is removed at once if it is this fraction of the limit. Less is left to be evicted: most files are
+/// tiny and short-lived, and searching the caches would take longer than writing them.
+const REMOVED_ONE_IN: u64 = 256;
+
+/// A limit on the memory of open files. Clones share it.
 #[derive(Clone)]
 pub struct Memory(Arc<Shared>);
 
@@ -28,65 +42,100 @@ struct Shared {
     limit: u64,
     resident: AtomicU64,
     opened: AtomicU64,
-    texts: TextCache,
-    rows: Cache<(u64, Prefix), KeyRows, ByBytes, FixedState>,
-    lists: Cache<(u64, Edges), Arc<Adjacency>, ByBytes, FixedState>,
+    pages: FileCache<(PageKind, usize), Arc<dyn Any + Send + Sync>>,
+    texts: FileCache<usize, Arc<TextPage>>,
+    rows: FileCache<Prefix, KeyRows>,
+    lists: FileCache<Edges, Arc<Adjacency>>,
 }
 
-/// By segment and page.
-type TextCache = Cache<(u64, usize), Arc<TextPage>, ByBytes, FixedState>;
+/// Values with their sizes, by the number of a file and a key.
+type FileCache<K, V> = Cache<(u64, K), (V, usize), ByBytes, FixedState>;
 
-/// Eighths of the limit up to which pages become resident. Filters come first: applying reads them for every fact. Of the rest,
-/// two eighths are for terms and rows, and one is for adjacency lists.
-#[derive(Clone, Copy)]
-pub(crate) enum Share {
-    Dictionaries = 4,
-    Filters = 5,
+fn file_cache<K: Eq + Hash, V: Clone>(items: u64, bytes: u64) -> FileCache<K, V> {
+    Cache::with(items.max(1) as usize, bytes, ByBytes, FixedState::default(), DefaultLifecycle::default())
+}
+
+/// What a page has.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum PageKind {
+    Dictionary,
+    Filter,
+    Tombstones,
 }
 
 impl Memory {
-    /// Segments keep at most this many bytes. Their indexes, 2 % of their size on disk, are kept even beyond it.
+    /// Files keep at most this many bytes. Their indexes, 2 % of their size on disk, are kept even beyond it.
     pub fn new(limit: u64) -> Memory {
-        let pages = (limit >> 14).max(1) as usize;
-        let row_bytes = (limit / 32).min(ROW_BYTES_MAX);
-        let texts =
-            Cache::with(pages, limit / 4 - row_bytes, ByBytes, FixedState::default(), DefaultLifecycle::default());
-        let keys = (row_bytes as usize / KEY_BYTES).max(1);
-        let rows = Cache::with(keys, row_bytes, ByBytes, FixedState::default(), DefaultLifecycle::default());
-        // For so few items it has one shard, so that an item may take most of it.
-        let lists = Cache::with(16, limit / 8, ByBytes, FixedState::default(), DefaultLifecycle::default());
-        Memory(Arc::new(Shared { limit, resident: AtomicU64::new(0), opened: AtomicU64::new(0), texts, rows, lists }))
+        let (share, row_bytes) = (limit / 16, (limit / 32).min(ROW_BYTES_MAX));
+        Memory(Arc::new(Shared {
+            limit,
+            resident: AtomicU64::new(0),
+            opened: AtomicU64::new(0),
+            pages: file_cache(limit >> 14, PAGE_SHARE * share),
+            texts: file_cache(limit >> 14, (TEXT_AND_ROW_SHARE * share).saturating_sub(row_bytes)),
+            rows: file_cache(row_bytes / ENTRY_BYTES as u64, row_bytes),
+            // For so few items it has one shard, so that an item may take most of it.
+            lists: file_cache(16, LIST_SHARE * share),
+        }))
     }
 
     /// The bytes in use.
     pub fn used(&self) -> u64 {
-        self.0.resident.load(Relaxed) + self.0.texts.weight() + self.0.rows.weight() + self.0.lists.weight()
+        let Shared { resident, pages, texts, rows, lists, .. } = &*self.0;
+        resident.load(Relaxed) + pages.weight() + texts.weight() + rows.weight() + lists.weight()
     }
 }
 
-/// The memory of one segment. It is returned when this is dropped.
+/// The memory of one file. It is returned when this is dropped.
 pub(crate) struct Account {
     memory: Arc<Shared>,
     number: u64,
-    bytes: AtomicU64,
+    resident_bytes: AtomicU64,
+    /// All that it has ever put into caches.
+    cached_bytes: AtomicU64,
 }
 
 impl Account {
     pub fn open(Memory(memory): &Memory, index_bytes: u64) -> Account {
         memory.resident.fetch_add(index_bytes, Relaxed);
-        Account { memory: memory.clone(), number: memory.opened.fetch_add(1, Relaxed), bytes: index_bytes.into() }
+        let number = memory.opened.fetch_add(1, Relaxed);
+        Account { memory: memory.clone(), number, resident_bytes: index_bytes.into(), cached_bytes: 0.into() }
     }
 
-    /// Makes a page of this size resident if there is room.
-    pub fn keep<T>(&self, slot: &OnceLock<T>, page: T, bytes: usize, share: Share) {
-        let (bytes, limit) = (bytes as u64, self.memory.limit / 8 * share as u64);
-        let add = |used: u64| Some(used + bytes).filter(|used| *used <= limit);
-        if self.memory.resident.fetch_update(Relaxed, Relaxed, add).is_ok() {
-            match slot.set(page) {
-                Ok(()) => self.bytes.fetch_add(bytes, Relaxed),
-                Err(_) => self.memory.resident.fetch_sub(bytes, Relaxed),
-            };
+    /// Reads a page that is not resident. It becomes so if there is room, and is cached otherwise.
+    pub fn with_page<P: Send + Sync + 'static, T>(
+        &self,
+        slot: &OnceLock<P>,
+        (kind, number): (PageKind, usize),
+        bytes: usize,
+        from_file: impl FnOnce() -> Result<P>,
+        read: impl FnOnce(&P) -> T,
+    ) -> Result<T> {
+        let share = if kind == PageKind::Filter { FILTER_SHARE } else { DICTIONARY_SHARE };
+        if self.memory.resident.load(Relaxed) + bytes as u64 > self.memory.limit / 16 * share {
+            return Ok(read(&*self.cached_page(kind, number, bytes, from_file)?));
         }
+        let page = from_file()?;
+        Ok(read(slot.get_or_init(|| {
+            self.memory.resident.fetch_add(bytes as u64, Relaxed);
+            self.resident_bytes.fetch_add(bytes as u64, Relaxed);
+            page
+        })))
+    }
+
+    pub fn cached_page<P: Send + Sync + 'static>(
+        &self,
+        kind: PageKind,
+        number: usize,
+        bytes: usize,
+        from_file: impl FnOnce() -> Result<P>,
+    ) -> Result<Arc<P>> {
+        if let Some((page, _)) = self.memory.pages.get(&(self.number, (kind, number))) {
+            return Ok(page.downcast().expect("each kind of page has one type"));
+        }
+        let page = Arc::new(from_file()?);
+        self.memory.pages.insert((self.number, (kind, number)), (page.clone(), self.count_cached(bytes)));
+        Ok(page)
     }
 
     /// `decode` is told how large the lists may be.
@@ -95,58 +144,60 @@ impl Account {
         edges: Edges,
         decode: impl FnOnce(u64) -> Result<Option<Adjacency>>,
     ) -> Result<Option<Arc<Adjacency>>> {
-        let decode = || decode(self.memory.limit / 12).map_err(Some)?.map(Arc::new).ok_or(None);
-        self.memory
-            .lists
-            .get_or_insert_with(&(self.number, edges), decode)
-            .map(Some)
-            .or_else(|error| error.map_or(Ok(None), Err))
+        let sized = |lists: Adjacency| {
+            let bytes = self.count_cached(lists.bytes());
+            (Arc::new(lists), bytes)
+        };
+        // Without lists, the error is none.
+        let decode = || decode(self.memory.limit / 12).map_err(Some)?.map(sized).ok_or(None);
+        match self.memory.lists.get_or_insert_with(&(self.number, edges), decode) {
+            Ok((lists, _)) => Ok(Some(lists)),
+            Err(error) => error.map_or(Ok(None), Err),
+        }
     }
 
     pub fn rows(&self, prefix: Prefix) -> Option<KeyRows> {
-        self.memory.rows.get(&(self.number, prefix))
+        self.memory.rows.get(&(self.number, prefix)).map(|(rows, _)| rows)
     }
 
     pub fn keep_rows(&self, prefix: Prefix, rows: KeyRows) {
-        self.memory.rows.insert((self.number, prefix), rows);
+        let bytes = self.count_cached(size_of_val(&*rows.1));
+        self.memory.rows.insert((self.number, prefix), (rows, bytes));
     }
 
-    pub fn text_page(&self, page: usize, read: impl FnOnce() -> Result<TextPage>) -> Result<Arc<TextPage>> {
-        if let Some(cached) = self.memory.texts.get(&(self.number, page)) {
-            return Ok(cached);
+    pub fn text_page(&self, number: usize, from_file: impl FnOnce() -> Result<TextPage>) -> Result<Arc<TextPage>> {
+        if let Some((page, _)) = self.memory.texts.get(&(self.number, number)) {
+            return Ok(page);
         }
-        let read = Arc::new(read()?);
-        self.memory.texts.insert((self.number, page), read.clone());
-        Ok(read)
+        let page = Arc::new(from_file()?);
+        self.memory.texts.insert((self.number, number), (page.clone(), self.count_cached(page.memory_bytes())));
+        Ok(page)
+    }
+
+    /// Returns the size of an entry with so many bytes of content.
+    fn count_cached(&self, bytes: usize) -> usize {
+        self.cached_bytes.fetch_add((ENTRY_BYTES + bytes) as u64, Relaxed);
+        ENTRY_BYTES + bytes
     }
 }
 
 impl Drop for Account {
     fn drop(&mut self) {
-        self.memory.resident.fetch_sub(*self.bytes.get_mut(), Relaxed);
-        self.memory.lists.retain(|(segment, _), _| *segment != self.number);
-        self.memory.rows.retain(|(segment, _), _| *segment != self.number);
-        self.memory.texts.retain(|(segment, _), _| *segment != self.number);
+        self.memory.resident.fetch_sub(*self.resident_bytes.get_mut(), Relaxed);
+        if *self.cached_bytes.get_mut() > self.memory.limit / REMOVED_ONE_IN {
+            self.memory.pages.retain(|(file, _), _| *file != self.number);
+            self.memory.texts.retain(|(file, _), _| *file != self.number);
+            self.memory.rows.retain(|(file, _), _| *file != self.number);
+            self.memory.lists.retain(|(file, _), _| *file != self.number);
+        }
     }
 }
 
 #[derive(Clone)]
 struct ByBytes;
 
-impl Weighter<(u64, usize), Arc<TextPage>> for ByBytes {
-    fn weight(&self, _: &(u64, usize), page: &Arc<TextPage>) -> u64 {
-        page.memory_bytes() as u64
-    }
-}
-
-impl Weighter<(u64, Edges), Arc<Adjacency>> for ByBytes {
-    fn weight(&self, _: &(u64, Edges), item: &Arc<Adjacency>) -> u64 {
-        item.bytes() as u64
-    }
-}
-
-impl Weighter<(u64, Prefix), KeyRows> for ByBytes {
-    fn weight(&self, _: &(u64, Prefix), rows: &KeyRows) -> u64 {
-        (KEY_BYTES + size_of_val(&**rows)) as u64
+impl<K, V> Weighter<K, (V, usize)> for ByBytes {
+    fn weight(&self, _: &K, (_, bytes): &(V, usize)) -> u64 {
+        *bytes as u64
     }
 }

@@ -1,63 +1,87 @@
 //! Merges segments into one.
 //!
 //! Merging the dictionaries gives each input a rising map from its local ids to the new ones. So rows keep their order, and are
-//! merged without sorting. Only these maps are held in memory, about 7 bytes for each id of the inputs, and the packed values
-//! of the terms.
+//! merged without sorting. Only these maps and the new filter are held in memory: [`MERGE_BYTES_PER_ID`].
+//!
+//! Live rows that were deleted since their segment was written move to the tables of past versions. A merge that *sweeps* drops
+//! old versions, and then the ids and terms that no row has any more.
 
+use crate::Order;
+use crate::blocks::Blocks;
 use crate::dictionary::{self, DictionaryReader};
 use crate::error::Result;
+use crate::id_map::IdMap;
+use crate::lifetimes::{Lifetimes, NEVER};
 use crate::page::PageWriter;
-use crate::segment::{Index, Segment};
-use crate::table::{Blocks, LocalKey, TableWriter, join, split};
+use crate::segment::{Index, MAGIC, Segment};
+use crate::table::{Block, LocalKey, Table, TableWriter, join, split};
 use crate::texts::{self, TextReader};
-use crate::{Order, TOMBSTONE};
-use beam_wire::probe::{Bug, is_planted};
+use beam_wire::{LogIndex, TermId};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::collections::binary_heap::PeekMut;
 use std::io::Write;
 use std::sync::Arc;
 
-/// Writes one segment with the terms of `inputs`, and the newest of their rows for each fact. Tombstones are kept only if they
-/// hide a row of the `older` segments. Both lists begin with the oldest segment.
+/// About how much memory a merge takes for each id of its inputs.
+pub const MERGE_BYTES_PER_ID: u64 = 5;
+
+/// What a merge must know that its inputs do not say.
+pub trait Surroundings {
+    /// Whether any row of an input's live table was deleted since.
+    fn has_deleted(&self, input: usize, order: Order) -> bool;
+
+    /// Replaces `deleted` by the index of deletion of each row in a block of that table, or empties it if all are live.
+    fn read_deleted(&self, input: usize, order: Order, block: &Block, deleted: &mut Vec<u64>) -> Result<()>;
+
+    /// Whether a term must stay although no row of the result has it.
+    fn needs_term(&self, id: &TermId) -> Result<bool>;
+}
+
+/// Writes one segment with the rows and terms of `inputs`. With `sweep_until`, it drops the versions that were deleted at or
+/// before that index.
 ///
 /// # Panics
-/// If there are more than 256 inputs, or they have 2³² ids together.
-pub fn merge(older: &[Arc<Segment>], inputs: &[Arc<Segment>], out: &mut dyn Write) -> Result<()> {
-    let mut merged = Merged::of(older, inputs)?;
-    let kept = merged.drop_unused()?;
+/// If there are more than 256 inputs, or they have 2³¹ ids together.
+pub fn merge(
+    inputs: &[Arc<Segment>],
+    surroundings: &dyn Surroundings,
+    sweep_until: Option<LogIndex>,
+    out: &mut dyn Write,
+) -> Result<()> {
+    let kept_versions = sweep_until.map_or(Lifetimes::ALL, Lifetimes::outliving);
+    let mut merged = Merged::of(inputs, surroundings, kept_versions)?;
+    let kept_ids = sweep_until.map(|_| merged.drop_unused()).transpose()?;
     let (mut pages, mut index) = (PageWriter::new(out), Index::default());
 
     let mut readers: Vec<(DictionaryReader, TextReader)> = inputs.iter().map(|_| Default::default()).collect();
-    let entries = merged
-        .sources()
-        .map(|(input, local, _)| Ok(readers[input].0.entry(&inputs[input], local)?.expect("it was read before")));
+    let kept = || merged.sources().filter(|(.., keep)| *keep != Keep::Nothing);
+    let entries = kept().map(|(input, local, _)| readers[input].0.entry(&inputs[input], local));
     let count = merged.origins.iter().filter(|origin| origin.keep != Keep::Nothing).count();
     dictionary::write(&mut pages, &mut index, count as u32, entries)?;
 
-    let stored = (0..).zip(merged.sources()).filter(|(_, (.., keep))| *keep == Keep::Term);
-    let terms = stored.map(|(id, (input, local, _))| {
-        let (text, value) = readers[input].1.term(&inputs[input], local)?;
-        Ok((id, text, value))
-    });
+    let stored = (0..).zip(kept()).filter(|(_, (.., keep))| *keep == Keep::Term);
+    let terms = stored.map(|(id, (input, local, _))| Ok((id, readers[input].1.term(&inputs[input], local)?)));
     index.texts = texts::write(&mut pages, terms)?;
 
-    for order in Order::ALL {
-        let mut table = TableWriter::default();
-        merged.for_each_row(order, |ids, value| {
-            table.add(&mut pages, kept.as_ref().map_or(ids, |kept| ids.map(|id| kept.rank(id))), value)
+    for table in Table::all() {
+        let mut writer = TableWriter::new(table);
+        merged.for_each_row(table, |Row { key, inserted, deleted }| {
+            let ids = kept_ids.as_ref().map_or(split(key), |kept| split(key).map(|id| kept.rank(id)));
+            writer.add(&mut pages, ids, inserted, deleted)
         })?;
-        index.tables[order as usize] = table.finish(&mut pages)?;
+        index.tables[table.number()] = writer.finish(&mut pages)?;
     }
-    index.write(pages)
+    pages.finish(&index, MAGIC)
 }
 
 /// The inputs, with their dictionaries merged.
 struct Merged<'a> {
-    older: &'a [Arc<Segment>],
     inputs: &'a [Arc<Segment>],
+    surroundings: &'a dyn Surroundings,
+    kept_versions: Lifetimes,
     /// For each input, the merged id of each local id.
-    maps: Vec<Vec<u32>>,
+    maps: Vec<IdMap>,
     /// For each merged id.
     origins: Vec<Origin>,
 }
@@ -76,15 +100,26 @@ enum Keep {
     Term,
 }
 
+/// A row, by merged ids.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Row {
+    key: LocalKey,
+    inserted: u64,
+    deleted: u64,
+}
+
 impl<'a> Merged<'a> {
-    fn of(older: &'a [Arc<Segment>], inputs: &'a [Arc<Segment>]) -> Result<Merged<'a>> {
+    fn of(inputs: &'a [Arc<Segment>], surroundings: &'a dyn Surroundings, kept_versions: Lifetimes) -> Result<Self> {
         let ids: u64 = inputs.iter().map(|input| u64::from(input.ids())).sum();
-        assert!(inputs.len() <= 256 && ids <= u32::MAX.into(), "too much for one segment");
-        let mut maps: Vec<Vec<u32>> = inputs.iter().map(|input| Vec::with_capacity(input.ids() as usize)).collect();
+        assert!(inputs.len() <= 256 && ids <= i32::MAX as u64, "too much for one segment");
+        let mut maps: Vec<IdMap> = inputs.iter().map(|input| IdMap::with_capacity(input.ids() as usize)).collect();
         let mut readers: Vec<DictionaryReader> = inputs.iter().map(|_| Default::default()).collect();
         let mut read = |input: usize, local: usize| -> Result<_> {
-            let entry = readers[input].entry(&inputs[input], local as u32)?;
-            Ok(entry.map(|(id, stored)| Reverse((id, input as u8, stored))))
+            if local == inputs[input].ids() as usize {
+                return Ok(None);
+            }
+            let (id, stored) = readers[input].entry(&inputs[input], local as u32)?;
+            Ok(Some(Reverse((id, input as u8, stored))))
         };
         let mut heads = (0..inputs.len()).filter_map(|i| read(i, 0).transpose()).collect::<Result<BinaryHeap<_>>>()?;
         let (mut origins, mut previous) = (Vec::new(), None);
@@ -94,79 +129,95 @@ impl<'a> Merged<'a> {
                 origins.push(Origin { input, keep: Keep::Id });
             }
             let (merged, map) = (origins.len() - 1, &mut maps[usize::from(input)]);
-            if stored {
+            if stored && origins[merged].keep == Keep::Id {
                 origins[merged] = Origin { input, keep: Keep::Term };
             }
             map.push(merged as u32);
             replace(head, read(input.into(), map.len())?);
         }
-        Ok(Merged { older, inputs, maps, origins })
+        Ok(Merged { inputs, surroundings, kept_versions, maps, origins })
     }
 
-    /// Drops the ids that only deleted facts had, unless their terms are stored. Returns the others; none if nothing was deleted.
-    fn drop_unused(&mut self) -> Result<Option<Kept>> {
-        if self.inputs.iter().all(|input| input.tombstones() == 0) {
-            return Ok(None);
-        }
+    /// Drops the ids that no row has, unless their terms are needed elsewhere. Returns the others.
+    fn drop_unused(&mut self) -> Result<KeptIds> {
         let mut bits = vec![0u64; self.origins.len().div_ceil(64)];
-        for order in Order::ALL {
-            self.for_each_row(order, |ids, _| {
-                ids.iter().for_each(|id| bits[*id as usize / 64] |= 1 << (id % 64));
-                Ok(())
-            })?;
+        for mut cursor in Table::all().flat_map(|table| self.cursors(table)) {
+            while let Some(row) = cursor.next()? {
+                split(row.key).iter().for_each(|id| bits[*id as usize / 64] |= 1 << (id % 64));
+            }
+        }
+        let mut readers: Vec<DictionaryReader> = self.inputs.iter().map(|_| Default::default()).collect();
+        for (id, (input, local, keep)) in self.sources().enumerate() {
+            if keep == Keep::Term && bits[id / 64] >> (id % 64) & 1 == 0 {
+                let (term, _) = readers[input].entry(&self.inputs[input], local)?;
+                bits[id / 64] |= u64::from(self.surroundings.needs_term(&term)?) << (id % 64);
+            }
         }
         for (id, origin) in self.origins.iter_mut().enumerate() {
-            bits[id / 64] |= u64::from(origin.keep == Keep::Term) << (id % 64);
             if bits[id / 64] >> (id % 64) & 1 == 0 {
                 origin.keep = Keep::Nothing;
             }
         }
         let before = bits.iter().scan(0, |sum, word| Some(std::mem::replace(sum, *sum + word.count_ones()))).collect();
-        Ok(Some(Kept { bits, before }))
+        Ok(KeptIds { bits, before })
     }
 
-    /// For each id that is kept, its input and its local id there.
+    /// For each merged id, its input and its local id there.
     fn sources(&self) -> impl Iterator<Item = (usize, u32, Keep)> {
         let mut locals = vec![0; self.inputs.len()];
-        (0..).zip(&self.origins).filter(|(_, origin)| origin.keep != Keep::Nothing).map(move |(id, origin)| {
+        (0..).zip(&self.origins).map(move |(id, origin)| {
             let input = usize::from(origin.input);
-            while self.maps[input][locals[input]] < id {
+            while self.maps[input].get(locals[input]) < id {
                 locals[input] += 1;
             }
-            (input, locals[input] as u32, origin.keep)
+            (input, locals[input], origin.keep)
         })
     }
 
-    /// Calls `each` with the merged ids and the value of each row that is kept, in ascending order.
-    fn for_each_row(&self, order: Order, mut each: impl FnMut([u32; 4], u64) -> Result<()>) -> Result<()> {
-        // The newest input has the lowest number, so its row comes first.
-        let cursors = self.inputs.iter().zip(&self.maps).rev();
-        let mut cursors: Vec<_> = cursors.map(|(input, map)| Cursor::new(input.blocks(order, &[]), map)).collect();
-        let mut heads = BinaryHeap::new();
-        for (number, cursor) in cursors.iter_mut().enumerate() {
-            heads.extend(cursor.advance()?.map(|key| Reverse((key, number))));
-        }
-        let mut previous = None;
-        while let Some(head) = heads.peek_mut() {
-            let Reverse((key, number)) = *head;
-            let cursor = &mut cursors[number];
-            let value = cursor.blocks.block.values[cursor.position];
-            if previous.replace(key) != Some(key) && (value != TOMBSTONE || self.hides_a_row(order, cursor)?) {
-                each(split(key), value)?;
+    /// All that has rows for a table of the result.
+    fn cursors(&self, table: Table) -> Vec<Cursor<'_>> {
+        let wanted = match table {
+            Table::Past(_) => Lifetimes { deleted: [self.kept_versions.deleted[0], NEVER - 1], ..Lifetimes::ALL },
+            Table::Live(_) | Table::Pins => Lifetimes::LIVE,
+        };
+        let mut cursors = Vec::new();
+        for (input, segment) in self.inputs.iter().enumerate() {
+            let changed = match table {
+                Table::Live(order) | Table::Past(order) if self.surroundings.has_deleted(input, order) => Some(order),
+                _ => None,
+            };
+            let mut add = |table, changed| {
+                let (blocks, rows, deleted) = (segment.blocks(table, &[]), Vec::new(), Vec::new());
+                cursors.push(Cursor { merged: self, input, blocks, changed, wanted, deleted, rows });
+            };
+            if let Some(order) = changed {
+                add(Table::Live(order), changed);
             }
-            replace(head, cursor.advance()?.map(|key| Reverse((key, number))));
+            if (changed.is_none() || table.is_past()) && segment.rows_in(table) > 0 {
+                add(table, None);
+            }
         }
-        Ok(())
+        cursors
     }
 
-    fn hides_a_row(&self, order: Order, cursor: &Cursor<'_>) -> Result<bool> {
-        if self.older.is_empty() || is_planted(Bug::TombstoneLost) {
-            return Ok(false);
+    /// Calls `each` with the rows of a table of the result, in ascending order.
+    fn for_each_row(&self, table: Table, mut each: impl FnMut(Row) -> Result<()>) -> Result<()> {
+        let head = |row: Row, cursor: usize| Reverse((row.key, row.inserted, row.deleted, cursor));
+        let (mut cursors, mut heads) = (self.cursors(table), BinaryHeap::new());
+        for (number, cursor) in cursors.iter_mut().enumerate() {
+            heads.extend(cursor.next()?.map(|row| head(row, number)));
         }
-        let [a, b, c, d] = cursor.blocks.block.row(cursor.position).map(|local| cursor.blocks.segment.term_id(local));
-        let terms = [a?, b?, c?, d?];
-        let newest = self.older.iter().rev().find_map(|segment| segment.get(order, &terms).transpose()).transpose()?;
-        Ok(newest.is_some_and(|value| value != TOMBSTONE))
+        let mut previous = None;
+        while let Some(top) = heads.peek_mut() {
+            let Reverse((key, inserted, deleted, number)) = *top;
+            let row = Row { key, inserted, deleted };
+            // Several inputs may pin the same term.
+            if previous.replace(row) != Some(row) {
+                each(row)?;
+            }
+            replace(top, cursors[number].next()?.map(|row| head(row, number)));
+        }
+        Ok(())
     }
 }
 
@@ -180,42 +231,54 @@ fn replace<T: Ord>(mut top: PeekMut<'_, T>, next: Option<T>) {
 }
 
 /// A set of merged ids.
-struct Kept {
+struct KeptIds {
     bits: Vec<u64>,
     /// The number of members before each word.
     before: Vec<u32>,
 }
 
-impl Kept {
+impl KeptIds {
     /// The number of members below an id: its local id in the new segment.
     fn rank(&self, id: u32) -> u32 {
         self.before[id as usize / 64] + (self.bits[id as usize / 64] & ((1 << (id % 64)) - 1)).count_ones()
     }
 }
 
-/// The rows of one input, by merged ids.
+/// The wanted rows of one table of one input.
 struct Cursor<'a> {
+    merged: &'a Merged<'a>,
+    input: usize,
     blocks: Blocks,
-    map: &'a [u32],
-    keys: Vec<LocalKey>,
-    position: usize,
+    /// The order of a live table in which rows were deleted since.
+    changed: Option<Order>,
+    wanted: Lifetimes,
+    deleted: Vec<u64>,
+    /// What is left of the current block. The next row is last.
+    rows: Vec<Row>,
 }
 
 impl Cursor<'_> {
-    fn new(blocks: Blocks, map: &[u32]) -> Cursor<'_> {
-        Cursor { blocks, map, keys: Vec::new(), position: 0 }
+    #[inline]
+    fn next(&mut self) -> Result<Option<Row>> {
+        while self.rows.is_empty() && self.blocks.read()?.is_some() {
+            self.select()?;
+        }
+        Ok(self.rows.pop())
     }
 
-    #[inline]
-    fn advance(&mut self) -> Result<Option<LocalKey>> {
-        self.position += 1;
-        if self.position >= self.keys.len() && self.blocks.read()?.is_some() {
-            let Blocks { block, segment, .. } = &self.blocks;
-            segment.check_local(block.ids.iter().flatten().map(|id| *id as u32).max().unwrap_or(0))?;
-            self.keys.clear();
-            self.keys.extend((0..block.values.len()).map(|i| join(block.row(i).map(|id| self.map[id as usize]))));
-            self.position = 0;
+    fn select(&mut self) -> Result<()> {
+        let (block, map) = (self.blocks.current(), &self.merged.maps[self.input]);
+        self.blocks.segment().check_local(block.ids.iter().flatten().map(|id| *id as u32).max().unwrap_or(0))?;
+        match self.changed {
+            Some(order) => self.merged.surroundings.read_deleted(self.input, order, block, &mut self.deleted)?,
+            None => self.deleted.clone_from(&block.deleted),
         }
-        Ok(self.keys.get(self.position).copied())
+        for i in (0..block.len()).rev() {
+            let (inserted, deleted) = (block.inserted[i], self.deleted.get(i).copied().unwrap_or(NEVER));
+            if self.wanted.contain(inserted, deleted) {
+                self.rows.push(Row { key: join(block.row(i).map(|id| map.get(id))), inserted, deleted });
+            }
+        }
+        Ok(())
     }
 }

@@ -2,9 +2,10 @@
 
 use beam_wire::fact::Pattern;
 use beam_wire::{Fact, Space, TermId};
+use serde::{Deserialize, Serialize};
 
-/// An order of a fact's terms. The graph is always last.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// An order of a fact's terms.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Order {
     /// Subject, predicate, object: in the subject space.
     Spog = 0,
@@ -12,7 +13,8 @@ pub enum Order {
     Posg = 1,
     /// Object, predicate, subject: in the object space.
     Opsg = 2,
-    // Gspo = 3 is reserved.
+    /// Graph, subject, predicate, object: in the subject space, and only for named graphs.
+    Gspo = 3,
 }
 
 impl Order {
@@ -26,7 +28,23 @@ impl Order {
     }
 
     /// All orders, by their numbers.
-    pub const ALL: [Order; 3] = [Order::Spog, Order::Posg, Order::Opsg];
+    pub const ALL: [Order; 4] = [Order::Spog, Order::Posg, Order::Opsg, Order::Gspo];
+
+    /// The space whose facts it has.
+    pub fn space(self) -> Space {
+        if self == Order::Opsg { Space::Object } else { Space::Subject }
+    }
+
+    /// Whether it has the facts of a graph.
+    #[inline]
+    pub fn has_graph(self, graph: &TermId) -> bool {
+        self != Order::Gspo || *graph != TermId::DEFAULT_GRAPH
+    }
+
+    /// The position of the graph among its terms.
+    pub fn graph_column(self) -> usize {
+        if self == Order::Gspo { 0 } else { 3 }
+    }
 
     /// The name of the order on disk.
     pub fn name(self) -> &'static str {
@@ -34,6 +52,7 @@ impl Order {
             Order::Spog => "spog",
             Order::Posg => "posg",
             Order::Opsg => "opsg",
+            Order::Gspo => "gspo",
         }
     }
 
@@ -44,6 +63,7 @@ impl Order {
             Order::Spog => [s, p, o, g],
             Order::Posg => [p, o, s, g],
             Order::Opsg => [o, p, s, g],
+            Order::Gspo => [g, s, p, o],
         }
     }
 
@@ -55,11 +75,12 @@ impl Order {
 
     /// The inverse of [`Order::arrange`].
     #[inline]
-    pub fn restore(self, [a, b, c, graph]: [TermId; 4]) -> Fact {
-        let (subject, predicate, object) = match self {
-            Order::Spog => (a, b, c),
-            Order::Posg => (c, a, b),
-            Order::Opsg => (c, b, a),
+    pub fn restore(self, [a, b, c, d]: [TermId; 4]) -> Fact {
+        let [subject, predicate, object, graph] = match self {
+            Order::Spog => [a, b, c, d],
+            Order::Posg => [c, a, b, d],
+            Order::Opsg => [c, b, a, d],
+            Order::Gspo => [b, c, d, a],
         };
         Fact { subject, predicate, object, graph }
     }

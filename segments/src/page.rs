@@ -12,7 +12,6 @@ use beam_wire::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
-use std::ops::Range;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -45,7 +44,7 @@ impl ReadAt for Vec<u8> {
     }
 }
 
-impl<F: ReadAt> ReadAt for Arc<F> {
+impl<F: ReadAt + ?Sized> ReadAt for Arc<F> {
     fn name(&self) -> &str {
         F::name(self)
     }
@@ -67,6 +66,11 @@ pub(crate) struct Section(Vec<u64>);
 impl Section {
     pub fn pages(&self) -> usize {
         self.0.len().saturating_sub(1)
+    }
+
+    /// The size of a page in the file.
+    pub fn bytes_of(&self, page: usize) -> u64 {
+        self.0[page + 1] - self.0[page]
     }
 }
 
@@ -151,29 +155,16 @@ impl PageReader {
     }
 }
 
-/// The end of a file, as [`PageWriter::finish`] wrote it.
-pub(crate) struct Footer {
-    pub magic: [u8; 8],
-    index: Range<u64>,
-}
-
-impl Footer {
-    pub fn read(file: &dyn ReadAt) -> Result<Footer> {
-        let end = file.bytes().checked_sub(16).ok_or_else(|| damaged(file, "it is truncated"))?;
-        let mut bytes = [[0; 8]; 2];
-        file.read_at(end, bytes.as_flattened_mut())?;
-        let [start, magic] = bytes;
-        Ok(Footer { magic, index: u64::from_le_bytes(start)..end })
+/// Reads the index that [`PageWriter::finish`] has written, of a file that must have this magic.
+pub(crate) fn read_index<T: DeserializeOwned>(file: &dyn ReadAt, magic: &[u8; 8]) -> Result<T> {
+    let end = file.bytes().checked_sub(16).ok_or_else(|| damaged(file, "it is truncated"))?;
+    let mut footer = [[0; 8]; 2];
+    file.read_at(end, footer.as_flattened_mut())?;
+    let start = u64::from_le_bytes(footer[0]);
+    if footer[1] != *magic || start > end {
+        return Err(damaged(file, "its footer is invalid"));
     }
-
-    /// Reads the index of a file that must have this magic.
-    pub fn index<T: DeserializeOwned>(&self, file: &dyn ReadAt, magic: &[u8; 8]) -> Result<T> {
-        let Range { start, end } = self.index;
-        if self.magic != *magic || start > end {
-            return Err(damaged(file, "its footer is invalid"));
-        }
-        PageReader::default().read(file, &Section(vec![start, end]), 0, |content| codec::decode(content).ok())
-    }
+    PageReader::default().read(file, &Section(vec![start, end]), 0, |content| codec::decode(content).ok())
 }
 
 pub(crate) fn damaged(file: &dyn ReadAt, what: &str) -> SegmentError {

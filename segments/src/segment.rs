@@ -1,19 +1,19 @@
 //! An open segment, and its index.
 
+use crate::Order;
 use crate::dictionary::{DictionaryIndex, DictionaryPage};
 use crate::error::Result;
 use crate::filter::{self, FilterPage};
+use crate::lifetimes::Lifetimes;
 use crate::memory::{Account, Memory};
-use crate::page::{Footer, PageWriter, ReadAt, Section, damaged};
-use crate::table::TableIndex;
+use crate::page::{ReadAt, Section, damaged, read_index};
+use crate::table::{Table, TableIndex};
 use crate::texts::TextIndex;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, OnceLock};
 
-/// The last bytes of a segment whose terms all have the value 0. Another format gets others.
-const MAGIC: &[u8; 8] = b"BEAMSEG1";
-/// The last bytes of a segment that also has pages with the values of its terms. Their section follows the index.
-const MAGIC_WITH_VALUES: &[u8; 8] = b"BEAMSEG2";
+/// The last bytes of a segment. Another format gets others.
+pub(crate) const MAGIC: &[u8; 8] = b"BEAMSEG2";
 
 /// Where the pages of a segment are, and what each begins with.
 #[derive(Default, Serialize, Deserialize)]
@@ -21,27 +21,7 @@ pub(crate) struct Index {
     pub dictionary: DictionaryIndex,
     pub filter: Section,
     pub texts: TextIndex,
-    pub tables: [TableIndex; 3],
-}
-
-impl Index {
-    /// Ends a file.
-    pub fn write(&self, pages: PageWriter<'_>) -> Result<()> {
-        match self.texts.has_values() {
-            true => pages.finish(&(self, &self.texts.values), MAGIC_WITH_VALUES),
-            false => pages.finish(self, MAGIC),
-        }
-    }
-
-    fn read(file: &dyn ReadAt) -> Result<Index> {
-        let footer = Footer::read(file)?;
-        if footer.magic == *MAGIC {
-            return footer.index(file, MAGIC);
-        }
-        let (mut index, values): (Index, Section) = footer.index(file, MAGIC_WITH_VALUES)?;
-        index.texts.values = values;
-        Ok(index)
-    }
+    pub tables: [TableIndex; Table::COUNT],
 }
 
 /// An open segment.
@@ -57,17 +37,26 @@ pub struct Segment {
 impl Segment {
     /// Reads the index of a file. Damage elsewhere is found when that page is read.
     pub fn open(file: impl ReadAt, memory: &Memory) -> Result<Arc<Segment>> {
-        let index = Index::read(&file)?;
+        let index = read_index(&file, MAGIC)?;
+        Segment::with_index(Box::new(file), index, memory)
+    }
+
+    pub(crate) fn with_index(file: Box<dyn ReadAt>, index: Index, memory: &Memory) -> Result<Arc<Segment>> {
         if !(index.dictionary.is_valid() && index.texts.is_valid() && index.tables.iter().all(TableIndex::is_valid)) {
-            return Err(damaged(&file, "its index is invalid"));
+            return Err(damaged(&*file, "its index is invalid"));
         }
         let dictionary: Box<[_]> = (0..index.dictionary.section.pages()).map(|_| OnceLock::new()).collect();
         let filter: Box<[_]> = (0..filter::pages(index.dictionary.ids)).map(|_| OnceLock::new()).collect();
-        let tables: usize = index.tables.iter().map(|table| table.section.pages()).sum();
+        let tables: usize = index.tables.iter().map(TableIndex::bytes).sum();
         // An offset and a first key for each page.
-        let listed = 25 * (dictionary.len() + index.texts.section.pages() + tables) + 8 * index.texts.values.pages();
+        let listed = 25 * dictionary.len() + 12 * index.texts.section.pages() + tables;
         let account = Account::open(memory, (listed + size_of_val(&*dictionary) + size_of_val(&*filter)) as u64);
-        Ok(Arc::new(Segment { file: Box::new(file), index, account, dictionary, filter }))
+        Ok(Arc::new(Segment { file, index, account, dictionary, filter }))
+    }
+
+    /// The size of its file.
+    pub fn bytes(&self) -> u64 {
+        self.file.bytes()
     }
 
     /// The number of ids in its dictionary.
@@ -81,13 +70,34 @@ impl Segment {
         self.index.texts.terms
     }
 
-    /// The number of rows in all orders, with tombstones.
+    /// The number of rows in all tables.
     pub fn rows(&self) -> u64 {
         self.index.tables.iter().map(|table| table.rows).sum()
     }
 
-    /// The number of tombstones in all orders.
-    pub fn tombstones(&self) -> u64 {
-        self.index.tables.iter().map(|table| table.tombstones).sum()
+    /// The number of rows in one table.
+    pub fn rows_in(&self, table: Table) -> u64 {
+        self.table(table).rows
+    }
+
+    /// Whether its dictionary has the default graph. Its local id is then 0.
+    pub fn has_default_graph(&self) -> bool {
+        self.index.dictionary.has_default_graph()
+    }
+
+    /// The number of rows of a live table that are in the default graph.
+    pub fn rows_in_default_graph(&self, order: Order) -> u64 {
+        let has_any = self.has_default_graph() && order != Order::Gspo;
+        if has_any { self.table(Table::Live(order)).rows_ending_in_0 } else { 0 }
+    }
+
+    /// When the rows of a table were inserted and deleted.
+    pub fn lifetimes(&self, table: Table) -> Lifetimes {
+        self.table(table).lifetimes
+    }
+
+    #[inline]
+    pub(crate) fn table(&self, table: Table) -> &TableIndex {
+        &self.index.tables[table.number()]
     }
 }

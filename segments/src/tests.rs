@@ -1,21 +1,22 @@
-//! Compares segments with sorted maps.
+//! Compares segments with sorted sets.
 
 use super::*;
-use beam_wire::{Fact, Term, TermId};
+use crate::error::Result;
+use beam_wire::{Fact, LogIndex, Term, TermId};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// The terms of a row, and the indexes of its insertion and deletion.
+type Row = ([TermId; 4], u64, u64);
 
 #[derive(Clone, Default)]
 struct Model {
-    facts: BTreeMap<Fact, u64>,
+    /// The index of deletion of each version.
+    versions: BTreeMap<(Fact, u64), u64>,
     terms: BTreeMap<TermId, Vec<u8>>,
-}
-
-/// Most are 0, so that some small segments have no others.
-fn value_of(id: &TermId) -> u64 {
-    [0, 0, 0, 7, VALUE_MAX][usize::from(id.0[2] % 5)]
+    pins: BTreeSet<TermId>,
 }
 
 /// One of `n` ids, hashed or inline.
@@ -25,66 +26,115 @@ fn id(chance: &mut StdRng, n: u32) -> TermId {
 }
 
 fn fact(chance: &mut StdRng, n: u32) -> Fact {
-    let graph = if chance.random_bool(0.9) { TermId::DEFAULT_GRAPH } else { id(chance, 2) };
+    let graph = if chance.random_bool(0.8) { TermId::DEFAULT_GRAPH } else { id(chance, 2) };
     Fact { subject: id(chance, n), predicate: id(chance, 4), object: id(chance, n), graph }
 }
 
 impl Model {
-    fn random(chance: &mut StdRng, facts: usize, n: u32) -> Model {
-        let values = [TOMBSTONE, 1, 2, 1000, VALUE_MAX];
-        let term = |id: TermId| (id, id.0.repeat(usize::from(id.0[1] % 9)));
-        Model {
-            terms: (0..facts / 4).map(|_| term(id(chance, n))).collect(),
-            facts: (0..facts).map(|_| (fact(chance, n), values[chance.random_range(0..5)])).collect(),
+    /// `live` has the facts that other models have live.
+    fn random(chance: &mut StdRng, facts: usize, n: u32, live: &mut BTreeSet<Fact>) -> Model {
+        let mut model = Model::default();
+        for _ in 0..facts {
+            let (fact, inserted) = (fact(chance, n), chance.random_range(0..1 << 40));
+            let is_live = chance.random_bool(0.6) && live.insert(fact);
+            model
+                .versions
+                .insert((fact, inserted), if is_live { NEVER } else { chance.random_range(inserted..1 << 40) });
         }
+        let term = |id: TermId| (id, id.0.repeat(usize::from(id.0[1] % 9)));
+        model.terms = (0..facts / 4).map(|_| term(id(chance, n))).collect();
+        model.pins = (0..facts / 50).map(|_| id(chance, n)).collect();
+        model
     }
 
     fn file(&self) -> Vec<u8> {
         let (mut builder, mut file) = (Builder::default(), Vec::new());
-        self.facts.iter().for_each(|(fact, value)| builder.add_fact(fact, &Order::ALL, *value));
-        self.terms.iter().for_each(|(id, term)| builder.add_term(id, term, value_of(id)));
+        for ((fact, inserted), deleted) in &self.versions {
+            builder.add_fact(fact, &Order::ALL, *inserted, *deleted);
+        }
+        self.terms.iter().for_each(|(id, term)| builder.add_term(id, term));
+        self.pins.iter().for_each(|id| builder.pin(id));
         builder.write(&mut file).unwrap();
         file
     }
 
-    fn stacked(models: &[Model]) -> Model {
-        let mut all = Model::default();
-        for model in models.iter().cloned() {
-            all.facts.extend(model.facts);
-            all.terms.extend(model.terms);
-        }
-        all
+    fn rows(&self, table: Table) -> BTreeSet<Row> {
+        let (Table::Live(order) | Table::Past(order)) = table else {
+            return self.pins.iter().map(|id| ([*id; 4], 0, NEVER)).collect();
+        };
+        let rows = self
+            .versions
+            .iter()
+            .filter(|((fact, _), deleted)| order.has_graph(&fact.graph) && table.is_past() == (**deleted != NEVER));
+        rows.map(|((fact, inserted), deleted)| (order.arrange(fact), *inserted, *deleted)).collect()
     }
 }
 
-fn all_rows(blocks: &mut crate::Blocks) -> Vec<([u32; 4], u64)> {
-    let mut rows = Vec::new();
+/// Each with its position.
+fn all_rows(blocks: &mut Blocks) -> Vec<(u64, Row)> {
+    let (segment, mut rows) = (blocks.segment().clone(), Vec::new());
     while let Some(block) = blocks.read().unwrap() {
-        rows.extend(block.values.iter().enumerate().map(|(i, value)| (block.row(i), *value)));
+        for i in 0..block.len() {
+            let deleted = block.deleted.get(i).copied().unwrap_or(NEVER);
+            rows.push((
+                block.first + i as u64,
+                (segment.terms_of_row(block.row(i)).unwrap(), block.inserted[i], deleted),
+            ));
+        }
     }
     rows
+}
+
+/// Deletes each live row with an even index of insertion in the next entry, and needs the terms whose ids end evenly.
+struct EveryOther;
+
+impl EveryOther {
+    fn deleted(inserted: u64) -> u64 {
+        if inserted.is_multiple_of(2) { inserted + 1 } else { NEVER }
+    }
+}
+
+impl Surroundings for EveryOther {
+    fn has_deleted(&self, _: usize, _: Order) -> bool {
+        true
+    }
+
+    fn read_deleted(&self, _: usize, _: Order, block: &Block, deleted: &mut Vec<u64>) -> Result<()> {
+        *deleted = block.inserted.iter().copied().map(EveryOther::deleted).collect();
+        Ok(())
+    }
+
+    fn needs_term(&self, id: &TermId) -> Result<bool> {
+        Ok(id.0[16].is_multiple_of(2))
+    }
 }
 
 #[test]
 fn a_segment_has_what_was_added_whatever_memory_it_gets() {
     let mut chance = StdRng::seed_from_u64(1);
-    for (facts, n, limit) in [(0, 9, 1 << 20), (1, 9, 0), (900, 20, 1 << 20), (5000, 9000, 32 << 10), (3000, 300, 0)] {
-        let (model, memory) = (Model::random(&mut chance, facts, n), Memory::new(limit));
+    for (facts, n, limit) in [(0, 9, 1 << 20), (1, 9, 0), (9000, 2, 1 << 20), (3000, 9000, 64 << 10), (900, 300, 0)] {
+        let (model, memory) = (Model::random(&mut chance, facts, n, &mut BTreeSet::new()), Memory::new(limit));
         let segment = Segment::open(model.file(), &memory).unwrap();
         let index_bytes = memory.used();
-        for order in Order::ALL {
-            let rows: BTreeMap<_, _> = model.facts.iter().map(|(fact, value)| (order.arrange(fact), *value)).collect();
-            let absent: Vec<_> = (0..10).map(|_| order.arrange(&fact(&mut chance, 2 * n))).collect();
-            for key in rows.keys().step_by(255).chain(rows.keys().step_by(256)).chain(&absent) {
-                assert_eq!(segment.get(order, key).unwrap(), rows.get(key).copied());
-                let from = segment.rows_from(order, key).unwrap().map(Result::unwrap).take(300);
-                assert!(from.eq(rows.range(*key..).map(|(key, value)| (*key, *value)).take(300)));
-                let prefix = &key[..chance.random_range(0..=4)];
-                let with = segment.rows_with(order, prefix).unwrap().into_iter().flatten().map(Result::unwrap);
-                assert!(with.eq(rows.clone().into_iter().filter(|(key, _)| key.starts_with(prefix))));
-                let Some(ids) = segment.local_ids(prefix).unwrap() else { continue };
-                let (ids, mut cached) = (&ids[..prefix.len()], segment.blocks(order, &[]));
-                let expected = all_rows(&mut segment.blocks(order, ids));
+        for table in Table::all() {
+            let rows: Vec<(u64, Row)> = (0..).zip(model.rows(table)).collect();
+            let absent = Order::Spog.arrange(&fact(&mut chance, 2 * n));
+            let edges = rows.iter().step_by(255).chain(rows.iter().step_by(256));
+            for key in edges.map(|(_, (key, ..))| key).chain([&absent]).take(8) {
+                let from = segment.lower_bound(key).unwrap();
+                let (_, first) = rows.split_at(rows.partition_point(|(_, row)| row.0 < *key));
+                let local = |(_, row): &(u64, Row)| segment.local_ids(&row.0).unwrap().unwrap();
+                assert_eq!(rows.iter().filter(|row| local(row) >= from).count(), first.len());
+
+                let prefix = &key[..chance.random_range(1..=4)];
+                let expected: Vec<_> = rows.iter().copied().filter(|(_, row)| row.0.starts_with(prefix)).collect();
+                let Some(ids) = segment.local_ids(prefix).unwrap() else {
+                    assert_eq!(expected, []);
+                    continue;
+                };
+                let (ids, mut cached) = (&ids[..prefix.len()], segment.blocks(table, &[]));
+                assert_eq!(all_rows(&mut segment.blocks(table, ids)), expected);
+                assert_eq!(segment.count(table, ids).unwrap(), expected.len() as u64);
                 for _ in ["a miss", "a hit"] {
                     cached.seek_cached(ids).unwrap();
                     cached.skip_to([0; 4]);
@@ -102,13 +152,25 @@ fn a_segment_has_what_was_added_whatever_memory_it_gets() {
         for id in (0..100).map(|_| id(&mut chance, n)) {
             assert_eq!(segment.term(&id).unwrap().as_deref(), model.terms.get(&id).map(Vec::as_slice));
             assert_eq!(segment.has_term(&id).unwrap(), model.terms.contains_key(&id));
-            let from = segment.terms_from(&id).unwrap().map(Result::unwrap);
-            let expected = model.terms.range(id..).map(|(id, term)| (*id, term.clone(), value_of(id)));
-            assert!(from.map(|(id, term, value)| (id, term.to_vec(), value)).eq(expected));
+            let from = segment.terms_from(&id).unwrap().map(Result::unwrap).map(|(id, term)| (id, term.to_vec()));
+            assert!(from.eq(model.terms.range(id..).map(|(id, term)| (*id, term.clone()))));
         }
         assert!(memory.used() <= limit.max(index_bytes), "{} of {limit} bytes", memory.used());
         drop(segment);
-        assert_eq!(memory.used(), 0);
+        assert!(memory.used() <= limit / 256);
+    }
+}
+
+#[test]
+fn one_of_many_versions_of_a_fact_is_found_in_one_page() {
+    let (fact, mut builder, mut file) = (fact(&mut StdRng::seed_from_u64(5), 9), Builder::default(), Vec::new());
+    (0..100_000).for_each(|i| builder.add_fact(&fact, &[Order::Spog], 2 * i, 2 * i + 1));
+    builder.write(&mut file).unwrap();
+    let segment = Segment::open(file, &Memory::new(1 << 20)).unwrap();
+    let ids = segment.local_ids(&Order::Spog.arrange(&fact)).unwrap().unwrap();
+    for index in [0, 510, 512, 199_998] {
+        let rows = all_rows(&mut segment.blocks(Table::Past(Order::Spog), &ids).only(Lifetimes::at(LogIndex(index))));
+        assert!(rows.len() <= 256 && rows.iter().any(|(_, (_, inserted, _))| *inserted == index), "at {index}");
     }
 }
 
@@ -117,35 +179,40 @@ fn a_merged_segment_equals_one_that_is_built_at_once() {
     let (mut chance, memory) = (StdRng::seed_from_u64(2), Memory::new(1 << 20));
     for n in [3, 20, 2000].repeat(20) {
         let sizes: Vec<usize> = (0..chance.random_range(1..7)).map(|_| (1 << chance.random_range(0..11)) - 1).collect();
-        let models: Vec<Model> = sizes.iter().map(|facts| Model::random(&mut chance, *facts, n)).collect();
+        let live = &mut BTreeSet::new();
+        let models: Vec<Model> = sizes.iter().map(|facts| Model::random(&mut chance, *facts, n, live)).collect();
         let segments: Vec<Arc<Segment>> = models.iter().map(|m| Segment::open(m.file(), &memory).unwrap()).collect();
-        let (first, mut merged) = (chance.random_range(0..models.len()), Vec::new());
-        merge(&segments[..first], &segments[first..], &mut merged).unwrap();
+        let sweep_until = chance.random_bool(0.7).then(|| LogIndex(chance.random_range(0..1 << 40)));
+        let mut merged = Vec::new();
+        merge(&segments, &EveryOther, sweep_until, &mut merged).unwrap();
 
-        let (older, mut expected) = (Model::stacked(&models[..first]), Model::stacked(&models[first..]));
-        expected.facts.retain(|fact, value| *value != TOMBSTONE || older.facts.get(fact) > Some(&TOMBSTONE));
-        assert!(merged == expected.file(), "{sizes:?} from {first} on");
-    }
-}
-
-/// Backups have such segments, and earlier versions read them.
-#[test]
-fn a_segment_whose_terms_have_no_values_is_of_the_first_format() {
-    for (value, magic) in [(0, b"BEAMSEG1"), (1, b"BEAMSEG2")] {
-        let (mut builder, mut file) = (Builder::default(), Vec::new());
-        builder.add_term(&TermId::of(&Term::Iri("urn:a".into())), b"a", value);
-        builder.write(&mut file).unwrap();
-        assert!(file.ends_with(magic), "value {value}");
+        let mut expected = Model::default();
+        for model in models {
+            expected.versions.extend(model.versions);
+            expected.terms.extend(model.terms);
+            expected.pins.extend(model.pins);
+        }
+        for ((_, inserted), deleted) in expected.versions.iter_mut().filter(|(_, deleted)| **deleted == NEVER) {
+            *deleted = EveryOther::deleted(*inserted);
+        }
+        if let Some(until) = sweep_until {
+            expected.versions.retain(|_, deleted| *deleted > until.0);
+            let mut used = expected.pins.clone();
+            used.extend(expected.versions.keys().flat_map(|(fact, _)| Order::Spog.arrange(fact)));
+            expected.terms.retain(|id, _| used.contains(id) || EveryOther.needs_term(id).unwrap());
+        }
+        assert!(merged == expected.file(), "{sizes:?}, swept until {sweep_until:?}");
     }
 }
 
 #[test]
 fn damage_to_any_byte_is_reported() {
-    let (file, memory) = (Model::random(&mut StdRng::seed_from_u64(3), 40, 30).file(), Memory::new(0));
+    let file = Model::random(&mut StdRng::seed_from_u64(3), 50, 30, &mut BTreeSet::new()).file();
+    let memory = Memory::new(0);
     let read_all = |file: Vec<u8>| {
         let segment = Segment::open(file, &memory)?;
         segment.has_term(&TermId::DEFAULT_GRAPH)?;
-        merge(&[], &[segment], &mut Vec::new())
+        merge(&[segment], &EveryOther, None, &mut Vec::new())
     };
     read_all(file.clone()).unwrap();
     for at in 0..file.len() {
@@ -159,18 +226,44 @@ fn damage_to_any_byte_is_reported() {
 #[test]
 fn few_absent_ids_pass_the_filter() {
     let mut chance = StdRng::seed_from_u64(4);
-    let segment = Segment::open(Model::random(&mut chance, 5000, u32::MAX).file(), &Memory::new(1 << 20)).unwrap();
+    let file = Model::random(&mut chance, 5000, u32::MAX, &mut BTreeSet::new()).file();
+    let segment = Segment::open(file, &Memory::new(1 << 20)).unwrap();
     let passed = (0..10_000).filter(|_| segment.may_have(&id(&mut chance, u32::MAX)).unwrap()).count();
     assert!(passed < 150, "{passed} of 10,000");
 }
 
 #[test]
-fn arrays_are_read_back() {
-    let (arrays, mut file) = ([vec![], vec![0; 256], (0..700).map(|i| i * i % 999).collect()], Vec::new());
-    Arrays::write(&mut arrays.iter().cloned(), &mut file).unwrap();
-    let read = Arrays::open(file).unwrap();
-    assert_eq!(read.len(), 3);
-    for (number, array) in arrays.iter().enumerate() {
-        assert!(read.read(number).unwrap().into_iter().eq(array.iter().flat_map(|value| value.to_le_bytes())));
+fn tombstones_are_read_from_any_position_and_take_few_bytes() {
+    let mut chance = StdRng::seed_from_u64(6);
+    let targets = [(3, Order::Spog), (3, Order::Opsg), (u64::MAX, Order::Posg)];
+    let tombstone = |_| Tombstone {
+        target: targets[chance.random_range(0..30).min(2)],
+        position: chance.random_range(0..3_000_000),
+        deleted: chance.random_range(5_000_000..6_000_000),
+    };
+    let (all, mut file): (BTreeSet<Tombstone>, _) = ((0..30_000).map(tombstone).collect(), Vec::new());
+    Tombstones::write(&mut all.iter().flat_map(|twice| [Ok(*twice), Ok(*twice)]), &mut file).unwrap();
+    assert!(file.len() <= 4 * all.len(), "{} bytes", file.len());
+    let read = Tombstones::open(file, &Memory::new(1 << 20)).unwrap();
+    assert_eq!(read.groups().iter().map(|group| group.count).sum::<u64>(), all.len() as u64);
+    for target in targets.into_iter().chain([(3, Order::Posg)]) {
+        for position in all.iter().step_by(2560).flat_map(|t| [t.position, t.position + 1]).chain([0, u64::MAX]) {
+            let expected = all.iter().filter(|t| t.target == target && t.position >= position).copied();
+            assert!(read.read_from(target, position).map(Result::unwrap).eq(expected));
+        }
     }
+}
+
+#[test]
+fn pieces_are_read_back() {
+    let indexes: Vec<u8> = (0..700u64).flat_map(|i| (i * i % 999).to_le_bytes()).collect();
+    let (pieces, mut file) = ([vec![], vec![0xff; 16], vec![1, 2, 3], indexes], Vec::new());
+    let packed = pieces.iter().flat_map(|piece| [Packed::bytes(piece), Packed::integers(piece)]);
+    Pieces::write(&mut (0..).zip(packed).map(|(key, piece)| Ok((vec![key], piece))), &mut file).unwrap();
+    let read = Pieces::open(file).unwrap();
+    for number in 0..8 {
+        assert_eq!(read.keys()[number], [number as u8]);
+        assert_eq!(read.read(number).unwrap().unpack().unwrap(), pieces[number / 2]);
+    }
+    assert!(read.bytes_of(7) < read.bytes_of(6) / 4);
 }

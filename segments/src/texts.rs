@@ -1,12 +1,12 @@
-//! The encoded terms of a segment, by local id. Each has a value, which only scans and merges read, so it has other pages.
+//! The encoded terms of a segment, by local id.
 //!
 //! ```text
-//! page     size of the rest when decompressed(LEB128)  zstd(for each term: distance from the local id before(LEB128)
-//!          length(LEB128)  bytes)
-//! values   number of terms in the page of the same number(LEB128)  a column for each 256 of them
+//! page   size of the rest when decompressed(LEB128)  zstd(for each term: distance from the local id before(LEB128)
+//!        length(LEB128)  bytes)
 //! ```
 
-use crate::column::{decode_array, encode_array, read_number, write_number};
+use crate::column::{read_number, write_number};
+use crate::dictionary::DictionaryReader;
 use crate::error::Result;
 use crate::page::{PageReader, PageWriter, Section, damaged};
 use crate::segment::Segment;
@@ -30,6 +30,8 @@ const LEVEL: i32 = 1;
 thread_local! {
     /// Creating one takes longer than decompressing a page.
     static DECOMPRESSOR: RefCell<Decompressor<'static>> = RefCell::default();
+    /// The same holds for the few terms of a small transaction.
+    static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::new(Compressor::new(LEVEL).expect("it is a level"));
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -38,18 +40,11 @@ pub(crate) struct TextIndex {
     pub section: Section,
     /// The first local id of each page.
     first: Vec<u32>,
-    /// The values of each page's terms. It has no pages if all are 0.
-    #[serde(skip)]
-    pub values: Section,
 }
 
 impl TextIndex {
     pub fn is_valid(&self) -> bool {
         self.first.len() == self.section.pages()
-    }
-
-    pub fn has_values(&self) -> bool {
-        self.values.pages() > 0
     }
 
     fn page_of(&self, local: u32) -> usize {
@@ -69,6 +64,12 @@ impl Deref for Text {
 
     fn deref(&self) -> &[u8] {
         self.page.term(self.position)
+    }
+}
+
+impl AsRef<[u8]> for Text {
+    fn as_ref(&self) -> &[u8] {
+        self
     }
 }
 
@@ -114,15 +115,13 @@ impl TextPage {
     }
 }
 
-/// Writes terms by ascending local id, each with its value.
+/// Writes terms by ascending local id.
 pub(crate) fn write<T: Deref<Target = [u8]>>(
     pages: &mut PageWriter<'_>,
-    terms: impl Iterator<Item = Result<(u32, T, u64)>>,
+    terms: impl Iterator<Item = Result<(u32, T)>>,
 ) -> Result<TextIndex> {
-    let (mut index, mut zstd) = (TextIndex::default(), Compressor::new(LEVEL)?);
-    let (mut terms, mut plain, mut previous) = (terms.peekable(), Vec::new(), 0);
-    let (mut values, mut value_pages, mut has_values) = (Vec::new(), Vec::new(), false);
-    while let Some((local, term, value)) = terms.next().transpose()? {
+    let (mut index, mut terms, mut plain, mut previous) = (TextIndex::default(), terms.peekable(), Vec::new(), 0);
+    while let Some((local, term)) = terms.next().transpose()? {
         if plain.is_empty() {
             index.first.push(local);
             previous = local;
@@ -130,23 +129,14 @@ pub(crate) fn write<T: Deref<Target = [u8]>>(
         write_number((local - previous).into(), &mut plain);
         write_number(term.len() as u64, &mut plain);
         plain.extend_from_slice(&term);
-        values.push(value);
-        has_values |= value != 0;
         (previous, index.terms) = (local, index.terms + 1);
         if plain.len() >= PAGE_BYTES || terms.peek().is_none() {
             let mut content = Vec::new();
             write_number(plain.len() as u64, &mut content);
-            content.extend(zstd.compress(&plain)?);
+            content.extend(COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(&plain))?);
             pages.write(&mut index.section, &content)?;
             plain.clear();
-            let mut packed = Vec::new();
-            encode_array(&values, &mut packed);
-            value_pages.push(packed);
-            values.clear();
         }
-    }
-    if has_values {
-        value_pages.iter().try_for_each(|packed| pages.write(&mut index.values, packed))?;
     }
     Ok(index)
 }
@@ -160,6 +150,13 @@ impl Segment {
     /// The term of an id, if the segment stores it.
     pub fn term(&self, id: &TermId) -> Result<Option<Text>> {
         self.local_id(id)?.map_or(Ok(None), |local| self.term_at(local))
+    }
+
+    /// The stored terms from an id on.
+    pub fn terms_from(self: &Arc<Self>, id: &TermId) -> Result<Terms> {
+        let (dictionary, texts) = Default::default();
+        let next = if self.terms() == 0 { self.ids() } else { self.search(id)?.unwrap_or_else(|next| next) };
+        Ok(Terms { segment: self.clone(), next, dictionary, texts })
     }
 
     /// The term of a local id, if the segment stores it.
@@ -214,33 +211,45 @@ impl Segment {
 /// Reads the terms of one segment in ascending order, past the cache.
 #[derive(Default)]
 pub(crate) struct TextReader {
-    texts_reader: PageReader,
-    values_reader: PageReader,
+    reader: PageReader,
     page: Arc<TextPage>,
-    /// Those of the terms in `page`.
-    values: Vec<u64>,
 }
 
 impl TextReader {
-    /// The term of a local id that has one, and its value.
-    pub fn term(&mut self, segment: &Segment, local: u32) -> Result<(Text, u64)> {
+    /// The term of a local id that has one.
+    pub fn term(&mut self, segment: &Segment, local: u32) -> Result<Text> {
         if self.page.terms.last().is_none_or(|(last, _)| *last < local) {
-            self.read_page(segment, segment.index.texts.page_of(local))?;
+            self.page = Arc::new(segment.read_text_page(&mut self.reader, segment.index.texts.page_of(local))?);
         }
-        let text = self.page.clone().find(segment, local)?;
-        let value = self.values[text.position];
-        Ok((text, value))
+        self.page.clone().find(segment, local)
     }
+}
 
-    fn read_page(&mut self, segment: &Segment, number: usize) -> Result<()> {
-        let index = &segment.index.texts;
-        let page = segment.read_text_page(&mut self.texts_reader, number)?;
-        let decode = |content: &[u8]| decode_array(content).filter(|values| values.len() == page.terms.len());
-        self.values = match index.has_values() {
-            true => self.values_reader.read(&*segment.file, &index.values, number, decode)?,
-            false => vec![0; page.terms.len()],
-        };
-        self.page = Arc::new(page);
-        Ok(())
+/// Terms by ascending id.
+pub struct Terms {
+    segment: Arc<Segment>,
+    next: u32,
+    dictionary: DictionaryReader,
+    texts: TextReader,
+}
+
+impl Terms {
+    fn read(&mut self) -> Result<Option<(TermId, Text)>> {
+        while self.next < self.segment.ids() {
+            let local = self.next;
+            self.next += 1;
+            if let (id, true) = self.dictionary.entry(&self.segment, local)? {
+                return Ok(Some((id, self.texts.term(&self.segment, local)?)));
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl Iterator for Terms {
+    type Item = Result<(TermId, Text)>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.read().transpose()
     }
 }

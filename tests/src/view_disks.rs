@@ -1,23 +1,17 @@
-//! The disks of views. Their segments are simulated. Their engines write real files, whose journals a power cut shortens.
+//! The simulated disks of views.
 
-use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_disk::sim::{SimDisk, SimDiskOptions};
 use beam_disk::{Directory, Disk, DiskSpace};
 use beam_view::storage::Disks;
 use beam_wire::env::Env;
 use redb::StorageBackend;
-use rustix::fs::{SeekFrom, seek};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 
-/// The engine's first journal, below a view's directory. It begins another after 64 MB, which no simulation writes.
-const JOURNAL: &str = "facts/0.jnl";
 const TOTAL_BYTES: u64 = 1 << 40;
-/// What the engine reserves for its journal. Its tables are far smaller in a simulation.
-const ENGINE_BYTES: u64 = 64 << 20;
 
 /// The disks of all views of a cluster.
 #[derive(Debug)]
@@ -31,8 +25,6 @@ pub struct ViewDisks {
 struct State {
     /// One disk for each directory of segments.
     segments: BTreeMap<PathBuf, SimDisk>,
-    /// For each view's directory, the durable length of its journal.
-    synced: BTreeMap<PathBuf, u64>,
     /// The directories of the nodes whose disks are full.
     full: Vec<PathBuf>,
 }
@@ -56,9 +48,7 @@ impl ViewDisks {
 
     /// Forgets everything below a directory. The caller removes the real files.
     pub fn remove_below(&self, directory: &Path) {
-        let mut state = self.state();
-        state.segments.retain(|path, _| !path.starts_with(directory));
-        state.synced.retain(|path, _| !path.starts_with(directory));
+        self.state().segments.retain(|path, _| !path.starts_with(directory));
     }
 
     /// Fills the disk of a directory, or frees it. Segments can't grow meanwhile, and views see no free space.
@@ -66,30 +56,6 @@ impl ViewDisks {
         self.state().full.retain(|full| full != directory);
         self.state().full.extend(is_full.then(|| directory.to_owned()));
         self.below(directory).iter().for_each(|disk| disk.set_capacity(is_full.then(|| disk.used())));
-    }
-
-    /// Takes from the journals below a directory what a power cut loses. Their views must be closed. Returns the lost bytes.
-    pub fn cut_journals(&self, directory: &Path, loss: Loss) -> io::Result<u64> {
-        let mut lost = 0;
-        for (view, synced) in self.state().synced.iter_mut().filter(|(view, _)| view.starts_with(directory)) {
-            let journal = match File::options().read(true).write(true).open(view.join(JOURNAL)) {
-                // The view was dropped, or is being rebuilt.
-                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-                journal => journal?,
-            };
-            let unsynced = written_bytes(&journal)?.saturating_sub(*synced);
-            let kept = match loss {
-                Loss::Nothing => continue,
-                Loss::Unsynced => 0,
-                Loss::Torn => self.env.random_below(unsynced as usize + 1) as u64,
-            };
-            *synced += kept;
-            if kept < unsynced {
-                journal.set_len(*synced)?;
-                lost += unsynced - kept;
-            }
-        }
-        Ok(lost)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
@@ -121,27 +87,12 @@ impl Disks for ViewDisks {
             state.segments.retain(|path, _| !path.starts_with(to));
         }
         state.segments = std::mem::take(&mut state.segments).into_iter().map(renamed).collect();
-        // Files are only moved after the engine was closed, which syncs its journal.
-        state.synced.retain(|view, _| !view.join(JOURNAL).starts_with(from) && !view.starts_with(to));
         if from.exists() { fs::rename(from, to) } else { Ok(()) }
     }
 
     fn space(&self, directory: &Path) -> Option<DiskSpace> {
         let is_full = self.state().full.iter().any(|full| directory.starts_with(full));
         Some(DiskSpace { free_bytes: if is_full { 0 } else { TOTAL_BYTES / 2 }, total_bytes: TOTAL_BYTES })
-    }
-
-    fn engine_bytes(&self, _measured: u64) -> u64 {
-        ENGINE_BYTES
-    }
-
-    fn prunes_in_compactions(&self) -> bool {
-        false
-    }
-
-    fn note_synced(&self, directory: &Path) {
-        let bytes = File::open(directory.join(JOURNAL)).and_then(|journal| written_bytes(&journal));
-        self.state().synced.insert(directory.to_owned(), bytes.expect("an open view has a journal"));
     }
 }
 
@@ -155,19 +106,4 @@ fn move_files(directory: &Path, disk: &SimDisk) -> io::Result<()> {
     }
     disk.sync_dir()?;
     fs::remove_dir_all(directory)
-}
-
-/// The length of a journal without the hole of zeros behind it. Its last batch ends with a mark that is not zero.
-fn written_bytes(journal: &File) -> io::Result<u64> {
-    let mut end = if journal.metadata()?.len() == 0 { 0 } else { seek(journal, SeekFrom::Hole(0))? };
-    let mut page = [0; 4096];
-    while end > 0 {
-        let page = &mut page[..end.min(4096) as usize];
-        end -= page.len() as u64;
-        journal.read_exact_at(page, end)?;
-        if let Some(last) = page.iter().rposition(|byte| *byte != 0) {
-            return Ok(end + last as u64 + 1);
-        }
-    }
-    Ok(0)
 }

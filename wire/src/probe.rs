@@ -52,8 +52,18 @@ listed! {
         ConflictOffByOne,
         /// Clearing a graph causes no conflict.
         ClearWithoutConflict,
-        /// A merge drops tombstones that hide rows of older segments.
+        /// A merge loses the deletions that were applied while it ran.
         TombstoneLost,
+        /// A merge loses the clears that were applied while it ran.
+        ClearLost,
+        /// A merge drops past versions that can still be read.
+        PastDroppedEarly,
+        /// A merge drops a term that the rows of another segment need.
+        LentTermDropped,
+        /// A view drops a predicate or a graph that only the facts of other partitions have.
+        PinForgotten,
+        /// A manifest is not synced before it replaces the last one.
+        ManifestNotSynced,
         /// A segment is not synced before the manifest names it.
         SegmentNotSynced,
         /// A segment is removed before the manifest without it is durable.
@@ -100,8 +110,10 @@ listed! {
         ReadFromLease,
         /// A linearizable read was confirmed by the leader, because the voters did not agree.
         ReadConfirmedByLeader,
-        /// A view has applied entries while it folded a generation.
-        FoldOverlapped,
+        /// A view has deleted facts of segments while it merged them.
+        MergeOverlapped,
+        /// A merge has dropped versions that the history had passed.
+        PastDropped,
         /// A view has merged segments.
         SegmentsMerged,
         /// A view has found its data damaged.

@@ -1,12 +1,12 @@
-//! What is measured on the store of a view, in this process: scans, look-ups, and what folding and merging cost them.
+//! What is measured on the store of a view, in this process: scans, look-ups, and what merging costs them.
 
 use super::nodes::Stopped;
 use crate::facts::{fact, mix};
 use crate::figures::Figures;
 use crate::usage::now;
 use anyhow::{Result, ensure};
-use beam_segments::keys::{Key, Order};
-use beam_view::storage::{Heat, Job, StorageError, Store};
+use beam_segments::{Holders, Lifetimes, Order, Table};
+use beam_view::storage::{Job, Selection, StorageError, Store};
 use beam_wire::{LogIndex, TermId};
 use hdrhistogram::Histogram;
 use std::sync::Arc;
@@ -52,7 +52,10 @@ impl View {
         // As a view does with the keys of a call.
         pairs.sort_unstable();
         for pair in pairs {
-            let first = snapshot.live_prefix(Order::Spog, &Key::prefix(&pair))?.next().transpose()?;
+            let first = snapshot
+                .versions(&Selection::of(Order::Spog, Lifetimes::LIVE).with_prefix(&pair))?
+                .next()
+                .transpose()?;
             ensure!(first.is_some(), "a fact is missing");
         }
         Ok(())
@@ -60,21 +63,21 @@ impl View {
 
     fn scan(&self, figures: &mut Figures) -> Result<()> {
         let (snapshot, began, mut rows) = (self.stopped.store.snapshot(), now(), 0);
-        for mut blocks in snapshot.segments().map(|segment| segment.blocks(Order::Posg, &[])) {
+        for mut blocks in snapshot.segments().map(|segment| segment.blocks(Table::Live(Order::Posg), &[])) {
             while let Some(block) = blocks.read()? {
-                rows += std::hint::black_box(block).values.len();
+                rows += std::hint::black_box(block).len();
             }
         }
         let rate = rows as f64 / 1e6 / began.elapsed().as_secs_f64();
         figures.add(format!("{}: scan of local ids", self.size), rate, "M facts/s");
-        let (began, mut facts) = (now(), snapshot.live_prefix(Order::Posg, &Key::prefix(&[]))?);
+        let (began, mut facts) = (now(), snapshot.versions(&Selection::of(Order::Posg, Lifetimes::LIVE))?);
         let rows = facts.try_fold(0, |rows, fact| std::hint::black_box(fact).map(|_| rows + 1u64))?;
         let rate = rows as f64 / 1e6 / began.elapsed().as_secs_f64();
         figures.add(format!("{}: scan of term ids", self.size), rate, "M facts/s");
         Ok(())
     }
 
-    /// Writes and looks up: in turns without any background work, and while the store folds what is due and merges without a pause.
+    /// Writes and looks up: in turns without any background work, and while the store merges what is due, and its largest segment without a pause.
     fn beside_merges(&self, figures: &mut Figures) -> Result<()> {
         let (store, runtime) = (&self.stopped.store, &tokio::runtime::Handle::current());
         // Of look-ups and of writes: without jobs, and beside them.
@@ -114,7 +117,7 @@ impl View {
     async fn work(&self, next: NextJob, done: &Arc<AtomicBool>) -> Result<()> {
         let Stopped { store, env, .. } = &self.stopped;
         while !done.load(Relaxed) {
-            store.remove_retired()?;
+            store.remove_unused()?;
             let (Some(job), cancelled) = (next(store)?, done.clone()) else {
                 env.sleep(Duration::from_millis(500)).await;
                 continue;
@@ -133,8 +136,8 @@ type NextJob = fn(&Store) -> Result<Option<Job>, StorageError>;
 fn write(store: &Store, round: u64) -> Result<()> {
     let (snapshot, mut batch) = (store.snapshot(), store.batch());
     for fact in (round * FACTS..(round + 1) * FACTS).map(fact) {
-        if snapshot.find(Order::Spog, &fact)?.live.is_none() {
-            batch.put_fact(&Order::ALL, &fact, Some(LogIndex(round)), Heat::Cold);
+        if snapshot.find(Order::Spog, &fact, Holders::ALL)?.is_none() {
+            batch.put_version(&Order::ALL, &(fact, LogIndex(round), None));
         }
     }
     Ok(batch.commit()?)

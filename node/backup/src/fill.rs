@@ -5,7 +5,7 @@ use super::base::{self, Piece};
 use super::database::{DatabaseError, base_in, check};
 use beam_remote::copy::target::{FactVersion, Target};
 use beam_segments::keys::Order;
-use beam_view::storage::{OpenError, StorageError, Store, StoreOptions, StoredTerm, orders};
+use beam_view::storage::{OpenError, StorageError, Store, StoreOptions, orders};
 use beam_view::verdicts::detach::detach_from_log;
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;
@@ -95,8 +95,7 @@ fn put(store: &Store, serves: &[Served], piece: Piece) -> Result<u64, StorageErr
         Piece::Checkpoint(pieces) => store.put_checkpoint(&pieces).map(|()| 0),
         Piece::Terms(mut terms) => {
             terms.retain(|(id, _)| held(Space::Term, id.point()));
-            let terms = terms.into_iter().map(|(id, text)| (id, StoredTerm::of_unknown_entry(&text)));
-            store.ingest(std::iter::empty(), terms).map(|()| 0)
+            store.ingest(std::iter::empty(), &terms).map(|()| 0)
         }
         Piece::Facts(facts) => {
             let mut live = 0;
@@ -110,7 +109,7 @@ fn put(store: &Store, serves: &[Served], piece: Piece) -> Result<u64, StorageErr
                     [false, false] => &[],
                 }
             };
-            store.ingest(facts.iter().map(|version| (orders_of(version), version)), [])?;
+            store.ingest(facts.iter().map(|version| (orders_of(version), version)), &[])?;
             Ok(live)
         }
     }

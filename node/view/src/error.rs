@@ -89,7 +89,7 @@ impl From<FailedEntries> for ViewError {
     /// Errors of the disk and of the log are not blamed on the entries.
     fn from(failed: FailedEntries) -> ViewError {
         let is_of_entries = match &failed.why {
-            ApplyError::Storage(why) => why.is_damage() && !matches!(why, StorageError::Engine(_)),
+            ApplyError::Storage(why) => why.is_damage(),
             ApplyError::UnknownFormat(_) | ApplyError::Judge(_) | ApplyError::Panicked(_) => true,
             _ => false,
         };

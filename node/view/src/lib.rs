@@ -11,18 +11,17 @@
 //! | [`bootstrap`] | copying data from replicas, and letting them copy |
 //! | [`apply`] | applies entries: the only place that changes facts |
 //! | [`verdicts`] | which transactions are committed, and checkpoints of what that depends on |
-//! | [`storage`] | the index on disk, its keys and its checksums |
+//! | [`storage`] | the data on disk, and its checksums |
 //! | [`lookup`] | finds facts and terms as they were at one exact version |
 //! | [`query`] | gives columns and statistics to the engine, for the queries that run in this view |
 //! | [`serve`] | answers calls of other nodes; [`refusal`] lists why one is refused |
 //! | [`integrity`] | whether the data on disk is what was applied |
-//! | [`maintenance`] | folding and merging, regular scans, and removal of old versions |
+//! | [`maintenance`] | merging, regular scans, and removal of old versions |
 //! | [`stopped`] | reads the directory of a view that does not run |
 //! | [`status`] | the state of a view, shared by its tasks |
 //!
 //! Guarantees:
-//! - a view that is killed resumes exactly where it was; after a power loss, from an earlier entry,
-//!   never from between two batches;
+//! - a view that is killed resumes from the last state that it has saved, never from between two batches;
 //! - a look-up sees one version, completely, or fails;
 //! - an invalid entry gets a verdict, a failing disk stops the view from applying, and the two are never confused;
 //! - no error or panic, by an entry or a disk, ends the process: the view serves the last version that it could apply;

@@ -1,11 +1,10 @@
 //! Reads the data of views that do not run, for an export without a cluster. Their directories stay as they are.
 
 use super::lookup::read_term;
-use super::storage::{BorrowedStore, OpenError, Snapshot, StorageError};
-use beam_segments::keys::{Order, read_past};
-use beam_wire::message::view::{KeyInterval, Served};
+use super::storage::{BorrowedStore, OpenError, Selection, Snapshot, StorageError};
+use beam_segments::{Lifetimes, Order};
+use beam_wire::message::view::Served;
 use beam_wire::{Fact, LogIndex, Name, Range, Space, Term, TermId, Version};
-use bytes::Bytes;
 use std::path::{Path, PathBuf};
 
 /// A view that does not run.
@@ -65,17 +64,8 @@ impl StoppedView {
         range: Range,
         at: LogIndex,
     ) -> Result<impl Iterator<Item = Result<Fact, StorageError>>, StorageError> {
-        let all = KeyInterval { from: Bytes::new(), to: None };
-        let unsettled = &self.snapshot.progress().unsettled;
-        let live = self.snapshot.live_range(Order::Spog, &all)?.map(move |row| {
-            let (fact, inserted) = row?;
-            Ok::<_, StorageError>(unsettled.is_live(&fact, inserted, at).then_some(fact))
-        });
-        let deleted_since = self.snapshot.past_range(Order::Spog, &all).map(move |row| {
-            let (fact, deleted, inserted) = read_past(Order::Spog, &row?.0)?;
-            Ok::<_, StorageError>((inserted <= at && at < deleted).then_some(fact))
-        });
-        let facts = live.chain(deleted_since).filter_map(Result::transpose);
+        let versions = self.snapshot.versions(&Selection::of(Order::Spog, Lifetimes::at(at)))?;
+        let facts = versions.map(|version| version.map(|(fact, ..)| fact));
         Ok(facts.filter(move |fact| !fact.as_ref().is_ok_and(|fact| !range.contains(fact.point(Space::Subject)))))
     }
 

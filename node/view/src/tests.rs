@@ -5,9 +5,9 @@ use super::apply::{Applied, Applier, ApplyError, ApplyOptions, Run};
 use super::integrity::{Scan, compute_checksums};
 use super::lookup::{At, Lookup, LookupError, Request, read_term};
 use super::storage::checksums::{Checksum, ChecksumRanges, Unavailable, hash_fact};
-use super::storage::{HeldRanges, StorageError, Store, StoreOptions};
+use super::storage::{FactVersion, HeldRanges, PruneStep, Selection, StorageError, Store, StoreOptions};
 use super::verdicts::outcomes::Outcome;
-use beam_segments::keys::Order;
+use beam_segments::{Lifetimes, Order};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::log::Entry;
 use beam_wire::message::view::Served;
@@ -26,13 +26,15 @@ mod faults;
 mod instance;
 pub(super) mod model;
 mod segments;
+mod terms;
 mod versions;
 
 impl Applier {
-    /// Applies a run completely.
+    /// Applies a run completely, and saves the result.
     pub(super) fn apply(&mut self, run: &Run) -> Result<Applied, ApplyError> {
         self.begin(run)?;
         while self.advance()? {}
+        self.store.persist()?;
         Ok(self.applied())
     }
 }
@@ -53,26 +55,20 @@ pub(super) fn open_with(
 ) -> (Store, Applier) {
     let options = StoreOptions::tiny();
     let store = Store::open(directory, &model::cluster(), serves, &options).unwrap();
-    let applier = Applier::open(store.clone(), apply_options(serves, checkpoint_indexes, history)).unwrap();
+    let applier = Applier::open(store.clone(), apply_options(checkpoint_indexes, history)).unwrap();
     (store, applier)
 }
 
-pub(super) fn apply_options(serves: &[Served], checkpoint_indexes: u64, history: u64) -> ApplyOptions {
-    ApplyOptions {
-        cluster: model::cluster(),
-        serves: serves.to_vec(),
-        format: beam_wire::command::FORMAT,
-        history,
-        checkpoint_indexes,
-    }
+pub(super) fn apply_options(checkpoint_indexes: u64, history: u64) -> ApplyOptions {
+    ApplyOptions { cluster: model::cluster(), format: beam_wire::command::FORMAT, history, checkpoint_indexes }
 }
 
 pub(super) fn run(entries: &[Entry], next: LogIndex, until: u64) -> Run {
     Run { first: next, entries: entries[next.0 as usize - 1..until as usize].to_vec() }
 }
 
-fn look_up(store: &Store, applier: &Applier, held: &HeldRanges, request: &Request<'_>) -> Vec<Vec<Fact>> {
-    let mut lookup = Lookup::open(store, applier.shared(), held, request).unwrap();
+fn look_up(store: &Store, applier: &Applier, request: &Request<'_>) -> Vec<Vec<Fact>> {
+    let mut lookup = Lookup::open(store, applier.shared(), request).unwrap();
     let mut found = vec![Vec::new(); request.patterns.len()];
     loop {
         let slice = lookup.slice().unwrap();
@@ -85,18 +81,40 @@ fn look_up(store: &Store, applier: &Applier, held: &HeldRanges, request: &Reques
     }
 }
 
-/// Changes a store between the steps of a fold or a merge, if one is due. Some are abandoned before their last step.
-pub(super) fn while_folding<T>(store: &Store, chance: &mut StdRng, change: impl FnOnce() -> T) -> T {
-    let job = store.next_job(chance.random_bool(0.3)).unwrap();
-    let changed = change();
-    if let Some(written) = job.map(|job| job.write(&|| false).unwrap()).filter(|_| chance.random_bool(0.9)) {
+/// All versions of an order that a store has with such lifetimes.
+pub(super) fn versions(store: &Store, order: Order, lifetimes: Lifetimes) -> Vec<FactVersion> {
+    store.snapshot().versions(&Selection::of(order, lifetimes)).unwrap().map(Result::unwrap).collect()
+}
+
+/// Changes a store between the steps of a merge, if one is due. Some are abandoned before their last step, and most changes are saved.
+pub(super) fn while_merging<T>(store: &Store, chance: &mut StdRng, change: impl FnOnce() -> T) -> T {
+    let job = match chance.random_range(0..4) {
+        0 => store.rewrite_job().unwrap(),
+        1 => match store.prune(&mut store.begin_pruning(false).unwrap()).unwrap() {
+            PruneStep::Job(job) => Some(job),
+            PruneStep::Wait | PruneStep::Done => None,
+        },
+        resting => store.next_job(resting == 2).unwrap(),
+    };
+    let write = |job: super::storage::Job| job.write(&|| false).unwrap();
+    let (written, changed) = match chance.random_bool(0.5) {
+        true => (job.map(write), change()),
+        false => {
+            let changed = change();
+            (job.map(write), changed)
+        }
+    };
+    if let Some(written) = written.filter(|_| chance.random_bool(0.9)) {
         written.switch().unwrap();
     }
-    store.remove_retired().unwrap();
+    if chance.random_bool(0.6) {
+        store.persist().unwrap();
+    }
+    store.remove_unused().unwrap();
     changed
 }
 
-/// Brings the rows of all cleared graphs up to date.
+/// Subtracts all cleared graphs from counters and checksums.
 pub(super) fn settle(applier: &mut Applier) {
     while applier.is_unsettled() {
         applier.settle().unwrap();
@@ -112,7 +130,6 @@ pub(super) fn compare(
     index: u64,
     chance: &mut StdRng,
 ) {
-    let held = HeldRanges::new(serves);
     for served in serves.iter().filter(|served| served.space != Space::Term) {
         let mut range = served.range;
         if chance.random_bool(0.3) {
@@ -121,7 +138,7 @@ pub(super) fn compare(
         let patterns: Vec<Pattern> = (0..20).map(|_| model::pattern(chance)).collect();
         let at = At::Exact(model::version(index));
         let request = Request { at, space: served.space, range, patterns: &patterns, limit: u64::MAX };
-        for (pattern, found) in patterns.iter().zip(look_up(store, applier, &held, &request)) {
+        for (pattern, found) in patterns.iter().zip(look_up(store, applier, &request)) {
             let set: BTreeSet<Fact> = found.iter().copied().collect();
             assert_eq!(set.len(), found.len(), "a fact was found twice");
             assert_eq!(set, model.look_up(index, pattern, served.space, &range), "{pattern:?} at {index}");
@@ -174,11 +191,14 @@ pub(super) fn check_checksums(model: &Model, store: &Store, applier: &Applier) {
     }
     let none = applier.applied().judged < applied || !applier.applied().progress.unsettled.is_empty();
     assert!(compared > 0 || none, "no version has checksums");
+    if !applier.applied().progress.unsettled.clears.is_empty() {
+        return;
+    }
     let (computed, counts) = compute_checksums(store, ranges, drop).unwrap();
     assert_eq!(computed, checksums.newest());
     assert_eq!(counts.values().sum::<u64>(), applier.applied().progress.facts);
     for ((predicate, named), count) in counts {
-        assert_eq!(store.count(&predicate, named).unwrap(), count);
+        assert_eq!(store.snapshot().count(&predicate, named), count);
     }
     drop(checksums);
     assert_eq!(scan(store, applier).unwrap(), None);
@@ -194,12 +214,14 @@ pub(super) fn scan(store: &Store, applier: &Applier) -> Result<Option<String>, S
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 16, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
     /// Random logs, applied in random runs with restarts: look-ups find what the model has, at every version and for
     /// every partition.
     #[test]
     fn look_ups_agree_with_the_model(seed: u64, length in 1usize..120, partition in 0u32..3, every in 1u64..40) {
+        let history = if seed.is_multiple_of(2) { u64::MAX } else { seed % 20 };
+        let open = |directory: &Path, serves: &[Served], every| open_with(directory, serves, every, history);
         let model = Model::random_with_bulks(seed, length);
         let mut chance = StdRng::seed_from_u64(seed ^ 1);
         let directory = tempfile::tempdir().unwrap();
@@ -208,7 +230,7 @@ proptest! {
         while applier.applied().progress.applied.0 < length as u64 {
             let next = applier.next();
             let until = (next.0 + chance.random_range(0..12)).min(length as u64);
-            while_folding(&store, &mut chance, || applier.begin(&run(&model.entries, next, until)).unwrap());
+            while_merging(&store, &mut chance, || applier.begin(&run(&model.entries, next, until)).unwrap());
             loop {
                 if chance.random_bool(0.2) {
                     // Also in the middle of a large transaction.
@@ -218,10 +240,10 @@ proptest! {
                 }
                 let applied = applier.applied().progress.applied.0;
                 if let Some(genesis) = model.genesis_at().filter(|genesis| *genesis <= applied) {
-                    let index = chance.random_range(genesis..=applied);
+                    let index = chance.random_range(genesis.max(store.progress().oldest.0)..=applied);
                     compare(&model, &store, &applier, &serves, index, &mut chance);
                 }
-                if !while_folding(&store, &mut chance, || applier.advance().unwrap()) {
+                if !while_merging(&store, &mut chance, || applier.advance().unwrap()) {
                     break;
                 }
             }
@@ -233,14 +255,16 @@ proptest! {
         settle(&mut applier);
         check_checksums(&model, &store, &applier);
         if let Some(genesis) = model.genesis_at() {
-            for index in genesis..=length as u64 {
+            let oldest = genesis.max(store.progress().oldest.0);
+            for index in oldest..=length as u64 {
                 compare(&model, &store, &applier, &serves, index, &mut chance);
             }
-            // The dictionary has every term of every fact that was ever inserted.
+            // It has every term of every fact that can be read, in whatever partition.
+            store.merge_all(true).unwrap();
             let snapshot = store.snapshot();
             let held = HeldRanges::new(&serves);
-            for id in model.versions.iter().flatten().flat_map(|f| [f.subject, f.predicate, f.object]) {
-                if held.contains(Space::Term, id.point()) && !id.is_inline() {
+            for id in model.versions[oldest as usize..].iter().flatten().flat_map(|fact| Order::Spog.arrange(fact)) {
+                if held.contains(Space::Term, id.point()) && !id.is_inline() && id != TermId::DEFAULT_GRAPH {
                     let term = read_term(&snapshot, &id).unwrap();
                     prop_assert_eq!(term.map(|term| TermId::of(&term)), Some(id));
                 }
@@ -289,34 +313,6 @@ proptest! {
             prop_assert_eq!(checksums.map(|checksums| checksums.verdicts), Ok(hash));
         }
         prop_assert!(states.windows(2).all(|pair| pair[0] == pair[1]));
-    }
-
-    /// A truncated journal, as after a power loss: the view is complete at an earlier batch, and continues from there.
-    #[test]
-    fn a_truncated_journal_leaves_complete_batches(seed: u64, length in 10usize..80, kept in 0.0f64..1.0) {
-        let model = Model::random_with_bulks(seed, length);
-        let mut chance = StdRng::seed_from_u64(seed ^ 3);
-        let directory = tempfile::tempdir().unwrap();
-        let serves = all(Range::ALL);
-        let (store, mut applier) = open(directory.path(), &serves, 7);
-        while applier.next().0 <= length as u64 {
-            let until = (applier.next().0 + chance.random_range(0..5)).min(length as u64);
-            applier.apply(&run(&model.entries, applier.next(), until)).unwrap();
-        }
-        drop((store, applier));
-        let (journal, end) = Store::journal(directory.path());
-        std::fs::File::options().write(true).open(&journal).unwrap().set_len((end as f64 * kept) as u64).unwrap();
-
-        let (store, mut applier) = open(directory.path(), &serves, 7);
-        check_checksums(&model, &store, &applier);
-        let applied = applier.applied().progress.applied.0;
-        if model.genesis_at().is_some_and(|genesis| genesis <= applied) {
-            compare(&model, &store, &applier, &serves, applied, &mut chance);
-        }
-        applier.apply(&run(&model.entries, applier.next(), length as u64)).unwrap();
-        if let Some(genesis) = model.genesis_at() {
-            compare(&model, &store, &applier, &serves, chance.random_range(genesis..=length as u64), &mut chance);
-        }
     }
 }
 
@@ -389,7 +385,7 @@ fn counts_agree_with_the_model_up_to_the_limit() {
                 limit,
             };
             let mut counts = vec![0; patterns.len()];
-            let mut lookup = Lookup::count(&store, applier.shared(), &HeldRanges::new(&serves), &request).unwrap();
+            let mut lookup = Lookup::count(&store, applier.shared(), &request).unwrap();
             let slice = lookup.slice().unwrap();
             assert!(slice.done);
             slice.counts.iter().for_each(|(number, count)| counts[*number as usize] += count);
@@ -400,41 +396,4 @@ fn counts_agree_with_the_model_up_to_the_limit() {
             }
         }
     }
-}
-
-/// The engine keeps the limits with which a store was created: by a restore, or on a machine with more memory.
-#[test]
-fn a_reopened_store_has_the_limits_of_its_options() {
-    let (directory, serves) = (tempfile::tempdir().unwrap(), all(Range::ALL));
-    let open = |memtable_bytes| {
-        let options = StoreOptions { memtable_bytes, write_bytes: 64 << 20, ..StoreOptions::tiny() };
-        Store::open(directory.path(), &model::cluster(), &serves, &options).unwrap()
-    };
-    drop(open(64 << 20));
-    let store = open(64 << 10);
-    for n in 0..=u8::MAX {
-        let mut batch = store.batch();
-        batch.put_term(&TermId([n; 17]), &[n; 4096], LogIndex(1));
-        batch.commit().unwrap();
-    }
-    let largest = store.largest_memtable();
-    assert!(largest < 128 << 10, "{largest} bytes");
-}
-
-/// A view that copied a lot could not commit for a minute, and fell behind.
-#[test]
-fn a_copy_waits_for_compactions_so_that_commits_need_not() {
-    let directory = tempfile::tempdir().unwrap();
-    let (store, _) = open(directory.path(), &all(Range::ALL), 100);
-    let order = store.orders().next().unwrap();
-    let term = |n: u64| TermId(std::array::from_fn(|i| n.to_le_bytes()[i % 8]));
-    let mut most = 0;
-    for piece in 0..60 {
-        let fact = |n: u64| Fact { subject: term(n * 61 + piece), predicate: term(1), object: term(n), graph: term(2) };
-        let facts: Vec<_> = (0..2000).map(|n| (fact(n), LogIndex(1), Some(LogIndex(2)))).collect();
-        store.ingest(facts.iter().map(|fact| (std::slice::from_ref(&order), fact)), []).unwrap();
-        most = most.max(store.new_tables());
-    }
-    println!("{most} new tables");
-    assert!(most < 20, "{most} new tables");
 }

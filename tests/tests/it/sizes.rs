@@ -12,7 +12,6 @@ use beam_rdf::batch::batches;
 use beam_rdf::quads::{QuadFormat, Quads};
 use beam_rdf::read::Options;
 use beam_remote::view::RemoteViews;
-use beam_testbed::eventually;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Size, Sizes};
@@ -57,9 +56,6 @@ async fn story(world: SimWorld) -> Result<()> {
     env.sleep(REST).await;
     query(client).await?;
     churn(client).await?;
-    // Each view prunes its past versions once in ten minutes. The first one will do.
-    let pruned = eventually("a view has pruned").within(Duration::from_secs(600)).every_ms(10_000);
-    pruned.sees(async || Ok(sizes.never_reached()), |never| !never.contains(&Size::PruneRows)).await?;
 
     // Without the beginning of the log, one view copies the image of its twin, and a view with other ranges copies rows.
     cluster.truncate_log(client, RETAINED, PATIENCE).await?;

@@ -8,15 +8,13 @@ use beam_disk::Disk;
 use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_remote::view::RemoteViews;
-use beam_segments::keys::Order;
+use beam_segments::{Lifetimes, Order};
 use beam_testbed::name;
 use beam_tests::SimCluster;
-use beam_view::storage::{Batch, Heat, Store};
+use beam_view::storage::{Batch, Selection, Store, orders};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::message::view::KeyInterval;
-use beam_wire::{Fact, LogIndex, Name, TermId};
-use bytes::Bytes;
+use beam_wire::{LogIndex, Name, Space};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -114,7 +112,7 @@ impl Story {
             let mut batch = store.batch();
             change(&store, &mut batch);
             batch.commit()?;
-            Ok(store.persist()?)
+            Ok(store.persist().map(drop)?)
         }
     }
 
@@ -151,10 +149,11 @@ impl Story {
     }
 }
 
-/// The first live fact of the subject space.
-fn first_fact(store: &Store) -> Fact {
-    let everything = KeyInterval { from: Bytes::new(), to: None };
-    store.snapshot().live_range(Order::Spog, &everything).unwrap().next().expect("there are facts").unwrap().0
+/// Takes the first live fact of the subject space from some orders, as if it had never been there.
+fn lose_a_fact(store: &Store, batch: &mut Batch<'_>, orders: &'static [Order]) {
+    let mut live = store.snapshot().versions(&Selection::of(Order::Spog, Lifetimes::LIVE)).unwrap();
+    let (fact, inserted, _) = live.next().expect("there are facts").unwrap();
+    batch.delete(orders, &fact, inserted, LogIndex(0));
 }
 
 /// A view bootstraps from a replica that has silently lost a fact on its disk. The copy differs from all others, and both are rebuilt.
@@ -166,8 +165,7 @@ fn a_bootstrap_from_a_corrupt_replica_is_detected_and_both_are_rebuilt() {
             let (copy, source) = (name("view-va-1a"), name("view-va-1b"));
             story.cluster.kill_node(&copy, Loss::Nothing).await;
             story.cluster.wipe_view(&copy)?;
-            let lose =
-                story.batch(&source, |store, batch| batch.put_live(Order::Spog, &first_fact(store), None, Heat::Cold));
+            let lose = story.batch(&source, |store, batch| lose_a_fact(store, batch, &[Order::Spog]));
             story.cluster.kill_node(&source, Loss::Nothing).await;
             lose(&story.cluster.view_directory(&source))?;
             story.cluster.start_node(&source).await?;
@@ -196,8 +194,7 @@ fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
             story.all_agree(true).await.context("at the beginning, on disk")?;
 
             let victim = name("view-va-1a");
-            let lose =
-                story.batch(&victim, |store, batch| batch.put_live(Order::Spog, &first_fact(store), None, Heat::Cold));
+            let lose = story.batch(&victim, |store, batch| lose_a_fact(store, batch, &[Order::Spog]));
             story.tamper(&victim, lose).await?;
             story.all_agree(false).await.context("hashes of applied entries do not cover the disk")?;
             let report = story.verify(true).await;
@@ -233,15 +230,10 @@ fn a_divergent_view_is_identified_by_its_replicas() {
             let mut story = Story::begin(world).await?;
             let odd = name("view-or-2b");
             let forge = story.batch(&odd, |store, batch| {
-                let fact = first_fact(store);
-                let named = fact.graph != TermId::DEFAULT_GRAPH;
-                [Order::Spog, Order::Posg].into_iter().for_each(|order| batch.put_live(order, &fact, None, Heat::Cold));
-                batch.put_count(&fact.predicate, named, store.count(&fact.predicate, named).unwrap() - 1);
-                let mut progress = store.progress();
-                progress.facts -= 1;
-                batch.put_progress(&progress);
-                // Forces it to compute its checksums anew.
-                batch.put_checksums_index(LogIndex(0));
+                lose_a_fact(store, batch, orders(Space::Subject));
+                // It computes its counters and checksums anew, and does not compare them.
+                store.finish_copy(&store.progress()).unwrap();
+                store.note_compared();
             });
             story.tamper(&odd, forge).await?;
             // Also under write load.

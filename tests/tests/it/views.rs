@@ -6,14 +6,13 @@ use beam_control::verify::verify;
 use beam_disk::sim::Loss;
 use beam_node::demo::checks;
 use beam_remote::view::RemoteViews;
-use beam_segments::keys::Order;
+use beam_segments::{Lifetimes, Order};
 use beam_testbed::eventually;
 use beam_tests::{SimCluster, with_large_stack};
-use beam_view::storage::{Heat, Store, StoreOptions};
+use beam_view::storage::{Selection, Store, StoreOptions, orders};
 use beam_wire::env::sim::SimWorld;
-use beam_wire::message::view::{KeyInterval, Served};
-use beam_wire::{LogIndex, Name};
-use bytes::Bytes;
+use beam_wire::message::view::Served;
+use beam_wire::{LogIndex, Name, Space};
 use std::path::Path;
 use std::time::Duration;
 
@@ -155,12 +154,13 @@ fn leave_only_the_checkpoint(home: &Path, cluster: &Name, serves: &[Served], opt
         .chain(std::fs::read_dir(home)?.filter_map(|entry| Some(entry.ok()?.path())))
         .find(|directory| directory.join("view.txt").exists())
         .with_context(|| format!("{} has no view", home.display()))?;
-    let kept = Store::open(&directory, cluster, serves, &options)?.snapshot().checkpoint_pieces()?.chunk(usize::MAX)?;
+    let kept =
+        Store::open(&directory, cluster, serves, &options)?.snapshot().checkpoint_pieces(&[]).chunk(usize::MAX)?;
     ensure!(!kept.is_empty(), "it has no checkpoint");
     std::fs::remove_dir_all(&directory)?;
     let store = Store::open(&directory, cluster, serves, &options)?;
     store.put_checkpoint(&kept)?;
-    Ok(store.persist()?)
+    Ok(store.persist().map(drop)?)
 }
 
 /// A view bootstrapped from a corrupt replica, and was killed before it could compare checksums with the others. It does so after its
@@ -193,7 +193,7 @@ fn a_bootstrapped_view_is_verified_even_after_a_restart() {
             let report = verify(&env, &views, false, env.now() + PATIENCE).await;
             ensure!(report.all_agree() && report.missing.is_empty(), "the damage was not found: {report:?}");
             cluster.kill_node(&victim, Loss::Nothing).await;
-            ensure!(!open()?.awaits_comparison()?, "it would be compared again after each start");
+            ensure!(!open()?.awaits_comparison(), "it would be compared again after each start");
             Ok(())
         })
     });
@@ -201,12 +201,10 @@ fn a_bootstrapped_view_is_verified_even_after_a_restart() {
 
 /// Leaves the store as a bootstrap from a replica that has lost a fact of the subject space.
 fn as_copied_without_a_fact(store: &Store) -> Result<()> {
-    let everything = KeyInterval { from: Bytes::new(), to: None };
-    let (fact, _) = store.snapshot().live_range(Order::Spog, &everything)?.next().context("there are facts")??;
+    let mut live = store.snapshot().versions(&Selection::of(Order::Spog, Lifetimes::LIVE))?;
+    let (fact, inserted, _) = live.next().context("there are facts")??;
     let mut batch = store.batch();
-    [Order::Spog, Order::Posg].into_iter().for_each(|order| batch.put_live(order, &fact, None, Heat::Cold));
-    // Forces it to compute its checksums anew.
-    batch.put_checksums_index(LogIndex(0));
+    batch.delete(orders(Space::Subject), &fact, inserted, LogIndex(0));
     batch.commit()?;
     Ok(store.finish_copy(&store.progress())?)
 }

@@ -43,25 +43,20 @@ sizes! {
     /// The most facts in an entry of the row cache: what a subject, or a subject and a predicate, usually have.
     CachedFacts = 64, tiny 4;
 
-    /// A batch with this many rows is written as a segment. For fewer, the storage engine is faster than the two syncs of a file.
+    /// This many rows are written to a file at once. Fewer stay in memory until the view next saves its state.
     DirectRows = 6000, tiny 16;
-    /// Checksums are written in one row if more than one in so many has changed.
-    ChecksumsTogetherOneIn = 2, tiny 64;
+    /// Segments with fewer rows are merged at once, however much is written: that takes a few milliseconds.
+    SmallSegmentRows = 64 << 10, tiny 96;
+    /// The bytes of a verdict checkpoint, with the parts of large transactions, that a view keeps in memory.
+    CheckpointMemoryBytes = 16 << 20, tiny 4 << 10;
+    /// The facts of a large transaction that are applied in one batch, as those of a load are.
+    BulkFacts = 100_000, tiny 4;
     /// The changes of checksums that are kept, 56 bytes each. They cover some seconds while files are loaded, and hours otherwise.
     ChecksumChanges = 64 << 10, tiny 300;
     /// While no entries arrive, a verdict checkpoint is written after this many bytes of them.
     RestingCheckpointBytes = 2 << 20, tiny 64 << 10;
-    /// A fact becomes hot after this many deletions, minus those of other facts in the same slot. A scan then walks at most twice
-    /// as many versions: about 20 µs.
-    HotDeletions = 32, tiny 3;
-    /// The hot facts that are checked at a time for having cooled, which takes about a millisecond.
-    CooledFacts = 256, tiny 2;
-    /// The rows that are read at a time to settle cleared graphs, which takes a few milliseconds.
+    /// The rows of cleared graphs that are counted and hashed at a time, which takes a few milliseconds.
     SettleRows = 8192, tiny 3;
-    /// The facts of cleared graphs that are settled at a time. Each takes several rows.
-    SettleFacts = 1024, tiny 2;
-    /// The past versions in a slice of pruning.
-    PruneRows = 512, tiny 7;
     /// The rows in a slice of the scan for damage, which take a few milliseconds to read.
     ScanRows = 4096, tiny 7;
 

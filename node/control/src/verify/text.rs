@@ -22,6 +22,7 @@ impl fmt::Display for Finding {
             None => write!(f, "the state that verdicts depend on")?,
             Some(served) => {
                 let records = match (self.what, served.space) {
+                    (What::Past, Space::Term) => "missing terms",
                     (_, Space::Term) => "terms",
                     (What::Past, _) => "past versions of facts",
                     _ => "facts",

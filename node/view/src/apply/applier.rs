@@ -10,7 +10,7 @@ use crate::disk_space::Reserve;
 use crate::integrity::load_checksums;
 use crate::lookup::SharedState;
 use crate::storage::checksums::{ChecksumChanges, ChecksumRanges, Checksums, ChecksumsAt};
-use crate::storage::{Batch, HeldRanges, Progress, StorageError, Store};
+use crate::storage::{Batch, Clear, Progress, StorageError, Store};
 use crate::verdicts::outcomes::Outcome;
 use crate::verdicts::{
     CommittedBulk, JudgeError, Judged, StoredParts, UnknownFormat, VerdictState, WrittenFacts, checkpoint,
@@ -19,10 +19,8 @@ use beam_disk::budget::Share;
 use beam_wire::command::{BULK_FORMAT, Command, FORMAT, NewEpoch, Verdict};
 use beam_wire::env::Size;
 use beam_wire::message::log::Entry;
-use beam_wire::message::view::Served;
-use beam_wire::{Epoch, LogIndex, Name, Space, TransactionId};
+use beam_wire::{Epoch, LogIndex, Name, TransactionId};
 use bytes::Bytes;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Consecutive entries.
@@ -39,8 +37,6 @@ pub struct Run {
 pub struct ApplyOptions {
     /// The cluster that the log must belong to.
     pub cluster: Name,
-    /// The ranges that the view holds.
-    pub serves: Vec<Served>,
     /// The newest command format that the view reads.
     pub format: u16,
     /// How long versions stay readable, in indexes.
@@ -129,13 +125,13 @@ pub struct Applied {
 /// Applies the log to the disk of a view.
 pub struct Applier {
     pub(super) options: ApplyOptions,
-    pub(super) store: Store,
+    pub(crate) store: Store,
     pub(super) shared: Arc<SharedState>,
     pub(super) verdicts: VerdictState,
     pub(super) progress: Progress,
     /// The large transaction that is being applied: the last entry that was judged.
     pub(super) bulk: Option<BulkApply>,
-    /// The search for rows of cleared graphs.
+    /// The pass over the facts of cleared graphs.
     pub(super) sweep: Option<Sweep>,
     /// The index of the newest verdict checkpoint.
     checkpoint: LogIndex,
@@ -145,20 +141,15 @@ pub struct Applier {
     /// The disk space of staged parts.
     parts_share: Share,
     terms: TermWriter,
-    pub(super) facts: FactWriter,
     pub(super) ranges: ChecksumRanges,
     /// What the current run changes in the checksums.
     pub(super) changes: ChecksumChanges,
-    /// Positions of checksums that have changed since they were written to disk.
-    unsaved_checksums: BTreeSet<usize>,
-    /// Positions of checksums that may have rows of their own.
-    single_checksums: BTreeSet<usize>,
 }
 
 impl Applier {
     /// Continues after the last batch in the store.
     pub fn open(store: Store, options: ApplyOptions) -> Result<Applier, StorageError> {
-        let ranges = ChecksumRanges::of(&HeldRanges::new(&options.serves));
+        let ranges = ChecksumRanges::of(store.held());
         let checksums = load_checksums(&store, &ranges, drop)?;
         let progress = store.progress();
         let (mut verdicts, outcomes) = checkpoint::load(&store.snapshot())?;
@@ -184,20 +175,17 @@ impl Applier {
             pace: Pace::default(),
             parts_share,
             options,
-            shared: Arc::new(SharedState::new(applied, outcomes, checksums)),
+            shared: Arc::new(SharedState::new(outcomes, checksums)),
             verdicts,
             progress,
             bulk: None,
             sweep: None,
             checkpoint: judged,
             unsaved_bytes: 0,
-            single_checksums: (0..ranges.served().len()).collect(),
-            terms: TermWriter::new(store.clone(), ranges.clone()),
-            facts: FactWriter::new(store.clone(), ranges.clone()),
+            terms: TermWriter::new(store.held().clone()),
             store,
             ranges,
             changes: ChecksumChanges::default(),
-            unsaved_checksums: BTreeSet::new(),
         };
         applier.share_history();
         Ok(applier)
@@ -263,7 +251,7 @@ impl Applier {
             for (index, id, body) in &parts {
                 self.write_part(&mut batch, *index, *id, body)?;
             }
-            self.write(&mut batch, &transactions)?;
+            self.write(&mut batch, &[], &transactions)?;
             self.commit(batch, last, due)?;
         } else {
             self.update_checksums();
@@ -295,19 +283,18 @@ impl Applier {
         Ok(())
     }
 
-    /// Adds what transactions write to a batch.
+    /// Adds clears to a batch, and what transactions write after them.
     pub(super) fn write(
         &mut self,
         batch: &mut Batch<'_>,
+        clears: &[Clear],
         transactions: &[(LogIndex, Box<WrittenFacts>)],
     ) -> Result<(), ApplyError> {
-        self.terms.write(batch, transactions, &mut self.changes)?;
-        let deletions = self.facts.write(batch, transactions, &mut self.progress, &mut self.changes)?;
-        // Before the batch is committed: readers that see the batch must also find its deletions.
-        for (space, deletions) in [Space::Subject, Space::Object].into_iter().zip(deletions) {
-            self.shared.recent_deletions(space).add(deletions);
-        }
-        Ok(())
+        let snapshot = &self.store.snapshot();
+        clears.iter().for_each(|clear| batch.clear(*clear));
+        let facts = FactWriter { snapshot, ranges: &self.ranges, clears, batch, checksums: &mut self.changes };
+        facts.write(transactions, &mut self.progress)?;
+        Ok(self.terms.write(batch, snapshot, transactions)?)
     }
 
     /// Commits a batch, after which all entries up to `last` are applied. With `checkpoint`, it also has the state of
@@ -317,7 +304,8 @@ impl Applier {
             let outcomes = self.shared.outcomes();
             checkpoint::write(&mut batch, &mut self.verdicts, &outcomes, self.checkpoint);
         }
-        if last > self.progress.applied {
+        let has_advanced = last > self.progress.applied;
+        if has_advanced {
             assert!(last <= self.verdicts.judged(), "entry {last} is applied before it is judged");
             self.progress.applied = last;
             self.progress.rules = self.verdicts.rules().cloned();
@@ -327,11 +315,15 @@ impl Applier {
         debug_assert!(oldest <= applied, "the oldest readable version {oldest} is not applied");
         debug_assert!(!checkpoint || self.verdicts.judged() <= applied, "a restart would skip entries after {applied}");
         batch.put_progress(&self.progress);
-        self.write_checksums(&mut batch);
+        self.update_checksums();
+        batch.put_checksums(self.shared.checksums().newest());
         batch.commit()?;
         self.parts_share.set(self.verdicts.staged().stored_bytes());
-        self.facts.cool(self.progress.oldest)?;
         if checkpoint {
+            // The log is truncated up to a checkpoint as soon as its entry is durable, and this entry may be so already.
+            if !has_advanced {
+                self.store.persist()?;
+            }
             self.checkpoint = self.verdicts.judged();
             self.unsaved_bytes = 0;
         }
@@ -352,13 +344,12 @@ impl Applier {
     pub fn write_checkpoint(&mut self) -> Result<Applied, ApplyError> {
         let store = self.store.clone();
         self.commit(store.batch(), self.progress.applied, true)?;
-        store.persist()?;
         Ok(self.applied())
     }
 
     /// The first checkpoint is due as soon as the genesis is judged: without one, the view cannot be copied or backed
     /// up.
-    fn is_checkpoint_due(&self) -> bool {
+    pub(super) fn is_checkpoint_due(&self) -> bool {
         let first = self.checkpoint == LogIndex(0) && self.verdicts.rules().is_some();
         first
             || self.verdicts.judged().0 - self.checkpoint.0 >= self.options.checkpoint_indexes
@@ -366,7 +357,7 @@ impl Applier {
     }
 
     /// Raises the oldest readable version, by a sixteenth of the history at a time. Older versions are refused at once,
-    /// and removed only after this is durable.
+    /// and removed by later merges.
     ///
     /// A version that other nodes copy stays readable while they keep requesting it, but for a limited time, and only
     /// while the disk has room.
@@ -448,27 +439,10 @@ impl Applier {
         }
     }
 
-    /// Adds the run's changes to the checksums, and writes those that have changed.
-    fn write_checksums(&mut self, batch: &mut Batch<'_>) {
-        self.update_checksums();
-        let checksums = self.shared.checksums();
-        let (changed, served) = (std::mem::take(&mut self.unsaved_checksums), self.ranges.served());
-        // Each batch of a load changes all of them, and a restart replays each row of the engine's journal.
-        if changed.len() > served.len() / self.store.sizes().get(Size::ChecksumsTogetherOneIn) {
-            self.store.sizes().note_reached(Size::ChecksumsTogetherOneIn);
-            let single = std::mem::take(&mut self.single_checksums);
-            batch.put_checksums(checksums.newest(), single.into_iter().map(|range| &served[range]));
-        } else {
-            changed.iter().for_each(|range| batch.put_checksum(&served[*range], &checksums.newest()[*range]));
-            self.single_checksums.extend(changed);
-        }
-        batch.put_checksums_index(self.progress.applied);
-    }
-
+    /// Adds the run's changes to the checksums.
     pub(super) fn update_checksums(&mut self) {
         let (changes, settled) = (std::mem::take(&mut self.changes), self.progress.unsettled.is_empty());
-        let changed = self.shared.checksums().add(changes, self.progress.applied, self.verdicts.judged(), settled);
-        self.unsaved_checksums.extend(changed);
+        self.shared.checksums().add(changes, self.progress.applied, self.verdicts.judged(), settled);
     }
 
     /// Shares the write history with readers once it covers all applied entries.

@@ -1,14 +1,18 @@
-//! Applies large transactions, in as many batches as they have parts.
+//! Applies large transactions, a few parts in each batch.
 //!
-//! Until the last batch, readers still read the version before: they ignore facts that were inserted since, and find
-//! those that were deleted among the past versions. After a restart, the transaction is applied again from its beginning,
+//! Until the last batch, readers still read the version before: they ignore facts that were inserted since, and still
+//! find those that were deleted. After a restart, the transaction is applied again from its beginning,
 //! which changes nothing that is done already.
 
 use super::applier::{Applied, Applier, ApplyError};
 use crate::storage::{Clear, StorageError};
 use crate::verdicts::{CommittedBulk, Joined, WrittenFacts, read_part};
-use beam_wire::{LogIndex, Space};
+use beam_wire::LogIndex;
+use beam_wire::env::Size;
 use std::collections::VecDeque;
+
+/// Parts with few facts may have long terms.
+const BATCH_PARTS_MAX: usize = 16;
 
 /// A large transaction that is being applied.
 pub(super) struct BulkApply {
@@ -19,7 +23,8 @@ pub(super) struct BulkApply {
     steps: VecDeque<Step>,
 }
 
-/// One batch.
+/// One part, in one pass.
+#[derive(Clone, Copy)]
 struct Step {
     /// The position of the part; none for the facts in the last entry.
     part: Option<usize>,
@@ -56,25 +61,54 @@ impl Applier {
     pub(super) fn begin_bulk(&mut self, at: LogIndex, transaction: Box<CommittedBulk>) {
         assert!(self.bulk.is_none(), "entry {at} begins before the large transaction before it is applied");
         let writes = at > self.progress.applied;
-        if writes {
-            for space in [Space::Subject, Space::Object] {
-                self.shared.recent_deletions(space).forget(at);
-            }
-            let clears = &mut self.progress.unsettled.clears;
-            // It may be applied for the second time.
-            clears.retain(|clear| clear.at != at);
-            clears.extend(transaction.clears.iter().map(|graphs| Clear { graphs: *graphs, at }));
-        }
         self.bulk = Some(BulkApply::new(at, *transaction, writes));
     }
 
-    /// Applies the next part of a large transaction. Returns whether there was one.
+    /// Applies the next parts of a large transaction. Returns whether there was one.
     pub fn advance(&mut self) -> Result<bool, ApplyError> {
         let Some(mut bulk) = self.bulk.take() else { return Ok(false) };
+        let (at, mut parts, mut facts) = (bulk.at, Vec::new(), 0);
+        // A batch has parts of one pass only: a fact that it deleted and inserted would not change.
+        let pass = bulk.steps.front().map(|step| step.inserts);
+        while !self.store.sizes().is_reached(Size::BulkFacts, facts)
+            && parts.len() < BATCH_PARTS_MAX
+            && let Some(step) = bulk.steps.front().filter(|step| Some(step.inserts) == pass).copied()
+        {
+            bulk.steps.pop_front();
+            let written = self.read_step(&mut bulk, &step)?;
+            facts += written.deletes.len() + written.inserts.len();
+            parts.push((at, Box::new(written)));
+        }
+        let done = bulk.steps.is_empty();
+        if bulk.writes {
+            // The first batch has the clears, also if the transaction is applied for the second time.
+            let is_first = self.progress.unsettled.applying != Some(at);
+            let clears =
+                bulk.transaction.clears.iter().filter(|_| is_first).map(|graphs| Clear { graphs: *graphs, at });
+            let clears: Vec<Clear> = clears.collect();
+            self.progress.unsettled.clears.extend(&clears);
+            self.progress.unsettled.applying = (!done).then_some(at);
+            let store = self.store.clone();
+            let mut batch = store.batch();
+            self.write(&mut batch, &clears, &parts)?;
+            // The checkpoint removes the parts.
+            let checkpoint = done && (!bulk.transaction.parts.is_empty() || self.is_checkpoint_due());
+            self.commit(batch, if done { at } else { self.progress.applied }, checkpoint)?;
+        } else {
+            self.update_checksums();
+        }
+        if !done {
+            self.bulk = Some(bulk);
+        }
+        self.share_history();
+        Ok(true)
+    }
+
+    /// Reads the facts that a step writes.
+    fn read_step(&mut self, bulk: &mut BulkApply, step: &Step) -> Result<WrittenFacts, ApplyError> {
         let at = bulk.at;
-        let Some(step) = bulk.steps.pop_front() else { return Ok(false) };
         let mut written = match step.part {
-            None => bulk.own(&step),
+            None => bulk.own(step),
             Some(part) => {
                 let entries = &bulk.transaction.parts[part];
                 let Joined::Part(part, ids) = read_part(bulk.transaction.id, entries, &self.store, false)? else {
@@ -95,22 +129,7 @@ impl Applier {
         if !step.inserts {
             written.inserts.clear();
         }
-        let done = bulk.steps.is_empty();
-        if bulk.writes {
-            self.progress.unsettled.applying = (!done).then_some(at);
-            let store = self.store.clone();
-            let mut batch = store.batch();
-            self.write(&mut batch, &[(at, Box::new(written))])?;
-            // The checkpoint removes the parts.
-            self.commit(batch, if done { at } else { self.progress.applied }, done)?;
-        } else {
-            self.update_checksums();
-        }
-        if !done {
-            self.bulk = Some(bulk);
-        }
-        self.share_history();
-        Ok(true)
+        Ok(written)
     }
 
     /// As [`Applier::advance`], and returns the new state.
@@ -125,7 +144,7 @@ impl BulkApply {
     fn own(&mut self, step: &Step) -> WrittenFacts {
         let own = &mut self.transaction.own;
         WrittenFacts {
-            terms: std::mem::take(&mut own.terms),
+            terms: if step.inserts { std::mem::take(&mut own.terms) } else { Vec::new() },
             ids: own.ids.clone(),
             points: own.points.clone(),
             deletes: if step.deletes { std::mem::take(&mut own.deletes) } else { Vec::new() },

@@ -10,10 +10,11 @@
 //!    checkpoint.
 //!
 //! A large transaction takes several batches, before it becomes readable as a whole ([`bulk`]). Graphs are cleared at once,
-//! and their rows follow ([`settle`]).
+//! and counters and checksums follow ([`settle`]).
 //!
 //! Applying reads no clock and asks no other node. An invalid entry gets a verdict, the same on every view; an error
-//! stops only this view, before the entry that causes it ([`Pace`]). After a kill, a view continues exactly where its last batch ended.
+//! stops only this view, before the entry that causes it ([`Pace`]). After a kill, a view continues after the last
+//! batch that it has saved.
 
 mod applier;
 mod bulk;

@@ -1,59 +1,79 @@
-//! Adds the terms of committed transactions to the term dictionary.
+//! Adds the terms of a batch's new facts to it, and those that facts of other partitions need.
 
-use crate::storage::checksums::{ChecksumChanges, ChecksumRanges, hash_term};
-use crate::storage::{Batch, StorageError, Store};
+use crate::storage::{Batch, HeldRanges, Snapshot, StorageError};
 use crate::verdicts::WrittenFacts;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Space, TermId, codec};
 use bytes::BytesMut;
 
-/// Ids in the cache of stored terms.
-const KNOWN_MAX: usize = 65_536;
+/// Ids in the cache of pinned terms.
+const PINNED_MAX: usize = 4096;
 
-/// Writes each term once.
+/// Writes terms.
 pub(super) struct TermWriter {
-    store: Store,
-    ranges: ChecksumRanges,
-    /// Terms that are known to be stored: most entries use the same predicates and classes as the previous ones. Each has
-    /// one place, by its point.
-    known: Vec<TermId>,
+    held: HeldRanges,
+    /// Terms that are known to be pinned: most entries use the same predicates as the previous ones. Each has one place, by its point.
+    pinned: Vec<TermId>,
 }
 
 impl TermWriter {
-    pub fn new(store: Store, ranges: ChecksumRanges) -> TermWriter {
-        TermWriter { store, ranges, known: vec![TermId::DEFAULT_GRAPH; KNOWN_MAX] }
+    pub fn new(held: HeldRanges) -> TermWriter {
+        TermWriter { held, pinned: vec![TermId::DEFAULT_GRAPH; PINNED_MAX] }
     }
 
-    /// Adds the terms that the view holds and that are not stored yet.
+    /// Adds the terms that the view holds. The batch has the facts of the transactions already.
     pub fn write(
         &mut self,
         batch: &mut Batch<'_>,
+        snapshot: &Snapshot,
         transactions: &[(LogIndex, Box<WrittenFacts>)],
-        checksums: &mut ChecksumChanges,
     ) -> Result<(), StorageError> {
-        let mut unknown = Vec::new();
-        for (index, transaction) in transactions {
-            for ((id, point), term) in transaction.ids.iter().zip(&transaction.points).zip(&transaction.terms) {
-                if let Some(range) = self.ranges.find(Space::Term, *point)
-                    && !id.is_inline()
-                    && std::mem::replace(&mut self.known[point.0 as usize % KNOWN_MAX], *id) != *id
-                {
-                    unknown.push((*id, *index, range, term));
+        let mut encoded = BytesMut::new();
+        for (_, transaction) in transactions {
+            let pins = self.pins_of(transaction);
+            for (position, (id, point)) in transaction.ids.iter().zip(&transaction.points).enumerate() {
+                if id.is_inline() || !self.held.contains(Space::Term, *point) {
+                    continue;
+                }
+                let cached = &mut self.pinned[point.0 as usize % PINNED_MAX];
+                let pins = pins.get(position) == Some(&true) && cached != id;
+                if pins {
+                    batch.pin(id);
+                }
+                if batch.lacks_term(id) {
+                    encoded.clear();
+                    match transaction.terms.get(position) {
+                        Some(term) => codec::append(term, &mut encoded),
+                        // The transaction has read it. If its writer was wrong about that, the id stays without a term.
+                        None => match snapshot.term(id)? {
+                            Some(text) => encoded.extend_from_slice(&text),
+                            None => continue,
+                        },
+                    }
+                    batch.put_term(id, &encoded);
+                }
+                if pins {
+                    *cached = *id;
                 }
             }
         }
-        // A term can be listed twice if the cache dropped it in between. Its first entry is the one that inserts it.
-        unknown.sort_unstable_by_key(|(id, index, ..)| (*id, *index));
-        unknown.dedup_by_key(|(id, ..)| *id);
-        let snapshot = self.store.snapshot();
-        let (folded, mut encoded) = (snapshot.holders(unknown.iter().map(|(id, ..)| *id))?, BytesMut::new());
-        for ((id, index, range, term), folded) in unknown.into_iter().zip(folded) {
-            if !snapshot.has_term(&id, folded)? {
-                encoded.clear();
-                codec::append(term, &mut encoded);
-                batch.put_term(&id, &encoded, index);
-                checksums.add(index, range, hash_term(&id, &encoded));
+        Ok(())
+    }
+
+    /// For each term of a transaction, whether the view must pin it. Empty if the view never pins.
+    fn pins_of(&self, transaction: &WrittenFacts) -> Vec<bool> {
+        if self.held.has_all_facts() {
+            return Vec::new();
+        }
+        let mut pins = vec![false; transaction.ids.len()];
+        for fact in &transaction.inserts {
+            let placing = [fact.subject, fact.object].map(|term| (term, false));
+            let others =
+                fact.graph.into_iter().chain([fact.predicate]).map(|term| (term, !is_planted(Bug::PinForgotten)));
+            for (term, is_predicate_or_graph) in placing.into_iter().chain(others) {
+                pins[term as usize] |= self.held.must_pin(transaction.points[term as usize], is_predicate_or_graph);
             }
         }
-        Ok(())
+        pins
     }
 }

@@ -62,10 +62,8 @@ impl CopyCheck {
 /// would be no better, and an operator must look.
 pub async fn compare(service: ViewService, cluster: ClusterContext, check: Arc<Mutex<CopyCheck>>) {
     let (env, status, store) = (service.env.clone(), service.status.clone(), service.store.clone());
-    match store.awaits_comparison() {
-        Ok(true) => {}
-        Ok(false) => return,
-        Err(error) => return status.fail(ViewError::from(error)),
+    if !store.awaits_comparison() {
+        return;
     }
     loop {
         let version = status.version();
@@ -75,10 +73,8 @@ pub async fn compare(service: ViewService, cluster: ClusterContext, check: Arc<M
             ViewState::Booting | ViewState::Damaged => status.changed_since(version).await,
         }
     }
-    match store.awaits_scan() {
-        Ok(true) if !scan_image(&service, &check).await => return,
-        Ok(_) => {}
-        Err(error) => return status.fail(ViewError::from(error)),
+    if store.awaits_scan() && !scan_image(&service, &check).await {
+        return;
     }
     let this = Compared { env: &env, views: cluster.views(&env), node: &cluster.node, serves: status.serves() };
     let report = verify(&env, &this.views, false, env.now() + COMPARE_WITHIN).await;
@@ -108,10 +104,8 @@ pub async fn compare(service: ViewService, cluster: ClusterContext, check: Arc<M
         *check() = CopyCheck::Clean;
     }
     // Otherwise the comparison is repeated after the next start.
-    if report.missing.is_empty()
-        && let Err(error) = env.blocking(move || store.note_compared()).await
-    {
-        status.fail(ViewError::from(error));
+    if report.missing.is_empty() {
+        env.blocking(move || store.note_compared()).await;
     }
 }
 

@@ -1,16 +1,18 @@
-//! Copies the image of a replica that holds the same ranges: its files as they are, and the few rows that are in none.
+//! Copies the image of a replica that holds the same ranges: its files as they are, and its manifest.
 //!
-//! One replica sends the rows and names the files. Their blocks come from all replicas that have the same file. If the copy
+//! One replica sends the manifest and names the files. Their blocks come from all replicas that have the same file. If the copy
 //! fails, the next one asks for a new image, and fetches only the blocks that are not on the disk yet.
 
 use crate::disk_space::Reserve;
-use crate::storage::{Download, LAYOUT, Progress, StorageError, Store};
+use crate::storage::{Download, Image, LAYOUT, Snapshot, StorageError, Store};
+use crate::verdicts::evict::log_needed_after;
 use beam_remote::copy::error::{COPY_WITHIN, SILENCE_MAX, silent};
 use beam_remote::copy::target::wait_for_room;
 use beam_remote::view::{Asking, View, Views};
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Size};
 use beam_wire::message::view::{FileHashes, ImageChunk, ViewBlock, ViewImage};
-use beam_wire::{CallError, Code, LogIndex};
+use beam_wire::{CallError, Code, LogIndex, codec};
+use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use std::collections::VecDeque;
@@ -33,38 +35,47 @@ pub enum ImageError {
     Source(#[from] CallError),
 }
 
-/// An image whose rows are in the store.
+/// The chunks of the image of a saved snapshot: its files, the bytes of its manifest as the values of rows, and the index after which
+/// it needs the log.
+pub fn chunks_of(saved: &Snapshot) -> Result<Vec<ImageChunk>, StorageError> {
+    let mut chunks: Vec<_> = saved.files().map(|file| ImageChunk::Segment(file.hashes().clone())).collect();
+    let mut manifest = Bytes::from(Image::encode(saved));
+    while !manifest.is_empty() {
+        let is_long = saved.sizes().is_exceeded(Size::ImageChunkBytes, manifest.len());
+        let bytes = manifest.split_to(if is_long { saved.sizes().get(Size::ImageChunkBytes) } else { manifest.len() });
+        chunks.push(ImageChunk::Rows { table: 0, rows: vec![(Bytes::new(), bytes)] });
+    }
+    chunks.push(ImageChunk::End { progress: codec::encode(&log_needed_after(saved)?).into() });
+    Ok(chunks)
+}
+
+/// An image whose files are still to be fetched.
 pub struct ImageCopy<'a, V> {
     env: &'a Env,
     views: &'a V,
     store: &'a Store,
-    segments: Vec<FileHashes>,
-    history: Option<FileHashes>,
-    progress: Progress,
+    files: Vec<FileHashes>,
+    image: Image,
+    /// The index after which it needs the log.
+    pub needs_log_after: LogIndex,
 }
 
 impl<'a, V: Views> ImageCopy<'a, V> {
-    /// Copies the rows of a replica's image to an empty store.
+    /// Asks a replica for its image, for an empty store.
     pub async fn begin(env: &'a Env, views: &'a V, source: &View, store: &'a Store) -> Result<Self, ImageError> {
         let request = ViewImage { serves: source.status.serves.clone(), layout: LAYOUT };
         let mut chunks = views.call(source, Asking::Copy, request, env.now() + COPY_WITHIN);
-        let (mut segments, mut history) = (Vec::new(), None);
+        let (mut files, mut manifest) = (Vec::new(), Vec::new());
         loop {
             let chunk = env.timeout(SILENCE_MAX, chunks.next()).await.map_err(|_| silent())?;
             match chunk.ok_or_else(|| invalid("an incomplete image"))?? {
-                ImageChunk::Segment(file) if file.is_valid() => segments.push(file),
-                ImageChunk::History(file) if file.is_valid() => history = Some(file),
+                ImageChunk::Segment(file) if file.is_valid() => files.push(file),
                 ImageChunk::Segment(_) | ImageChunk::History(_) => return Err(invalid("invalid hashes of a file")),
-                ImageChunk::Rows { table, rows } => {
-                    wait_for_room(env, || store.has_room(Reserve::Copying)).await;
-                    let store = store.clone();
-                    if !env.blocking_aside(move || store.put_image_rows(table, &rows)).await? {
-                        return Err(invalid("invalid rows"));
-                    }
-                }
+                ImageChunk::Rows { rows, .. } => rows.iter().for_each(|(_, bytes)| manifest.extend_from_slice(bytes)),
                 ImageChunk::End { progress } => {
-                    let progress = Progress::of_image(&progress).ok_or_else(|| invalid("no readable version"))?;
-                    return Ok(ImageCopy { env, views, store, segments, history, progress });
+                    let decoded = Image::decode(&manifest, files.len()).zip(codec::decode(&progress).ok());
+                    let (image, needs_log_after) = decoded.ok_or_else(|| invalid("an invalid manifest"))?;
+                    return Ok(ImageCopy { env, views, store, files, image, needs_log_after });
                 }
             }
         }
@@ -73,18 +84,16 @@ impl<'a, V: Views> ImageCopy<'a, V> {
     /// Fetches the files from those of `sources` that have them. After each block, `report` is called with about how many facts
     /// it has. Afterwards the store has applied the log up to the returned index.
     pub async fn finish(self, sources: &[View], mut report: impl FnMut(u64)) -> Result<LogIndex, ImageError> {
-        let files: Vec<FileHashes> = self.segments.iter().chain(&self.history).cloned().collect();
+        let (files, progress) = (self.files.clone(), self.image.progress().clone());
         let blocks: u64 = files.iter().map(|file| file.blocks.len() as u64).sum();
         let store = self.store.clone();
         let downloads = self.env.blocking(move || store.downloads(&files)).await?;
         for download in &downloads {
-            self.fetch_file(download, sources, || report(self.progress.facts.div_ceil(blocks))).await?;
+            self.fetch_file(download, sources, || report(progress.facts.div_ceil(blocks))).await?;
         }
-        let (store, progress, segments) = (self.store.clone(), self.progress.clone(), self.segments.len());
-        self.env
-            .blocking(move || store.finish_image(&downloads[..segments], downloads.get(segments), &progress))
-            .await?;
-        Ok(self.progress.applied)
+        let (store, image) = (self.store.clone(), self.image);
+        self.env.blocking(move || store.finish_image(image, &downloads)).await?;
+        Ok(progress.applied)
     }
 
     /// Each source gets the next missing block whenever it has sent one, until it fails.

@@ -4,17 +4,15 @@ use super::slice::{Slice, Wanted};
 use crate::storage::{Progress, StorageError, Store};
 use crate::verdicts::checkpoint;
 use beam_remote::copy::intervals::Intervals;
-use beam_remote::copy::received::{Received, check_term};
+use beam_remote::copy::received::Received;
 use beam_remote::copy::target::{Target, wait_for_room};
-use beam_wire::env::{Env, Size};
-use beam_wire::message::view::{KeyInterval, Served};
-use beam_wire::{LogIndex, Space};
+use beam_wire::LogIndex;
+use beam_wire::env::Env;
+use beam_wire::message::view::Served;
 use bytes::Bytes;
 
 /// Pieces of the verdict checkpoint are written in batches of this size.
 const CHECKPOINT_BYTES: usize = 4 << 20;
-/// Long terms are written as a segment when they have this size together.
-const TERM_BYTES: usize = 16 << 20;
 
 /// Fills the empty store `new` with what `old` held at an index. It gets the old verdict checkpoint unless that is of a later index.
 /// `report` is called with the number of records after each write.
@@ -27,13 +25,13 @@ pub async fn roll_back(
     report: impl Fn(u64),
 ) -> Result<(), StorageError> {
     let (from, into) = (old.clone(), new.clone());
-    env.blocking(move || into.begin_rollback().and_then(|()| copy_checkpoint(&from, &into, to))).await?;
+    new.begin_rollback();
+    env.blocking(move || copy_checkpoint(&from, &into, to)).await?;
     for served in serves.iter().copied() {
         let mut next = Some(Bytes::new());
         while let Some(key) = next {
             wait_for_room(env, || Target::has_room(new)).await;
             let (from, into) = (old.clone(), new.clone());
-            let copy_some = if served.space == Space::Term { copy_terms } else { copy_facts };
             let (records, rest) = env.blocking_aside(move || copy_some(&from, &into, served, to, key)).await?;
             report(records);
             next = rest;
@@ -41,8 +39,8 @@ pub async fn roll_back(
     }
     let (from, into) = (old.clone(), new.clone());
     env.blocking(move || {
-        if let Some(log) = from.place()?.and_then(|place| place.log) {
-            into.save_log(log)?;
+        if let Some(log) = from.place().and_then(|place| place.log) {
+            into.note_log(log);
         }
         let Progress { oldest, rules, .. } = from.progress();
         into.finish_rollback(&Progress { applied: to, oldest, rules, ..Progress::default() })
@@ -55,7 +53,7 @@ fn copy_checkpoint(old: &Store, new: &Store, to: LogIndex) -> Result<(), Storage
     new.remove_checkpoint()?;
     let snapshot = old.snapshot();
     let Some(at) = checkpoint::version(&snapshot)?.filter(|at| at.index <= to) else { return Ok(()) };
-    let mut pieces = snapshot.checkpoint_pieces()?;
+    let mut pieces = snapshot.checkpoint_pieces(&[]);
     loop {
         let mut chunk = pieces.chunk(CHECKPOINT_BYTES)?;
         if chunk.is_empty() {
@@ -67,8 +65,8 @@ fn copy_checkpoint(old: &Store, new: &Store, to: LogIndex) -> Result<(), Storage
     }
 }
 
-/// Copies one segment's worth of facts from a key on. Returns their number, and the key to continue from.
-fn copy_facts(
+/// Copies one segment's worth of facts or terms from a key on. Returns their number, and the key to continue from.
+fn copy_some(
     old: &Store,
     new: &Store,
     served: Served,
@@ -84,32 +82,7 @@ fn copy_facts(
         }
         next = slice.of.to;
     }
-    new.put(served.space, &received.facts, Vec::new())?;
-    Ok((received.facts.len() as u64, next))
-}
-
-/// The same for terms. Unlike those in a replica's chunks, they keep their entries, so that the view can go back once more.
-fn copy_terms(
-    old: &Store,
-    new: &Store,
-    served: Served,
-    at: LogIndex,
-    from: Bytes,
-) -> Result<(u64, Option<Bytes>), StorageError> {
-    let (mut terms, mut bytes, mut next) = (Vec::new(), 0, None);
-    for term in old.snapshot().terms_range(&KeyInterval { from, to: None })? {
-        let (id, term) = term?;
-        if new.sizes().is_reached(Size::CopyWriteRecords, terms.len()) || bytes >= TERM_BYTES {
-            next = Some(Bytes::copy_from_slice(&id.0));
-            break;
-        }
-        if term.inserted <= at && served.range.contains(id.point()) {
-            check_term(&id, &term.text).map_err(|invalid| StorageError::Damaged(invalid.to_string()))?;
-            bytes += term.text.len();
-            terms.push((id, term));
-        }
-    }
-    let records = terms.len() as u64;
-    new.ingest(std::iter::empty(), terms)?;
-    Ok((records, next))
+    let records = received.facts.len() + received.terms.len();
+    new.put(served.space, &received.facts, received.terms)?;
+    Ok((records as u64, next))
 }

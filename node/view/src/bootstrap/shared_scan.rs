@@ -287,7 +287,7 @@ fn read(
     let slice = Slice::read(&store.snapshot(), space, window.from, window.to)?;
     let mut sent = 0;
     let records = subscribers.into_iter().map(|(id, wanted)| {
-        if space != Space::Term && slice.oldest > wanted.at {
+        if slice.oldest > wanted.at {
             return (id, Err(Refusal::TooOld { at: wanted.at, oldest: slice.oldest }));
         }
         let chunks = slice.chunks(&wanted, store.sizes());

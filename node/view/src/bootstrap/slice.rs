@@ -1,20 +1,20 @@
 //! Reads a view's data key by key, as of an earlier version, for other views to copy.
 //!
 //! A view keeps every version back to its oldest one, live or past. So the state at a version can be derived from any
-//! later state: facts and terms that were inserted since are skipped, and facts that were deleted since are live. A copy may
+//! later state: facts that were inserted since are skipped, and those that were deleted since are live. A copy may
 //! therefore consist of slices that were read at different times, from different views, and is still exactly the state
 //! at its version. Live and past versions of a fact are read together, because a version may become past between two
-//! slices.
+//! slices. All stored terms are sent: the copy drops those that none of its facts has.
 
-use crate::storage::{Snapshot, StorageError, StoredBytes, StoredTerm, TermScan};
+use crate::storage::{Snapshot, StorageError, TermScan};
 use beam_remote::copy::intervals::{Intervals, contains};
-use beam_segments::keys::{ID_BYTES, Key, Order, read_past_key};
+use beam_segments::Lifetimes;
+use beam_segments::keys::{ID_BYTES, Key, Order};
 use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::{CopiedFact, CopiedTerm, CopyChunk, KeyInterval};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Point, Range, Space, TermId};
 use bytes::Bytes;
-use std::iter::Peekable;
 
 /// The size limit of a slice, in bytes, so that long terms take no longer to read than facts.
 const SLICE_BYTES: usize = 512 << 10;
@@ -36,10 +36,10 @@ pub struct Slice {
 
 /// A version of a fact, or a term.
 struct Record {
-    key: StoredBytes,
+    key: Key,
     inserted: LogIndex,
     deleted: Option<LogIndex>,
-    text: StoredBytes,
+    text: Bytes,
 }
 
 /// What a copying view requests.
@@ -59,13 +59,11 @@ impl Slice {
         let oldest = snapshot.progress().oldest;
         let window = KeyInterval { from: from.clone(), to: end.clone() };
         let (records, next) = match space {
-            Space::Term => terms(snapshot.terms_range(&window)?, snapshot.sizes())?,
-            Space::Subject => versions(snapshot, Order::Spog, &window)?,
-            Space::Object => versions(snapshot, Order::Opsg, &window)?,
+            Space::Term => terms(snapshot.terms_in(window)?, snapshot.sizes())?,
+            Space::Subject => versions(snapshot, Order::Spog, window)?,
+            Space::Object => versions(snapshot, Order::Opsg, window)?,
         };
-        debug_assert!(records.is_sorted_by_key(|record| &record.key), "the keys of a slice do not ascend");
-        // Versions that compaction has dropped meanwhile may be missing.
-        let oldest = oldest.max(snapshot.prunable());
+        debug_assert!(records.is_sorted_by_key(|record| record.key.as_ref()), "the keys of a slice do not ascend");
         Ok(Slice { of: KeyInterval { from, to: next.or(end) }, oldest, space, records })
     }
 
@@ -76,26 +74,27 @@ impl Slice {
             let mut chunk = self.empty();
             let (mut bytes, mut previous): (_, &[u8]) = (0, &[]);
             let mut points = PointFilter::new(wanted.range);
-            let begin = self.records.partition_point(|record| record.key[..] < interval.from[..]);
-            for record in self.records[begin..].iter().take_while(|record| contains(&interval, &record.key)) {
+            let begin = self.records.partition_point(|record| record.key.as_ref() < &interval.from[..]);
+            for record in self.records[begin..].iter().take_while(|record| contains(&interval, record.key.as_ref())) {
+                let key = record.key.as_ref();
                 let is_skipped = is_planted(Bug::CopyOffByOne) && record.inserted == wanted.at;
-                if record.inserted > wanted.at || is_skipped || !points.contain(&record.key) {
+                if record.inserted > wanted.at || is_skipped || !points.contain(key) {
                     continue;
                 }
                 if sizes.is_reached(Size::CopyChunkBytes, bytes) {
                     chunks.push(std::mem::replace(&mut chunk, self.empty()));
                     (bytes, previous) = (0, &[]);
                 }
-                bytes += RECORD_BYTES + record.text.len() + record.key.len();
+                bytes += RECORD_BYTES + record.text.len() + key.len();
                 if self.space == Space::Term {
-                    let id = TermId(record.key[..].try_into().expect("checked when it was read"));
-                    chunk.terms.push(CopiedTerm { id, text: Bytes::copy_from_slice(&record.text) });
+                    let id = TermId(key.try_into().expect("checked when it was read"));
+                    chunk.terms.push(CopiedTerm { id, text: record.text.clone() });
                 } else {
-                    let shared = shared(previous, &record.key);
-                    let rest = Bytes::copy_from_slice(&record.key[shared..]);
+                    let shared = shared(previous, key);
+                    let rest = Bytes::copy_from_slice(&key[shared..]);
                     let deleted = record.deleted.filter(|deleted| *deleted <= wanted.at);
                     chunk.facts.push(CopiedFact { shared: shared as u8, rest, inserted: record.inserted, deleted });
-                    previous = &record.key;
+                    previous = key;
                 }
             }
             chunk.done = Some(interval);
@@ -108,6 +107,7 @@ impl Slice {
     pub fn wire_bytes(&self) -> u64 {
         let (mut bytes, mut previous): (_, &[u8]) = (0, &[]);
         for Record { key, text, .. } in &self.records {
+            let key = key.as_ref();
             bytes += match self.space {
                 Space::Term => TERM_BYTES + text.len(),
                 Space::Subject | Space::Object => FACT_BYTES + key.len() - shared(previous, key),
@@ -169,70 +169,29 @@ type Read = (Vec<Record>, Option<Bytes>);
 fn terms(scan: TermScan, sizes: &Sizes) -> Result<Read, StorageError> {
     let (mut records, mut bytes) = (Vec::new(), 0);
     for row in scan {
-        let (id, StoredTerm { inserted, text }) = row?;
+        let (id, text) = row?;
         if sizes.is_reached(Size::CopySliceRecords, records.len()) || bytes >= SLICE_BYTES {
             return Ok((records, Some(Bytes::copy_from_slice(&id.0))));
         }
         bytes += text.len();
-        records.push(Record { key: id.0.into(), inserted, deleted: None, text });
+        records.push(Record { key: Key::prefix(&[id]), inserted: LogIndex(0), deleted: None, text });
     }
     Ok((records, None))
 }
 
 /// Live and past versions of facts, in the order of the facts' keys.
-fn versions(snapshot: &Snapshot, order: Order, window: &KeyInterval) -> Result<Read, StorageError> {
-    let unsettled = snapshot.progress().unsettled.clone();
-    let mut live = PeekableScan::new(snapshot.live_range(order, window)?, move |fact, inserted| {
-        let (key, deleted) = (Key::live(order, &fact).as_ref().into(), unsettled.cleared_at(&fact.graph, inserted));
-        Ok(Record { key, inserted, deleted, text: StoredBytes::empty() })
-    });
-    let mut past = PeekableScan::new(snapshot.past_range(order, window), |key, _| {
-        let (fact, deleted, inserted) = read_past_key(&key)?;
-        let key = key[..fact].into();
-        Ok(Record { key, inserted, deleted: Some(deleted), text: StoredBytes::empty() })
-    });
+fn versions(snapshot: &Snapshot, order: Order, window: KeyInterval) -> Result<Read, StorageError> {
     let mut records: Vec<Record> = Vec::new();
-    loop {
-        let next = match (live.peek()?, past.peek()?) {
-            (None, None) => return Ok((records, None)),
-            (Some(a), Some(b)) if a.key <= b.key => &mut live,
-            (Some(_), None) => &mut live,
-            (_, Some(_)) => &mut past,
-        };
-        let Some(record) = next.take()? else { return Ok((records, None)) };
+    for version in snapshot.versions_in(order, window, Lifetimes::outliving(snapshot.progress().oldest))? {
+        let (fact, inserted, deleted) = version?;
+        let key = Key::live(order, &fact);
         // A slice has all versions of its last fact.
         if snapshot.sizes().is_reached(Size::CopySliceRecords, records.len())
-            && records.last().is_some_and(|last| last.key != record.key)
+            && records.last().is_some_and(|last| last.key.as_ref() != key.as_ref())
         {
-            return Ok((records, Some(Bytes::copy_from_slice(&record.key))));
+            return Ok((records, Some(Bytes::copy_from_slice(key.as_ref()))));
         }
-        records.push(record);
+        records.push(Record { key, inserted, deleted, text: Bytes::new() });
     }
-}
-
-/// A scan whose next record can be read without taking it.
-struct PeekableScan {
-    scan: Peekable<Box<dyn Iterator<Item = Result<Record, StorageError>>>>,
-}
-
-impl PeekableScan {
-    fn new<K, V>(
-        scan: impl Iterator<Item = Result<(K, V), StorageError>> + 'static,
-        read: impl Fn(K, V) -> Result<Record, StorageError> + 'static,
-    ) -> PeekableScan {
-        let records = scan.map(move |row| row.and_then(|(key, value)| read(key, value)));
-        let records: Box<dyn Iterator<Item = _>> = Box::new(records);
-        PeekableScan { scan: records.peekable() }
-    }
-
-    fn peek(&mut self) -> Result<Option<&Record>, StorageError> {
-        if let Some(Err(_)) = self.scan.peek() {
-            return Err(self.scan.next().and_then(Result::err).expect("it was just peeked at"));
-        }
-        Ok(self.scan.peek().and_then(|next| next.as_ref().ok()))
-    }
-
-    fn take(&mut self) -> Result<Option<Record>, StorageError> {
-        self.scan.next().transpose()
-    }
+    Ok((records, None))
 }

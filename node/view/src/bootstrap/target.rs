@@ -1,7 +1,7 @@
 //! A view's store as the target of a copy.
 
 use crate::disk_space::Reserve;
-use crate::storage::{Progress, Rules, StorageError, Store, StoredTerm, orders};
+use crate::storage::{Progress, Rules, StorageError, Store, orders};
 use crate::verdicts::checkpoint;
 use beam_remote::copy::progress::Unfinished;
 use beam_remote::copy::target::{FactVersion, Target};
@@ -28,8 +28,7 @@ impl Target for Store {
     }
 
     fn put(&self, space: Space, facts: &[FactVersion], terms: Vec<(TermId, Bytes)>) -> Result<(), StorageError> {
-        let terms = terms.into_iter().map(|(id, text)| (id, StoredTerm::of_unknown_entry(&text)));
-        self.ingest(facts.iter().map(|version| (orders(space), version)), terms)
+        self.ingest(facts.iter().map(|version| (orders(space), version)), &terms)
     }
 
     fn has_room(&self) -> bool {

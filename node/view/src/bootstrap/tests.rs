@@ -6,7 +6,7 @@ use crate::apply::{Applied, Applier};
 use crate::lookup::read_term;
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
-use crate::storage::{Store, StoreOptions, StoredTerm};
+use crate::storage::{Store, StoreOptions};
 use crate::tests::model;
 use crate::tests::model::Model;
 use crate::tests::{all, apply_options, check_checksums, compare, open_with, run, settle};
@@ -47,7 +47,6 @@ struct Source {
     view: View,
     store: Store,
     scan: SharedScan,
-    _applier: Applier,
     _directory: tempfile::TempDir,
     /// At random, one in this many chunks is an error instead, which ends the call.
     fails_one_in: u32,
@@ -65,7 +64,7 @@ impl Source {
         while applier.next().0 <= applied {
             let until = (applier.next().0 + 9).min(applied);
             applier.apply(&run(entries, applier.next(), until)).unwrap();
-            store.fold_and_merge(false).unwrap();
+            store.merge_all(false).unwrap();
         }
         let status = Arc::new(SharedStatus::new(serves, Applied::default()));
         status.set_applied(applier.applied());
@@ -75,21 +74,11 @@ impl Source {
         let scan = SharedScan::new(env.clone(), store.clone(), status, None);
         let sent = Arc::default();
         let chance = Arc::new(Mutex::new(StdRng::seed_from_u64(env.random_u64())));
-        Source {
-            view,
-            store,
-            scan,
-            _applier: applier,
-            _directory: directory,
-            fails_one_in,
-            chance,
-            sent,
-            is_new: false,
-        }
+        Source { view, store, scan, _directory: directory, fails_one_in, chance, sent, is_new: false }
     }
 
     fn pieces(&self) -> Vec<(Bytes, Bytes)> {
-        self.store.snapshot().checkpoint_pieces().unwrap().chunk(usize::MAX).unwrap()
+        self.store.snapshot().checkpoint_pieces(&[]).chunk(usize::MAX).unwrap()
     }
 
     fn chunks(&self, request: &dyn Any) -> BoxStream<'static, Box<dyn Any + Send>> {
@@ -103,8 +92,8 @@ impl Source {
             return chunks.flat_map(stream::iter).map(|chunk| Box::new(chunk) as Box<dyn Any + Send>).boxed();
         }
         if request.is::<ViewImage>() {
-            let mut image = self.store.snapshot().image().unwrap();
-            return stream::iter(std::iter::from_fn(move || Some(Box::new(image.read().unwrap()?) as _))).boxed();
+            let chunks = super::image::chunks_of(&self.store.saved_snapshot().unwrap()).unwrap();
+            return stream::iter(chunks).map(|chunk| Box::new(chunk) as _).boxed();
         }
         if let Some(ViewBlock { file, block, .. }) = request.downcast_ref() {
             let file = self.store.snapshot().files().find(|found| found.id() == file).cloned();
@@ -255,9 +244,8 @@ async fn copy(cluster: &Cluster, directory: &Path, serves: &[Served], chance: &m
     }
 }
 
-fn terms(store: &Store) -> Vec<(TermId, StoredTerm)> {
-    let all = KeyInterval { from: Bytes::new(), to: None };
-    store.snapshot().terms_range(&all).unwrap().map(Result::unwrap).collect()
+fn terms(store: &Store) -> Vec<(TermId, Bytes)> {
+    store.snapshot().terms_in(KeyInterval { from: Bytes::new(), to: None }).unwrap().map(Result::unwrap).collect()
 }
 
 fn state(applier: &Applier) -> (Vec<Vec<u8>>, Vec<(LogIndex, beam_wire::TransactionId)>) {
@@ -285,23 +273,6 @@ fn from_four_to_five_partitions_and_from_five_to_three() {
     }
 }
 
-/// A recovery may give up the later entries before the copying view has applied them.
-#[test]
-fn a_copy_gets_no_terms_of_later_entries() {
-    let model = Model::random_with_bulks(1, 100);
-    simulate(1, |env| async move {
-        let view = |applied| Source::new(&env, "a".into(), all(Range::ALL), &model.entries, applied, u32::MAX);
-        let (ahead, twin) = (view(100), view(8));
-        let wanted = Wanted { at: LogIndex(8), range: Range::ALL, keys: Intervals::all() };
-        let (mut subscription, mut sent) = (ahead.scan.subscribe(Space::Term, wanted), Vec::new());
-        while let Some(chunks) = subscription.next().await.unwrap() {
-            sent.extend(chunks.iter().flat_map(|chunk| &chunk.terms).map(|term| term.id));
-        }
-        assert_eq!(sent, Vec::from_iter(terms(&twin.store).into_iter().map(|(id, _)| id)));
-        assert!(!sent.is_empty() && sent.len() < terms(&ahead.store).len(), "{} terms", sent.len());
-    });
-}
-
 /// A source sends the parts that it has by then. A restore or a recovery may give their entries up before the copy has read them.
 #[test]
 fn a_copy_keeps_no_parts_of_later_entries() {
@@ -311,7 +282,7 @@ fn a_copy_keeps_no_parts_of_later_entries() {
     let (source, mut applier) = open_with(of_source.path(), &serves, u64::MAX, u64::MAX);
     applier.apply(&run(&model.entries, LogIndex(1), LENGTH)).unwrap();
     let at = checkpoint::version(&source.snapshot()).unwrap().unwrap();
-    let pieces = source.snapshot().checkpoint_pieces().unwrap().chunk(usize::MAX).unwrap();
+    let pieces = source.snapshot().checkpoint_pieces(&[]).chunk(usize::MAX).unwrap();
     assert!(pieces.iter().any(|(key, _)| checkpoint::is_part_after(key, at.index)));
 
     let directory = tempfile::tempdir().unwrap();
@@ -322,7 +293,7 @@ fn a_copy_keeps_no_parts_of_later_entries() {
     let mut restored = model.entries[..at.index.0 as usize].to_vec();
     restored.push(model::begin(at.epoch.0 + 1, at.index.0));
     restored.resize(LENGTH as usize, Entry::Skip);
-    let mut applier = Applier::open(store.clone(), apply_options(&serves, 1, u64::MAX)).unwrap();
+    let mut applier = Applier::open(store.clone(), apply_options(1, u64::MAX)).unwrap();
     applier.apply(&run(&restored, applier.next(), LENGTH)).unwrap();
     let (saved, _) = checkpoint::load(&store.snapshot()).unwrap();
     assert_eq!((saved.judged(), saved.hash()), (LogIndex(LENGTH), applier.verdicts().hash()));
@@ -372,7 +343,7 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
         let (store, mut applier, kills) = copy(&cluster, directory.path(), &serves, &mut chance).await;
         assert_eq!(applier.applied().progress.applied, LogIndex(least), "after {kills} kills");
         assert_eq!(cluster.is_repartitioned(), partitions[0] != partitions[1], "the copy was finished before");
-        assert!(store.awaits_comparison().unwrap(), "the copy has not been compared yet");
+        assert!(store.awaits_comparison(), "the copy has not been compared yet");
         applier.apply(&run(&model.entries, applier.next(), length as u64)).unwrap();
 
         let control = tempfile::tempdir().unwrap();
@@ -383,11 +354,12 @@ fn equals_a_view_that_read_the_log(seed: u64, length: usize, partitions: [u32; 2
         assert_eq!(applier.applied().progress, reader.applied().progress);
         assert_eq!(state(&applier), state(&reader));
         let checksums = |applier: &Applier| applier.shared().checksums().as_of(LogIndex(length as u64)).unwrap();
-        assert_eq!(checksums(&applier), checksums(&reader), "terms, facts and verdicts");
+        assert_eq!(checksums(&applier), checksums(&reader), "facts and verdicts");
         check_checksums(&model, &store, &applier);
         for index in genesis..=length as u64 {
             compare(&model, &store, &applier, &serves, index, &mut chance);
         }
+        store.merge_all(true).unwrap();
         for id in model.versions.iter().flatten().flat_map(|f| [f.subject, f.predicate, f.object]) {
             let term = |store: &Store| read_term(&store.snapshot(), &id).unwrap();
             assert_eq!(term(&store), term(&whole));

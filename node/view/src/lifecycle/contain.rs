@@ -138,9 +138,18 @@ impl Lifecycle {
         self.service.get().map(|service| service.store.clone()).filter(|store| !store.is_broken())
     }
 
-    /// Closes the view's files, and opens them again. The engine refuses all writes after one has failed. Opening also removes the files
-    /// that failed writes have left.
+    /// Closes the view's files, and opens them again. A store saves nothing after a sync has failed. Opening also removes the files that
+    /// failed writes have left.
     async fn reopen(&self) -> Result<Data, ViewError> {
+        // While the store can still be saved, the view keeps what it has applied since that last succeeded.
+        if let Some(store) = self.usable_store() {
+            let saving = store.clone();
+            if let Err(why) = self.env.blocking(move || saving.persist()).await
+                && !store.is_broken()
+            {
+                return Err(why.into());
+            }
+        }
         let state = self.status.state();
         self.service.replace(None);
         self.status.set_state(ViewState::Booting);
@@ -161,7 +170,6 @@ impl Lifecycle {
             ViewError::Log { from: index, .. } | ViewError::Ended { at: index } => {
                 ViewProblem::CannotApply { index: *index, why }
             }
-            // The engine does not say why its background thread has failed.
             _ if error.is_disk_full() || !self.options.has_room() => ViewProblem::DiskFull,
             _ => ViewProblem::DiskFailed { why },
         }

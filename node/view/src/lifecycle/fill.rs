@@ -4,6 +4,7 @@ use super::options::ClusterContext;
 use super::retained::RetainedLog;
 use super::rollback::Refill;
 use super::run::Lifecycle;
+use crate::apply::Applied;
 use crate::bootstrap::image::{ImageCopy, ImageError};
 use crate::error::ViewError;
 use crate::storage::Store;
@@ -60,11 +61,11 @@ impl Lifecycle {
     /// Copies from replicas, unless reading the log is as fast. Returns the store, ready to follow the log from.
     pub(super) async fn fill(&self, mut store: Store, mut must_copy: bool) -> Result<Store, ViewError> {
         let Some(cluster) = &self.cluster else { return Ok(store) };
-        if store.has_unfinished_image()? {
+        if store.has_unfinished_rollback() {
             drop(store);
             store = self.discard_data().await?;
         }
-        if !store.has_unfinished_copy()? {
+        if !store.has_unfinished_copy() {
             match self.refill(cluster, &store).await? {
                 Refill::Done => return Ok(store),
                 Refill::Replicas => must_copy = true,
@@ -72,7 +73,7 @@ impl Lifecycle {
             }
         }
         let log = &cluster.log;
-        let start = match (must_copy, store.has_unfinished_copy()?) {
+        let start = match (must_copy, store.has_unfinished_copy()) {
             (true, _) => Some(Start::LogTruncated),
             (false, true) => Some(Start::ResumeCopy),
             (false, false) if self.is_log_short(log).await => Some(Start::ShortLog),
@@ -92,7 +93,7 @@ impl Lifecycle {
         if start == Start::NoReplicas {
             return self.without_copy(store).await;
         }
-        if !store.has_unfinished_copy()? {
+        if !store.has_unfinished_copy() {
             store = self.copy_image(cluster, &views, store).await?;
             if store.progress().applied > LogIndex(0) {
                 return Ok(store);
@@ -103,7 +104,7 @@ impl Lifecycle {
             status.set_copied(Some(0));
             let first = RetainedLog::ask(&env, log, None).await.first.unwrap_or_default();
             // The log no longer continues from the unfinished copy, so the rest of it would be copied for nothing.
-            if store.has_unfinished_copy()? && self.report_checkpoint(&store).await?.next() < first {
+            if store.has_unfinished_copy() && self.report_checkpoint(&store).await?.next() < first {
                 tracing::warn!("restarting the copy: the log was truncated beyond the version that was being copied");
                 drop(store);
                 store = self.discard_data().await?;
@@ -154,7 +155,7 @@ impl Lifecycle {
         views: &RemoteViews,
         store: Store,
     ) -> Result<Store, ViewError> {
-        let (mut store, mut failed, serves) = (self.without_checkpoint(store).await?, Vec::new(), &self.options.serves);
+        let (store, mut failed, serves) = (self.without_checkpoint(store).await?, Vec::new(), &self.options.serves);
         loop {
             self.status.set_copied(Some(0));
             let first = RetainedLog::ask(&self.env, &cluster.log, None).await.first.unwrap_or_default();
@@ -172,7 +173,7 @@ impl Lifecycle {
             let mut has_advanced = false;
             let copied = async {
                 let copy = ImageCopy::begin(&self.env, views, source, &store).await?;
-                self.report_checkpoint(&store).await?;
+                self.status.set_applied(Applied { checkpoint: copy.needs_log_after, ..Applied::default() });
                 let report = |facts| {
                     has_advanced = true;
                     self.status.add_copied(facts);
@@ -192,10 +193,6 @@ impl Lifecycle {
                 // The connection may come back.
                 true => self.env.sleep(DISCOVERY_MAX).await,
                 false => failed.push(source.node.clone()),
-            }
-            if store.has_unfinished_image()? {
-                drop(store);
-                store = self.discard_data().await?;
             }
         }
     }

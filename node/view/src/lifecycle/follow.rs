@@ -2,19 +2,19 @@
 //!
 //! While one run is applied, on a thread that may block, entries for the next one are collected. So a view at the end
 //! of the log applies entry by entry, and one that is behind applies many at once, at a fraction of the cost per entry.
-//! A large transaction is applied part by part, and entries after it wait. Rows of cleared graphs are settled in between.
-//! About once a second, all applied entries are synced to disk.
+//! A large transaction is applied part by part, and entries after it wait. Cleared graphs are settled in between.
+//! About once a second, another thread saves what is applied.
 
 use super::crashes::Crashes;
 use crate::apply::{Applied, Applier, ApplyError, Pace, Run, is_bulk};
 use crate::disk_space::Reserve;
 use crate::error::{FailedEntries, ViewError, panic_text};
 use crate::status::SharedStatus;
-use crate::storage::Store;
+use crate::storage::{StorageError, Store};
 use beam_wire::command::Command;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Entries, Entry};
-use beam_wire::message::view::{ViewProblem, ViewState};
+use beam_wire::message::view::ViewState;
 use beam_wire::{CallError, LogIndex};
 use futures::{Stream, StreamExt};
 use std::collections::VecDeque;
@@ -37,14 +37,14 @@ const LOAD_ENTRY_BYTES: usize = 16 << 10;
 const LOAD_PAUSE: Duration = Duration::from_millis(40);
 const LOAD_WAIT_MAX: Duration = Duration::from_millis(300);
 
-/// How often what was applied is synced to disk.
+/// How often what was applied is saved. A restart applies the entries since then again.
 const PERSIST_EVERY: Duration = Duration::from_secs(1);
 
 /// A view rests when no entry has arrived for this long.
 const RESTING_AFTER: Duration = Duration::from_secs(2);
 
-/// How often a view whose disk is full tries to free space by itself.
-const RECLAIM_EVERY: Duration = Duration::from_secs(30);
+/// How long a view whose disk is full keeps parts that it has just evicted or fetched.
+const EVICT_AFTER: Duration = Duration::from_secs(60);
 
 /// Entries that wait to be applied.
 struct Queue {
@@ -58,12 +58,9 @@ enum Work {
     Apply(Run),
     /// Apply the next part of a large transaction.
     Advance,
-    /// Settle some rows of cleared graphs.
+    /// Go on settling cleared graphs.
     Settle,
     Checkpoint,
-    Persist,
-    /// Free space on a full disk.
-    Reclaim,
 }
 
 /// Applies the entries of `log`, from [`Applier::next`] on, until something fails. No thread writes to the store
@@ -84,15 +81,12 @@ pub async fn follow(
     let pace = applier.pace().clone();
     let mut idle = Some(applier);
     let mut busy = None;
-    let mut persisted = applied_at_start;
+    let mut saving = None;
     let mut tick_at = env.now() + PERSIST_EVERY;
-    let mut persist_due = false;
     // The end of the log when this view first received entries. The view serves once it has applied them up to there.
     let mut target = None;
     let mut is_full = false;
-    let mut reclaim_at = env.now();
-    // Parts that were just evicted or fetched are left as they are until then.
-    let evict_at = env.now() + 2 * RECLAIM_EVERY;
+    let evict_at = env.now() + EVICT_AFTER;
     // Settling takes turns with applying, so that neither waits for the other to end.
     let mut settled = false;
     let mut is_checkpointing = false;
@@ -111,56 +105,44 @@ pub async fn follow(
             if has_resumed && !is_full && !pace.stops() {
                 status.set_resumed();
             }
-            let work = if persist_due && applied > persisted {
-                Some(Work::Persist)
-            } else {
-                // While the disk is full, this is checked again with the next tick.
-                let was_full = std::mem::replace(&mut is_full, !store.has_room(Reserve::Applying));
-                if is_full != was_full && !pace.stops() {
-                    status.set_disk_full(is_full);
-                    log_disk_space(is_full, queue.next);
+            // While the disk is full, this is checked again with the next tick.
+            let was_full = std::mem::replace(&mut is_full, !store.has_room(Reserve::Applying));
+            if is_full != was_full && !pace.stops() {
+                status.set_disk_full(is_full);
+                log_disk_space(is_full, queue.next);
+            }
+            // It cannot catch up, so it serves what it has.
+            serve_when(&status, is_full && target.is_some() && applied > LogIndex(0));
+            let has_parts = applier.verdicts().staged().stored_bytes() > 0 && !applier.is_applying();
+            let may_evict = !pace.has_single_entries_from(applier.next()) || env.now() >= evict_at;
+            if is_full && has_parts && may_evict && !pace.stops() {
+                break ViewError::PartsFillDisk;
+            }
+            let settle = applier.is_unsettled().then_some(Work::Settle);
+            let work = match () {
+                () if pace == Pace::Halted => None,
+                () if is_full => None,
+                () if applier.is_applying() => Some(Work::Advance),
+                () if status.is_checkpoint_wanted() && applier.can_checkpoint() => Some(Work::Checkpoint),
+                () if applier.must_settle() => settle,
+                () if waits => None,
+                () if queue.entries.is_empty()
+                    && env.now() >= arrived + RESTING_AFTER
+                    && applier.wants_checkpoint() =>
+                {
+                    Some(Work::Checkpoint)
                 }
-                // It cannot catch up, so it serves what it has.
-                serve_when(&status, is_full && target.is_some() && applied > LogIndex(0));
-                let has_parts = applier.verdicts().staged().stored_bytes() > 0 && !applier.is_applying();
-                let may_evict = !pace.has_single_entries_from(applier.next()) || env.now() >= evict_at;
-                if is_full && has_parts && may_evict && !pace.stops() {
-                    break ViewError::PartsFillDisk;
-                }
-                let settle = applier.is_unsettled().then_some(Work::Settle);
-                let work = match () {
-                    () if pace == Pace::Halted => None,
-                    () if is_full && env.now() >= reclaim_at => {
-                        reclaim_at = env.now() + RECLAIM_EVERY;
-                        Some(Work::Reclaim)
-                    }
-                    () if is_full => None,
-                    () if applier.is_applying() => Some(Work::Advance),
-                    () if status.is_checkpoint_wanted() && applier.can_checkpoint() => Some(Work::Checkpoint),
-                    () if applier.must_settle() => settle,
-                    () if waits => None,
-                    () if queue.entries.is_empty()
-                        && env.now() >= arrived + RESTING_AFTER
-                        && applier.wants_checkpoint() =>
-                    {
-                        Some(Work::Checkpoint)
-                    }
-                    () if settled => queue.take_run(&pace).map(Work::Apply).or(settle),
-                    () => settle.or_else(|| queue.take_run(&pace).map(Work::Apply)),
-                };
-                settled = matches!(work, Some(Work::Settle));
-                work
+                () if settled => queue.take_run(&pace).map(Work::Apply).or(settle),
+                () => settle.or_else(|| queue.take_run(&pace).map(Work::Apply)),
             };
-            persist_due = false;
+            settled = matches!(work, Some(Work::Settle));
             is_checkpointing = matches!(work, Some(Work::Checkpoint));
             if let Some(Work::Apply(run)) = &work {
                 let is_load = run.entries.iter().filter(|entry| bytes(entry) >= LOAD_ENTRY_BYTES).count() > 1;
                 load_until = env.now() + if is_load { LOAD_WAIT_MAX } else { Duration::ZERO };
             }
             match work {
-                Some(work) => {
-                    busy = Some(Box::pin(perform(env.clone(), applier, store.clone(), crashes.clone(), work)))
-                }
+                Some(work) => busy = Some(Box::pin(perform(env.clone(), applier, crashes.clone(), work))),
                 None => idle = Some(applier),
             }
         }
@@ -169,18 +151,22 @@ pub async fn follow(
             why = status.failed() => break ViewError::Reported(why),
             (applier, outcome) = async { busy.as_mut().expect("guarded").await }, if busy.is_some() => {
                 busy = None;
-                match outcome? {
-                    Some(applied) => status.set_applied(applied),
-                    None => {
-                        persisted = applier.applied().progress.applied;
-                        status.set_durable(persisted);
-                    }
-                }
+                status.set_applied(outcome?);
                 if is_checkpointing && applier.can_checkpoint() {
                     status.set_checkpoint_wanted(false);
                 }
                 serve_when(&status, target.is_some_and(|target| applier.next() > target));
                 idle = Some(applier);
+            }
+            saved = async { saving.as_mut().expect("guarded").await }, if saving.is_some() => {
+                saving = None;
+                match saved {
+                    // What it has saved may be newer than what this task has reported as applied.
+                    Ok(durable) => status.set_durable(status.reply().applied.min(durable)),
+                    // The view reports that already, and tries again with the next tick.
+                    Err(why) if is_full && StorageError::is_disk_full(&why) => {}
+                    Err(why) => break why.into(),
+                }
             }
             more = log.next(), if queue.bytes < QUEUE_BYTES => {
                 let entries = match more {
@@ -210,18 +196,19 @@ pub async fn follow(
             () = env.sleep_until(run_at), if waits => {}
             () = env.sleep_until(tick_at) => {
                 tick_at = env.now() + PERSIST_EVERY;
-                persist_due = true;
-                // The engine's worker may have failed in the background.
-                let store = store.clone();
-                if let Err(why) = env.blocking(move || store.check_engine()).await {
-                    // Reported at once: a commit that waits for that worker may never end.
-                    status.set_problem(Some(ViewProblem::DiskFailed { why: "the storage engine has failed".into() }));
-                    break why.into();
+                if saving.is_none() && (store.has_unsaved() || status.reply().durable < store.durable()) {
+                    let (env, store) = (env.clone(), store.clone());
+                    saving = Some(Box::pin(async move { env.blocking(move || store.persist()).await }));
                 }
             }
         }
     };
     // The caller may open the store again, so no other thread may still be writing to it.
+    if let Some(saving) = saving
+        && let Err(why) = saving.await
+    {
+        tracing::warn!("the last entries were not saved: {why}");
+    }
     if let Some(busy) = busy
         && let Err(later) = busy.await.1
         && !error.is_damage()
@@ -246,18 +233,17 @@ fn serve_when(status: &SharedStatus, caught_up: bool) {
     }
 }
 
-/// Does one piece of work on a thread that may block. Returns what was applied, if anything was.
+/// Does one piece of work on a thread that may block. Returns what is applied afterwards.
 async fn perform(
     env: Env,
     mut applier: Applier,
-    store: Store,
     crashes: Arc<Crashes>,
     work: Work,
-) -> (Applier, Result<Option<Applied>, ViewError>) {
+) -> (Applier, Result<Applied, ViewError>) {
     env.blocking(move || {
         let entries = work.entries(&applier);
         let applies = matches!(work, Work::Apply(_) | Work::Advance);
-        let run = || catch_unwind(AssertUnwindSafe(|| work.run(&mut applier, &store)));
+        let run = || catch_unwind(AssertUnwindSafe(|| work.run(&mut applier)));
         let outcome = if applies { crashes.noted(&entries, run) } else { run() };
         let outcome = outcome.unwrap_or_else(|panic| Err(ApplyError::Panicked(panic_text(panic))));
         let outcome =
@@ -268,22 +254,12 @@ async fn perform(
 }
 
 impl Work {
-    fn run(self, applier: &mut Applier, store: &Store) -> Result<Option<Applied>, ApplyError> {
+    fn run(self, applier: &mut Applier) -> Result<Applied, ApplyError> {
         match self {
-            Work::Apply(run) => applier.begin(&run).map(Some),
-            Work::Advance => applier.advanced().map(Some),
-            Work::Settle => applier.settle().map(Some),
-            Work::Checkpoint => applier.write_checkpoint().map(Some),
-            Work::Persist => {
-                store.persist()?;
-                // Versions are dropped only after it is durable that they can't be read any more.
-                store.allow_pruning(applier.applied().progress.oldest);
-                Ok(None)
-            }
-            Work::Reclaim => {
-                store.reclaim_space()?;
-                Ok(Some(applier.applied()))
-            }
+            Work::Apply(run) => applier.begin(&run),
+            Work::Advance => applier.advanced(),
+            Work::Settle => applier.settle(),
+            Work::Checkpoint => applier.write_checkpoint(),
         }
     }
 

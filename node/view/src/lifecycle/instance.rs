@@ -5,7 +5,7 @@ use super::options::{ClusterContext, ViewOptions};
 use super::run::Lifecycle;
 use crate::apply::Applied;
 use crate::error::{ViewError, caught};
-use crate::maintenance::fold::fold_regularly;
+use crate::maintenance::merge::merge_regularly;
 use crate::maintenance::prune::prune_regularly;
 use crate::maintenance::verify::scan_regularly;
 use crate::serve::service::{CurrentService, ViewService};
@@ -30,7 +30,7 @@ pub struct Instance {
     following: Mutex<Option<Task>>,
     _scanning: Option<Task>,
     _pruning: Task,
-    _folding: Task,
+    _merging: Task,
 }
 
 impl Instance {
@@ -57,7 +57,6 @@ impl Instance {
             return Err(ViewError::NoRanges);
         }
         options.serves.sort_unstable();
-        options.store = options.store.scattered(env.random_below(1000));
         let status = Arc::new(SharedStatus::new(options.serves.clone(), Applied::default()));
         let (service, scan_every) = (CurrentService::default(), options.scan_every);
         let lifecycle = Lifecycle {
@@ -85,7 +84,7 @@ impl Instance {
             env.tasks().serve("view.scan", scanning)
         });
         let pruning = env.tasks().serve("view.prune", prune_regularly(env.clone(), service.clone()));
-        let folding = env.tasks().serve("view.fold", fold_regularly(env.clone(), service.clone()));
+        let merging = env.tasks().serve("view.merge", merge_regularly(env.clone(), service.clone()));
         let following = Mutex::new(Some(following));
         Ok(Arc::new(Instance {
             env: env.clone(),
@@ -94,7 +93,7 @@ impl Instance {
             following,
             _scanning: scanning,
             _pruning: pruning,
-            _folding: folding,
+            _merging: merging,
         }))
     }
 
@@ -136,6 +135,6 @@ impl Instance {
         drop(self.following.lock().expect("nothing panics while it holds this").take());
         let Some(service) = self.service() else { return Ok(()) };
         service.close();
-        self.env.blocking(move || service.store.persist()).await
+        self.env.blocking(move || service.store.persist()).await.map(drop)
     }
 }

@@ -50,11 +50,8 @@ pub fn log_entries(
             let Some(entries) = sent else { return Ok(None) };
             store.note_received(reader.places(&entries));
             if let Some(identity) = reader.log().filter(|identity| Some(*identity) != saved) {
-                // A disk that fails stops the view when it next writes. Until then this is tried with each frame.
-                match env.blocking(move || store.save_log(identity)).await {
-                    Ok(()) => saved = Some(identity),
-                    Err(error) => tracing::warn!("cannot save that this view follows log {identity}: {error}"),
-                }
+                env.blocking(move || store.note_log(identity)).await;
+                saved = Some(identity);
             }
             Ok(Some((entries, (reader, pinned, saved))))
         }

@@ -20,8 +20,7 @@ impl Lifecycle {
         let (Some(cluster), Some(store)) = (&self.cluster, store) else { return Ok(()) };
         let log = RetainedLog::ask(&self.env, &cluster.log, self.status.epoch()).await;
         let Some(first) = log.first else { return Ok(()) };
-        let evicting = store.clone();
-        let bytes = self.env.blocking(move || evict_parts(&evicting, first)).await?;
+        let bytes = self.env.blocking(move || evict_parts(&store, first)).await?;
         if bytes > 0 {
             tracing::warn!(
                 "the disk is full: {} MiB of uncommitted transactions are removed from it, and are read from the log again if \
@@ -29,7 +28,7 @@ impl Lifecycle {
                 bytes >> 20
             );
         }
-        Ok(self.env.blocking(move || store.reclaim_space()).await?)
+        Ok(())
     }
 
     /// Reads evicted parts from the log and stores them, for the entry that commits them.

@@ -29,13 +29,16 @@ impl Lifecycle {
     pub(super) async fn realign(&self, store: Store, why: ViewError) -> Result<Data, ViewError> {
         let reason = why.to_string();
         self.service.replace(None);
-        let place = store.place()?;
+        let place = store.place();
         if place.is_none() {
             tracing::info!("this view has applied nothing of what it has read, and starts again: {reason}");
             self.env.sleep(PAUSE).await;
             drop(store);
             return Ok(Data::Missing(self.discard_data().await?));
         }
+        // A recovery may be planned from this place.
+        let saved = store.clone();
+        self.env.blocking(move || saved.persist()).await?;
         self.status.set_resting_place(place);
         self.status.set_damaged(Arc::new(why));
         let mut report_at = self.env.now();
@@ -91,7 +94,7 @@ impl Lifecycle {
     }
 
     async fn way_after(&self, store: &Store, refusers: &mut Refusers) -> Result<Way, StorageError> {
-        let (Some(cluster), Some(place)) = (&self.cluster, store.place()?) else { return Ok(Way::None) };
+        let (Some(cluster), Some(place)) = (&self.cluster, store.place()) else { return Ok(Way::None) };
         Ok(find_way(&self.env, &cluster.log, place, &store.progress(), refusers).await)
     }
 
@@ -104,7 +107,7 @@ impl Lifecycle {
         reached(Branch::ViewSetAside);
         tracing::warn!("this view is being rebuilt, and keeps its old files until it serves again: {why}");
         self.status.set_problem(Some(ViewProblem::Diverged { why }));
-        drop(store);
+        self.env.blocking(move || store.persist()).await?;
         let give_up = self.env.now() + CLOSING_MAX;
         loop {
             let (directory, disks) = (self.options.directory.clone(), self.options.store.disks.clone());
@@ -128,9 +131,8 @@ fn rebase(store: &Store, base: &Base) -> Result<(), StorageError> {
     let applied = base.version.index.next();
     store.forget_received();
     let mut batch = store.batch();
-    checkpoint::write_blank(&mut batch, &store.snapshot(), applied, rules.clone())?;
+    checkpoint::write_blank(&mut batch, &store.snapshot(), applied, rules.clone());
     batch.put_progress(&Progress { applied, rules: Some(rules), ..before });
-    batch.put_checksums_index(applied);
     batch.commit()?;
-    store.persist()
+    store.persist().map(drop)
 }

@@ -1,9 +1,7 @@
 //! Rebuilds a view whose last entries a recovery has not kept, when its own old files are the only source.
 //!
-//! The log from its beginning, or a replica, is preferred: old files keep those terms of lost entries whose
-//! [entry is unknown](crate::storage::StoredTerm::inserted), and would then differ from other replicas. For the same
-//! reason only one view of a range [goes back](crate::bootstrap::rollback), and the others copy from it. It is the one whose node
-//! has the lowest name.
+//! The log from its beginning, or a replica, is preferred. Only one view of a range [goes back](crate::bootstrap::rollback), and the
+//! others copy from it, so that all agree. It is the one whose node has the lowest name.
 //!
 //! Going back needs the verdict state of the entry that was kept. A view lacks it if it has followed a superseded log past its next
 //! checkpoint. If no other view helps, it offers its old files to `beam log recover`, whose new log needs no earlier verdicts.
@@ -76,7 +74,7 @@ struct Offer<'a> {
 
 impl<'a> Offer<'a> {
     fn new(status: &'a SharedStatus, old: &Store) -> Result<Self, StorageError> {
-        let (place, checkpoint) = (old.place()?, checkpoint_of(old)?);
+        let (place, checkpoint) = (old.place(), checkpoint_of(old)?);
         let why = "a recovery did not keep its last entries, and it cannot go back to a version of the log".to_owned();
         tracing::error!("this view answers nothing: {why}. Start other views of its ranges, or run `beam log recover`");
         let problem_before = status.problem();
@@ -109,7 +107,7 @@ impl Lifecycle {
             refill
         };
         match refilled.await {
-            Err(error) if error.is_damage() && !store.has_unfinished_image()? => {
+            Err(error) if error.is_damage() && !store.has_unfinished_rollback() => {
                 tracing::warn!("this view cannot go back to an earlier version of its old files: {error}");
                 Ok(Refill::Elsewhere)
             }
@@ -120,7 +118,7 @@ impl Lifecycle {
     async fn refill_from(&self, cluster: &ClusterContext, old: &Store, store: &Store) -> Result<Refill, ViewError> {
         let (views, serves, began) = (cluster.views(&self.env), &self.options.serves, self.env.now());
         let Progress { oldest, applied, .. } = old.progress();
-        let (checkpoint, place) = (checkpoint_of(old)?, old.place()?);
+        let (checkpoint, place) = (checkpoint_of(old)?, old.place());
         let (mut was_announced, mut offer) = (false, None);
         let mut log_seen = began;
         let kept = loop {

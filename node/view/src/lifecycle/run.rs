@@ -33,7 +33,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// How long to wait for a directory that a stopped view of this process is still closing: it ends a compaction first.
+/// How long to wait for a directory that a stopped view of this process is still closing.
 pub(super) const CLOSING_MAX: Duration = Duration::from_secs(60);
 pub(super) const CLOSING_PAUSE: Duration = Duration::from_millis(50);
 
@@ -65,13 +65,12 @@ impl Lifecycle {
     pub async fn open(&self) -> Result<Data, ViewError> {
         let opened = async {
             let store = self.open_store(self.options.directory.clone()).await?;
-            if self.is_missing(&store)? {
+            if self.is_missing(&store) {
                 return Ok(Data::Missing(store));
             }
             // Computing checksums may take minutes. The node does not wait: it may hold another view, which answers
             // meanwhile.
-            let (opened, ranges) = (store.clone(), ChecksumRanges::of(&HeldRanges::new(&self.options.serves)));
-            if !self.env.blocking(move || has_checksums(&opened, &ranges)).await? {
+            if !has_checksums(&store) {
                 self.report_checkpoint(&store).await?;
                 return Ok(Data::WithoutChecksums(store));
             }
@@ -121,13 +120,7 @@ impl Lifecycle {
                     continue;
                 }
             };
-            let place = match store.place() {
-                Ok(place) => place,
-                Err(error) => {
-                    data = self.or_damaged(Err(error.into()))?;
-                    continue;
-                }
-            };
+            let place = store.place();
             let beside = (self.compare_copy(&check), self.remove_old_files());
             let entries = log(Follower { store: store.clone(), place }, applier.next(), log_node.take());
             let (status, crashes) = (self.status.clone(), self.crashes.clone());
@@ -204,15 +197,14 @@ impl Lifecycle {
     }
 
     /// Whether the store has no data yet, and there may be replicas to copy from.
-    fn is_missing(&self, store: &Store) -> Result<bool, StorageError> {
-        let empty = store.progress().applied == LogIndex(0);
-        Ok(self.cluster.is_some() && (empty || store.has_unfinished_copy()?))
+    fn is_missing(&self, store: &Store) -> bool {
+        self.cluster.is_some() && store.progress().applied == LogIndex(0)
     }
 
     /// Reports and returns the index after which a copied verdict checkpoint needs the log, so that it is not truncated beyond.
     pub(super) async fn report_checkpoint(&self, store: &Store) -> Result<LogIndex, StorageError> {
-        let store = store.clone();
-        let checkpoint = self.env.blocking(move || log_needed_after(&store)).await?;
+        let snapshot = store.snapshot();
+        let checkpoint = self.env.blocking(move || log_needed_after(&snapshot)).await?;
         self.status.set_applied(Applied { checkpoint, ..Applied::default() });
         Ok(checkpoint)
     }
@@ -221,20 +213,15 @@ impl Lifecycle {
     pub(super) async fn serve_from(&self, store: Store) -> Result<Data, StorageError> {
         let ViewOptions { cluster, serves, format, history, checkpoint_indexes, .. } = self.options.clone();
         let held = Arc::new(HeldRanges::new(&serves));
-        let apply = ApplyOptions { cluster, serves, format, history, checkpoint_indexes };
+        let apply = ApplyOptions { cluster, format, history, checkpoint_indexes };
         let (opened, ranges, status) = (store.clone(), ChecksumRanges::of(&held), self.status.clone());
-        let prepare = move || {
-            // After a kill, the last batches may be only in the cache of the operating system.
-            opened.persist()?;
-            opened.allow_pruning(opened.progress().oldest);
-            load_checksums(&opened, &ranges, |records| status.add_copied(records))
-        };
+        let prepare = move || load_checksums(&opened, &ranges, |records| status.add_copied(records));
         self.env.blocking_aside(prepare).await?;
         let opened = store.clone();
         let applier = self.env.blocking(move || Applier::open(opened, apply)).await?;
         self.status.set_copied(None);
         self.status.set_applied(applier.applied());
-        self.status.set_durable(applier.applied().progress.applied);
+        self.status.set_durable(store.durable());
         let shared = applier.shared().clone();
         let (env, status) = (self.env.clone(), self.status.clone());
         let service = ViewService::new(env, store.clone(), shared, status, held, &self.options);

@@ -4,23 +4,19 @@
 //! [`Snapshot`] of the disk in bounded slices, so everything that they find is of one version, whatever is applied
 //! meanwhile. Between slices, a call can be cancelled or time out.
 //!
-//! A fact was live at version T if it is live now and was inserted at or before T, or if a past version of it was
-//! inserted at or before T and deleted after. Past versions are read only if the write history shows a write after T,
-//! and from memory if the [`recent_deletions`] reach back to T. Results in the [`row_cache`] are used without reading the
-//! disk if the write history shows no write since.
+//! A fact was live at version T if one of its versions was inserted at or before T, and not deleted until then. Results in the
+//! [`row_cache`] are used without reading the disk if the write history shows no write since.
 //!
 //! [`Snapshot`]: crate::storage::Snapshot
 
 mod facts;
 mod plan;
-mod recent_deletions;
 mod row_cache;
 mod shared;
 mod terms;
 mod version;
 
 pub use facts::{Lookup, Request, Slice};
-pub use recent_deletions::Deletion;
 pub use shared::SharedState;
 pub use terms::{TermLookup, read_term};
-pub use version::{At, LookupError, check_version};
+pub use version::{At, LookupError, check_version, facts_at};

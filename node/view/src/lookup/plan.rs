@@ -1,56 +1,63 @@
 //! How a pattern is looked up: in which order of terms, from which key on, and when counters or the write history
 //! suffice.
 
+use super::row_cache::Prefix;
 use crate::storage::{Snapshot, StorageError};
 use crate::verdicts::WriteHistory;
-use beam_segments::keys::{Key, Order};
+use beam_segments::Order;
 use beam_wire::command::AccessPath;
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::{Fact, LogIndex, Space, TermId};
+use beam_wire::{LogIndex, Space, TermId};
+
+/// A graph with at most this many facts is read whole instead of those of a predicate in all graphs, if these are more.
+const SMALL_GRAPH_FACTS: u64 = 4096;
 
 /// How one pattern of a request is looked up.
 pub(super) struct Plan {
     /// The pattern's position in the request.
     pub number: u32,
     pub pattern: Pattern,
-    pub order: Order,
-    /// The prefix of the keys of all facts that can match.
-    pub prefix: Key,
+    /// The order of the result, and the prefix of the keys of all facts that can match.
+    pub prefix: Prefix,
 }
 
 impl Plan {
     pub fn new(number: u32, pattern: &Pattern, space: Space) -> Plan {
         let order = Order::of(pattern, space);
         let terms = order.permute([pattern.subject, pattern.predicate, pattern.object, None]);
-        let given: Vec<TermId> = terms.into_iter().map_while(|term| term).collect();
-        Plan { number, pattern: *pattern, order, prefix: Key::prefix(&given) }
+        Plan { number, pattern: *pattern, prefix: (order, terms.into_iter().map_while(|term| term).collect()) }
     }
 
-    /// The only fact that can match, if the pattern gives all terms and the graph.
-    pub fn exact(&self) -> Option<Fact> {
-        let Pattern { subject, predicate, object, graph } = self.pattern;
-        let graph = match graph {
-            GraphPattern::Default => TermId::DEFAULT_GRAPH,
-            GraphPattern::Named(graph) => graph,
-            GraphPattern::AnyNamed | GraphPattern::Any => return None,
+    /// The graph of the pattern, if reading that takes less time than reading the prefix. Unless the prefix is empty, it is small.
+    pub fn cheaper_graph(&self, snapshot: &Snapshot) -> Result<Option<TermId>, StorageError> {
+        let ((order, prefix), Pattern { subject, graph, .. }) = (&self.prefix, self.pattern);
+        let (GraphPattern::Named(graph), None, Space::Subject) = (graph, subject, order.space()) else {
+            return Ok(None);
         };
-        Some(Fact { subject: subject?, predicate: predicate?, object: object?, graph })
+        if !snapshot.has_graph_order() || !Order::Gspo.has_graph(&graph) {
+            return Ok(None);
+        }
+        let is_cheaper = prefix.is_empty() || {
+            let in_graph = snapshot.rows_with(Order::Gspo, &[graph])?;
+            in_graph <= SMALL_GRAPH_FACTS && in_graph < snapshot.rows_with(*order, prefix)?
+        };
+        Ok(is_cheaper.then_some(graph))
     }
 
     /// The number of live facts that match, if there is a counter for the pattern.
-    pub fn count(&self, snapshot: &Snapshot) -> Result<Option<u64>, StorageError> {
-        Ok(match &self.pattern {
+    pub fn count(&self, snapshot: &Snapshot) -> Option<u64> {
+        match &self.pattern {
             Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any } => {
                 Some(snapshot.progress().facts)
             }
             Pattern { subject: None, predicate: Some(predicate), object: None, graph } => match graph {
-                GraphPattern::Default => Some(snapshot.count(predicate, false)?),
-                GraphPattern::AnyNamed => Some(snapshot.count(predicate, true)?),
-                GraphPattern::Any => Some(snapshot.count(predicate, false)? + snapshot.count(predicate, true)?),
+                GraphPattern::Default => Some(snapshot.count(predicate, false)),
+                GraphPattern::AnyNamed => Some(snapshot.count(predicate, true)),
+                GraphPattern::Any => Some(snapshot.count(predicate, false) + snapshot.count(predicate, true)),
                 GraphPattern::Named(_) => None,
             },
             _ => None,
-        })
+        }
     }
 
     /// Whether a matching fact may have been written after `index`. Each access path that is checked contains all

@@ -1,4 +1,4 @@
-//! A cache of short results: the live facts whose keys begin with some terms, as of one index.
+//! A cache of short results: the facts whose keys begin with some terms, as of one index.
 //!
 //! Nothing is invalidated when facts change. Instead, the reader of an entry asks the write history whether anything
 //! that matches was written after the entry's index or the version to read, whichever is older. If not, the facts are
@@ -9,10 +9,11 @@
 //!
 //! It serves look-ups, in term ids. Queries inside a view read local ids, which segments cache by themselves.
 
-use beam_segments::keys::{Key, LIVE_BYTES_MAX, Order};
-use beam_wire::{Fact, LogIndex};
+use beam_segments::keys::Order;
+use beam_wire::{Fact, LogIndex, TermId};
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
+use smallvec::SmallVec;
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
@@ -20,12 +21,15 @@ use std::sync::Arc;
 const BYTES_MAX: u64 = 16 << 20;
 
 /// The size of an entry without its facts: its key, its slots in the cache, and the overhead of allocations.
-const ENTRY_BYTES: usize = 160;
+const ENTRY_BYTES: usize = 192;
 
 /// Shards, each with its own lock: more than there are cores that could contend for them.
 const SHARDS: usize = 16;
 
-/// The live facts whose keys have some prefix.
+/// An order, and the terms that keys begin with.
+pub type Prefix = (Order, SmallVec<[TermId; 3]>);
+
+/// The facts whose keys have some prefix.
 pub struct CachedFacts {
     /// The index as of which these are all.
     pub at: LogIndex,
@@ -38,7 +42,7 @@ pub struct CachedFacts {
 pub struct RowCache(Arc<Entries>);
 
 /// The hasher has no random state, so that a simulation repeats itself.
-type Entries = Cache<Box<[u8]>, Arc<CachedFacts>, ByBytes, BuildHasherDefault<DefaultHasher>>;
+type Entries = Cache<Prefix, Arc<CachedFacts>, ByBytes, BuildHasherDefault<DefaultHasher>>;
 
 impl RowCache {
     /// An empty cache.
@@ -54,38 +58,28 @@ impl RowCache {
     }
 
     /// The entry for a prefix.
-    pub fn get(&self, order: Order, prefix: &Key) -> Option<Arc<CachedFacts>> {
-        let mut key = [0; 1 + LIVE_BYTES_MAX];
-        self.0.get(cache_key(order, prefix, &mut key))
+    pub fn get(&self, prefix: &Prefix) -> Option<Arc<CachedFacts>> {
+        self.0.get(prefix)
     }
 
     /// Replaces the entry for a prefix. It has at most [`beam_wire::env::Size::CachedFacts`] facts.
-    pub fn put(&self, order: Order, prefix: &Key, entry: CachedFacts) {
-        let mut key = [0; 1 + LIVE_BYTES_MAX];
-        self.0.insert(cache_key(order, prefix, &mut key).into(), Arc::new(entry));
+    pub fn put(&self, prefix: Prefix, entry: CachedFacts) {
+        self.0.insert(prefix, Arc::new(entry));
     }
-}
-
-fn cache_key<'a>(order: Order, prefix: &Key, key: &'a mut [u8; 1 + LIVE_BYTES_MAX]) -> &'a [u8] {
-    let prefix = prefix.as_ref();
-    key[0] = order as u8;
-    key[1..1 + prefix.len()].copy_from_slice(prefix);
-    &key[..1 + prefix.len()]
 }
 
 #[derive(Clone)]
 struct ByBytes;
 
-impl Weighter<Box<[u8]>, Arc<CachedFacts>> for ByBytes {
-    fn weight(&self, key: &Box<[u8]>, entry: &Arc<CachedFacts>) -> u64 {
-        (ENTRY_BYTES + key.len() + size_of_val(&*entry.facts)) as u64
+impl Weighter<Prefix, Arc<CachedFacts>> for ByBytes {
+    fn weight(&self, _: &Prefix, entry: &Arc<CachedFacts>) -> u64 {
+        (ENTRY_BYTES + size_of_val(&*entry.facts)) as u64
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use beam_wire::TermId;
 
     #[test]
     fn its_size_is_limited() {
@@ -94,13 +88,13 @@ mod tests {
         let prefix = |number: u32| {
             let mut id = TermId([0; 17]);
             id.0[..4].copy_from_slice(&number.to_be_bytes());
-            Key::prefix(&[id])
+            SmallVec::from_slice(&[id])
         };
         for number in 0..100_000 {
-            cache.put(Order::Spog, &prefix(number), CachedFacts { at: LogIndex(1), facts: [fact; 4].into() });
+            cache.put((Order::Spog, prefix(number)), CachedFacts { at: LogIndex(1), facts: [fact; 4].into() });
         }
         assert!(cache.0.weight() <= BYTES_MAX);
-        let found = |order| (0..100_000).filter(|number| cache.get(order, &prefix(*number)).is_some()).count();
+        let found = |order| (0..100_000).filter(|number| cache.get(&(order, prefix(*number))).is_some()).count();
         assert!(found(Order::Spog) > 1_000);
         assert_eq!(found(Order::Opsg), 0);
     }

@@ -1,11 +1,10 @@
 //! The state in memory that look-ups read while entries are applied.
 
-use super::recent_deletions::RecentDeletions;
 use super::row_cache::RowCache;
 use crate::storage::checksums::Checksums;
 use crate::verdicts::WriteHistory;
 use crate::verdicts::outcomes::Outcomes;
-use beam_wire::{LogIndex, Space};
+use beam_wire::LogIndex;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, OnceLock};
 
@@ -14,8 +13,6 @@ use std::sync::{Mutex, MutexGuard, OnceLock};
 pub struct SharedState {
     outcomes: Mutex<Outcomes>,
     history: OnceLock<WriteHistory>,
-    /// Of the subject and of the object space.
-    recent_deletions: [Mutex<RecentDeletions>; 2],
     row_cache: RowCache,
     checksums: Mutex<Checksums>,
     /// Versions that other nodes copy, each with the index that was applied when it was last requested.
@@ -25,12 +22,11 @@ pub struct SharedState {
 const POISONED: &str = "no holder of this lock panics";
 
 impl SharedState {
-    /// The state of a view that has been opened at `applied`.
-    pub fn new(applied: LogIndex, outcomes: Outcomes, checksums: Checksums) -> SharedState {
+    /// The state of a view that has been opened.
+    pub fn new(outcomes: Outcomes, checksums: Checksums) -> SharedState {
         SharedState {
             outcomes: Mutex::new(outcomes),
             history: OnceLock::new(),
-            recent_deletions: [applied, applied].map(RecentDeletions::new).map(Mutex::new),
             row_cache: RowCache::new(),
             checksums: Mutex::new(checksums),
             copied_versions: Mutex::default(),
@@ -73,10 +69,5 @@ impl SharedState {
     /// Recent results of look-ups.
     pub fn row_cache(&self) -> &RowCache {
         &self.row_cache
-    }
-
-    /// Recent deletions in the subject or the object space.
-    pub fn recent_deletions(&self, space: Space) -> MutexGuard<'_, RecentDeletions> {
-        self.recent_deletions[usize::from(space == Space::Object)].lock().expect(POISONED)
     }
 }

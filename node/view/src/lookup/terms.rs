@@ -13,6 +13,7 @@ pub fn read_term(snapshot: &Snapshot, id: &TermId) -> Result<Option<Term>, Stora
 /// A look-up of a batch of ids.
 pub struct TermLookup {
     snapshot: Snapshot,
+    at: Version,
     /// Each with its position in the request. The next one is last.
     ids: Vec<(u32, TermId)>,
 }
@@ -28,15 +29,15 @@ impl TermLookup {
         let snapshot = store.snapshot();
         let progress = snapshot.progress();
         let epoch = progress.rules.as_ref().map(|rules| rules.epoch);
-        // Terms are never removed, so no version is too old.
+        // Most terms of a version that is too old are still here.
         check_version(at, epoch, LogIndex(0), progress.applied)?;
         let mut ids: Vec<(u32, TermId)> = (0..).zip(ids).collect();
         ids.sort_unstable_by_key(|(_, id)| std::cmp::Reverse(*id));
-        Ok(TermLookup { snapshot, ids })
+        Ok(TermLookup { snapshot, at, ids })
     }
 
     /// Finds more terms. Returns whether this was the last slice. Any slice may be empty.
-    pub fn slice(&mut self) -> Result<(Vec<(u32, Term)>, bool), StorageError> {
+    pub fn slice(&mut self) -> Result<(Vec<(u32, Term)>, bool), LookupError> {
         let (mut terms, mut bytes) = (Vec::new(), 0);
         for _ in 0..SLICE_IDS {
             let Some((number, id)) = self.ids.pop() else { return Ok((terms, true)) };
@@ -45,6 +46,10 @@ impl TermLookup {
             if let Some(term) = term {
                 bytes += 40 + text_bytes(&term);
                 terms.push((number, term));
+            } else {
+                // It may have gone with its last fact.
+                let progress = self.snapshot.progress();
+                check_version(self.at, Some(self.at.epoch), progress.oldest, progress.applied)?;
             }
             if bytes >= SLICE_BYTES {
                 break;

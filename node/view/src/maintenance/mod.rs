@@ -1,5 +1,5 @@
-//! Background work on the data of a running view: folding and merging, removing old versions, and scanning for damage.
+//! Background work on the data of a running view: merging, removing old versions, and scanning for damage.
 
-pub(crate) mod fold;
-pub mod prune;
+pub(crate) mod merge;
+pub(crate) mod prune;
 pub(crate) mod verify;

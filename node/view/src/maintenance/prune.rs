@@ -1,72 +1,55 @@
-//! Removes past versions that are older than the view's history.
-//!
-//! The new oldest readable index is made durable first, so no new look-up can ask for the removed versions. Look-ups
-//! and copies that began earlier fail with their next slice. A pass reads in slices of a few milliseconds and at a
-//! limited rate, so that look-ups can run in between.
+//! Removes the versions that the history has passed from layers that no merge reaches, and the terms that only they had.
 
-use crate::serve::service::CurrentService;
-use crate::storage::{StorageError, Store};
-use beam_wire::LogIndex;
+use super::merge::perform;
+use crate::error::{ViewError, caught};
+use crate::refusal::Refusal;
+use crate::serve::service::{CurrentService, ViewService};
+use crate::storage::{PruneStep, StorageError};
 use beam_wire::env::Env;
-use beam_wire::env::Size;
-use bytes::Bytes;
 use std::time::Duration;
 
-/// The time between two passes. Old versions that compaction does not drop take up disk space for that long.
+/// The shortest time between two passes.
 const PRUNE_EVERY: Duration = Duration::from_secs(600);
-/// The rate at which a pass reads: a gigabyte takes a minute.
-const BYTES_PER_SECOND: u64 = 16 << 20;
-/// Removing a version counts as reading this many bytes, which limits removals to 20,000 per second. Without this, they
-/// would slow down look-ups.
-const REMOVED_BYTES: u64 = 800;
+/// A pass may rewrite the whole view for one fact, so the pause after it is this many times as long as it took.
+const PAUSE_FACTOR: u32 = 20;
+/// How long a pass waits for a merge of the same layers, or for disk space.
+const WAIT: Duration = Duration::from_millis(500);
 
-/// Runs passes for as long as the view runs, whenever there may be versions to remove.
-pub async fn prune_regularly(env: Env, service: CurrentService) {
+/// Runs passes for as long as the view runs.
+pub async fn prune_regularly(env: Env, current: CurrentService) {
     // Random, so that replicas that were started together are not all slower at the same time.
     let mut pause = PRUNE_EVERY.mul_f64(env.random_below(1000) as f64 / 1000.0);
-    let mut done = LogIndex(0);
     loop {
-        env.sleep(pause).await;
-        pause = PRUNE_EVERY;
-        let Some(prunable) = service.get().map(|service| service.store.prunable()) else { continue };
-        if prunable == done {
-            continue;
-        }
-        match pass(&env, || service.get().map(|service| service.store.clone())).await {
-            Ok(removed) => {
-                done = prunable;
-                tracing::debug!("removed {removed} past versions that were deleted up to entry {prunable}");
+        env.sleep(std::mem::replace(&mut pause, PRUNE_EVERY)).await;
+        let Some(service) = current.get() else { continue };
+        let pruning = async { Ok::<_, Refusal>(caught(async { Ok(pass(&service, false).await?) }).await) };
+        match service.while_open(pruning).await {
+            Ok(Ok(worked)) => pause = pause.max(worked * PAUSE_FACTOR),
+            Ok(Err(why)) if why.is_disk_full() || matches!(why, ViewError::Panicked(_)) => {
+                tracing::warn!("old versions are not removed yet: {why}");
             }
-            Err(why) => {
-                tracing::warn!("cannot remove past versions: {why}");
-                if let Some(service) = service.get() {
-                    service.refuse(why.into());
-                }
-            }
+            Ok(Err(why)) => service.status.fail(why),
+            // After the service was closed, it goes on with the next one.
+            Err(_) => {}
         }
     }
 }
 
-/// Reads all past versions once. Returns how many it has removed. Calls `store` before each slice, so that the store
-/// can be closed during a pause. The pass ends when `store` returns none.
-pub async fn pass(env: &Env, store: impl Fn() -> Option<Store>) -> Result<u64, StorageError> {
-    let mut removed = 0;
-    let orders: Vec<_> = store().map(|store| store.orders().collect()).unwrap_or_default();
-    for order in orders {
-        let mut next = Some(Bytes::new());
-        while let Some(from) = next {
-            let Some(store) = store() else { return Ok(removed) };
-            let sizes = store.sizes().clone();
-            let rows = sizes.get(Size::PruneRows);
-            let pruned = env.blocking(move || store.prune(order, from, rows)).await?;
-            if pruned.next.is_some() {
-                sizes.note_reached(Size::PruneRows);
+/// Runs [one pass](crate::storage::Store::begin_pruning). Returns how long its merges took.
+pub async fn pass(service: &ViewService, is_thorough: bool) -> Result<Duration, StorageError> {
+    let (env, store, mut worked) = (&service.env, service.store.clone(), Duration::ZERO);
+    let mut pruning = env.blocking(move || store.begin_pruning(is_thorough)).await?;
+    loop {
+        let (store, began) = (service.store.clone(), env.now());
+        let step;
+        (step, pruning) = env.blocking(move || (store.prune(&mut pruning), pruning)).await;
+        match step? {
+            PruneStep::Job(job) => {
+                perform(env, job).await?;
+                worked += env.now() - began;
             }
-            removed += pruned.removed;
-            next = pruned.next;
-            let cost = pruned.bytes + pruned.removed * REMOVED_BYTES;
-            env.sleep(Duration::from_secs_f64(cost as f64 / BYTES_PER_SECOND as f64)).await;
+            PruneStep::Wait => env.sleep(WAIT).await,
+            PruneStep::Done => return Ok(worked),
         }
     }
-    Ok(removed)
 }

@@ -12,7 +12,7 @@ use beam_control::verify::newer_half;
 use beam_wire::env::Env;
 use beam_wire::message::view::{ScanReport, ViewState, ViewVerify, ViewVerifyReply};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Code, LogIndex};
+use beam_wire::{CallError, Code, LogIndex, Space};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -23,7 +23,7 @@ const SCAN_BYTES_PER_SECOND: u64 = 20 << 20;
 /// How long a view that is behind waits to apply the requested index. A view that does not advance must not delay the
 /// comparison of the others.
 const APPLY_WITHIN: Duration = Duration::from_secs(20);
-/// The interval for checking whether a large transaction or a cleared graph is written to the rows.
+/// The interval for checking whether a large transaction or a cleared graph is complete.
 const SETTLE_PAUSE: Duration = Duration::from_millis(200);
 /// How often a scan is started again because the checksums as of its snapshot were no longer available.
 const ATTEMPTS: u32 = 5;
@@ -37,7 +37,8 @@ impl ViewService {
         self.wait_until_judged(at, patience).await?;
         self.settled(patience).await?;
         let ChecksumsAt { ranges, verdicts } = self.checksums(at.index)?;
-        let sums = self.shared.checksums().ranges().to_message(&ranges);
+        let of_space = |space| self.shared.checksums().ranges().to_message(space, &ranges);
+        let sums = [Space::Subject, Space::Object].map(of_space).concat();
         let scanned = match scan {
             Some(after) => Some(self.scan(after, at.index).await?),
             None => None,
@@ -104,9 +105,14 @@ impl ViewService {
             let (store, ranges) = (self.store.clone(), self.shared.checksums().ranges().clone());
             let begun = self.read(move || {
                 let snapshot = store.snapshot();
-                (snapshot.progress().applied, Scan::new(snapshot, ranges, deleted))
+                (snapshot.progress().clone(), Scan::new(snapshot, ranges, deleted))
             });
-            let (index, scan) = begun.await;
+            let (progress, scan) = begun.await;
+            if !progress.unsettled.is_empty() {
+                self.env.sleep(SETTLE_PAUSE).await;
+                continue;
+            }
+            let index = progress.applied;
             self.status.judged(&self.env, index, None).await?;
             match self.checksums(index) {
                 Ok(applied) => return Ok((scan, applied)),

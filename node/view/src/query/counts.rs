@@ -5,7 +5,6 @@
 //! until the write history shows a write of that predicate.
 
 use super::{Result, ViewData, facts};
-use crate::storage::read_counter;
 use beam_engine::{ALL_ID_PREFIXES, Graphs, Ids, Read};
 use beam_wire::command::AccessPath;
 use beam_wire::settings::RESERVED;
@@ -43,6 +42,10 @@ pub fn count<'a>(
     is_merged: bool,
 ) -> Option<BoxFuture<'a, Result<u64>>> {
     let is_default = graphs.listed() == Some(&[TermId::DEFAULT_GRAPH][..]);
+    // Reading the facts of some named graphs takes less time than asking for each predicate.
+    if graphs.listed().is_some_and(|listed| !listed.contains(&TermId::DEFAULT_GRAPH)) && predicate.is_none() {
+        return None;
+    }
     let is_whole = data.is_newest() && data.range.is_none() && data.id_range == ALL_ID_PREFIXES;
     if !is_whole || !(is_default || is_merged || graphs.listed().is_none()) {
         return None;
@@ -51,8 +54,8 @@ pub fn count<'a>(
     let mut counting = Counting { data, ids, graphs, is_default, is_merged, hash, worked: 0 };
     let counted = async move {
         let Some(predicate) = predicate else { return counting.all().await };
-        let counter = |named| data.checked(data.snapshot.count(&predicate, named));
-        counting.of_predicate(predicate, counter(false)?, if is_default { 0 } else { counter(true)? }).await
+        let counter = |named| data.snapshot.count(&predicate, named);
+        counting.of_predicate(predicate, counter(false), counter(true)).await
     };
     Some(counted.boxed())
 }
@@ -74,8 +77,7 @@ impl Counting<'_> {
         if let Some(count) = self.remembered(None, &[AccessPath::Everything]) {
             return Ok(count);
         }
-        let counters = self.data.snapshot.counters().map(|row| row.and_then(|(key, value)| read_counter(&key, &value)));
-        let counters = self.data.checked(counters.collect::<std::result::Result<Vec<_>, _>>())?;
+        let counters: Vec<_> = self.data.snapshot.counters().collect();
         let (mut sum, mut rest) = (0, &counters[..]);
         while let Some(((predicate, _), _)) = rest.first() {
             let own;

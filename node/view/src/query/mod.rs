@@ -1,10 +1,11 @@
 //! A view's side of the query engine: one version of its facts as columns of ids.
 //!
-//! The ids are the local ids of the oldest segment, the *base*, which holds most facts. Its columns are used as they are. Rows of
-//! newer layers and past versions are translated ([`facts`]).
+//! The ids are the local ids of the *base*: the layer with the most live facts. Its columns are used as they are. Rows of
+//! other layers and past versions are translated ([`facts`]).
 
 mod counts;
 mod facts;
+mod graphs;
 mod indexed;
 mod setting;
 mod statistics;
@@ -13,12 +14,12 @@ pub use counts::Counts;
 pub use setting::UnionSetting;
 pub use statistics::Statistics;
 
-use crate::lookup::{At, Lookup, LookupError, Request, check_version};
+use crate::lookup::{LookupError, check_version, facts_at};
 use crate::serve::service::ViewService;
-use crate::storage::{Row, Snapshot, StorageError};
+use crate::storage::{Layer, Selection, Snapshot, StorageError};
 use beam_engine::QueryError;
 use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, Facts, Graphs, Id, Ids, Indexed, Read};
-use beam_segments::Segment;
+use beam_segments::{Order, Segment};
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
 use beam_wire::settings::RESERVED;
@@ -36,7 +37,7 @@ type Result<T> = std::result::Result<T, QueryError>;
 pub struct ViewData {
     service: ViewService,
     snapshot: Snapshot,
-    base: Option<Arc<Segment>>,
+    base: Option<Layer>,
     at: Version,
     /// Only subjects at these points; none if the view holds no others.
     range: Option<Range>,
@@ -50,7 +51,7 @@ impl ViewData {
         let snapshot = service.store.snapshot();
         let progress = snapshot.progress();
         check_version(at, progress.rules.as_ref().map(|rules| rules.epoch), progress.oldest, progress.applied)?;
-        let base = snapshot.segments().last().cloned();
+        let base = snapshot.base().cloned();
         Ok(ViewData { service, snapshot, base, at, range: None, id_range: ALL_ID_PREFIXES })
     }
 
@@ -66,7 +67,7 @@ impl ViewData {
         result.map_err(|error| self.service.refuse(LookupError::Storage(error.into())).into())
     }
 
-    /// Whether the live rows of the snapshot are exactly the facts of the version.
+    /// Whether the counters of the snapshot are those of the version.
     fn is_newest(&self) -> bool {
         let progress = self.snapshot.progress();
         progress.applied == self.at.index && progress.unsettled.is_empty()
@@ -78,11 +79,13 @@ impl ViewData {
         at == other || history.is_some_and(|history| history.last_write(path()) <= at.min(other))
     }
 
-    /// The values of rows that are certainly facts of the version.
-    fn visible(&self) -> std::ops::Range<u64> {
-        let (first, is_settled) =
-            (Row::Live(LogIndex(0)).value(), self.snapshot.progress().unsettled.clears.is_empty());
-        first..if is_settled { Row::Live(self.at.index.next()).value() } else { first }
+    fn base(&self) -> Option<&Arc<Segment>> {
+        self.base.as_ref().map(Layer::segment)
+    }
+
+    /// The facts of the version that begin with some terms.
+    fn selection(&self, order: Order, prefix: &[TermId]) -> Selection {
+        Selection::of(order, facts_at(self.at.index)).with_prefix(prefix)
     }
 
     /// The subjects of the id range; none for all.
@@ -93,24 +96,13 @@ impl ViewData {
 
     /// The local ids of the id range; none for all.
     fn subjects(&self) -> Result<Option<std::ops::Range<Id>>> {
-        let (Some(base), Some(id_range)) = (&self.base, self.id_range()) else { return Ok(None) };
+        let (Some(base), Some(id_range)) = (self.base(), self.id_range()) else { return Ok(None) };
         let rank = |term| self.checked(base.search(&term)).map(|(Ok(id) | Err(id))| id);
         Ok(Some(rank(id_range.start)?..rank(id_range.end)?))
     }
 
-    /// For the facts of the version that have been deleted since; none if there can be none.
-    fn deleted(&self, space: Space) -> Result<Option<Lookup>> {
-        if self.is_newest() {
-            return Ok(None);
-        }
-        let ViewData { service, snapshot, at, .. } = self;
-        let request = Request { at: At::Exact(*at), space, range: Range::ALL, patterns: &[], limit: u64::MAX };
-        Ok(Lookup::deleted(snapshot, &service.shared, &service.held, &request)
-            .map_err(|error| service.refuse(error))?)
-    }
-
     fn id(&self, term: &TermId) -> Result<Option<Id>> {
-        self.checked(self.base.as_ref().map_or(Ok(None), |base| base.local_id(term)))
+        self.checked(self.base().map_or(Ok(None), |base| base.local_id(term)))
     }
 
     /// The local ids of the graphs that are listed, or else of those that are left out. Ascending.
@@ -124,7 +116,7 @@ impl ViewData {
     fn read_terms(&self, wanted: Vec<(Id, TermId)>, found: &mut EncodedTerms) -> std::result::Result<(), StorageError> {
         for wanted in wanted.chunks(TERMS_TOGETHER) {
             let mut in_base = [false; TERMS_TOGETHER];
-            if let Some(base) = &self.base {
+            if let Some(base) = self.base() {
                 let ids: Vec<Id> = wanted.iter().map(|(id, _)| *id).take_while(|id| *id < base.ids()).collect();
                 base.terms_at(&ids, |i, text| {
                     in_base[i] = true;
@@ -148,21 +140,19 @@ impl ViewData {
 
 impl Dictionary for ViewData {
     fn ids(&self) -> Id {
-        self.base.as_ref().map_or(0, |base| base.ids())
+        self.base().map_or(0, |base| base.ids())
     }
 
     fn search(&self, terms: &[TermId]) -> Result<Vec<Option<Id>>> {
-        self.checked(self.base.as_ref().map_or_else(|| Ok(vec![None; terms.len()]), |base| base.search_all(terms)))
+        self.checked(self.base().map_or_else(|| Ok(vec![None; terms.len()]), |base| base.search_all(terms)))
     }
 
     fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>> {
-        self.checked(
-            self.base.as_ref().map_or_else(|| Ok(vec![TermId::DEFAULT_GRAPH; ids.len()]), |base| base.term_ids(ids)),
-        )
+        self.checked(self.base().map_or_else(|| Ok(vec![TermId::DEFAULT_GRAPH; ids.len()]), |base| base.term_ids(ids)))
     }
 
     fn term_id(&self, id: Id) -> Result<TermId> {
-        self.checked(self.base.as_ref().expect("there are no ids without it").term_id(id))
+        self.checked(self.base().expect("there are no ids without it").term_id(id))
     }
 }
 

@@ -29,7 +29,7 @@ impl ViewData {
         let service = &self.service;
         let patterns = &[DefaultGraph::setting()];
         let request = Request { at: At::Exact(self.at), space: Space::Subject, range: Range::ALL, patterns, limit: 1 };
-        let opened = Lookup::open(&service.store, &service.shared, &service.held, &request);
+        let opened = Lookup::open(&service.store, &service.shared, &request);
         let mut lookup = opened.map_err(|error| service.refuse(error))?;
         let is_on = loop {
             let slice = lookup.slice().map_err(|error| service.refuse(error))?;

@@ -1,9 +1,8 @@
 //! Statistics for planning. Counts come from counters and from the indexes of segments, so those of frequent objects are exact.
 //! Distinct values and pairs of predicates are sampled.
 
-use crate::storage::{Snapshot, StorageError};
-use beam_segments::Segment;
-use beam_segments::keys::{Key, Order};
+use crate::storage::{Selection, Snapshot, StorageError};
+use beam_segments::{Lifetimes, Order, Segment, Table};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
 use beam_wire::{LogIndex, TermId};
@@ -13,8 +12,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 /// Pages that are sampled for a predicate.
 const SAMPLES: u64 = 32;
-/// Rows that are read of the facts that no segment has yet.
-const FRESH_MAX: usize = 256;
+/// A predicate with at most this many facts in each segment is not sampled: so many of its facts are read instead.
+const READ_MAX: usize = 256;
 const PATTERNS_MAX: usize = 16_384;
 
 /// What a view has found out. Clones share it.
@@ -48,9 +47,12 @@ impl Statistics {
             (Some(predicate), Some(object)) => (Order::Posg, vec![predicate, object]),
             (None, Some(object)) => (Order::Opsg, vec![object]),
         };
-        let mut facts = snapshot.fresh_rows(order, &Key::prefix(&terms), FRESH_MAX) as u64;
-        for segment in snapshot.segments() {
-            facts += count(segment, order, &terms)?;
+        let mut facts = snapshot.rows_with(order, &terms)?;
+        if !snapshot.has_graph_order() {
+            // The data of an earlier layout is in no segment.
+            facts +=
+                snapshot.versions(&Selection::of(order, Lifetimes::LIVE).with_prefix(&terms))?.take(READ_MAX).count()
+                    as u64;
         }
         Ok(Estimate { facts, ..estimate })
     }
@@ -60,7 +62,7 @@ impl Statistics {
         if let Some((_, estimate)) = self.known().predicates.get(&predicate).filter(|(then, _)| *then == applied) {
             return Ok(*estimate);
         }
-        let facts = snapshot.count(&predicate, false)? + snapshot.count(&predicate, true)?;
+        let facts = snapshot.count(&predicate, false) + snapshot.count(&predicate, true);
         let pattern = Pattern { subject: None, predicate: Some(predicate), object: None, graph: GraphPattern::Any };
         let sampled = self.cached(pattern, facts, || {
             let [subjects, objects] = scaled(sample_distinct(snapshot, predicate)?, facts);
@@ -104,20 +106,18 @@ fn scaled(shares: [f64; 2], facts: u64) -> [u64; 2] {
     shares.map(|share| (share * facts as f64).ceil() as u64)
 }
 
-fn count(segment: &Arc<Segment>, order: Order, terms: &[TermId]) -> Result<u64, StorageError> {
-    Ok(segment.local_ids(terms)?.map_or(Ok(0), |ids| segment.count(order, &ids[..terms.len()]))?)
-}
-
 /// Distinct subjects and objects for each fact. A fact whose subject has `n` facts stands for `1 / n` subjects.
 fn sample_distinct(snapshot: &Snapshot, predicate: TermId) -> Result<[f64; 2], StorageError> {
     let sampled = sample(snapshot, predicate, |segment, [p, o, s]| {
-        Ok([segment.count(Order::Spog, &[s, p])?, segment.count(Order::Posg, &[p, o])?].map(|n| 1.0 / n.max(1) as f64))
+        Ok([segment.count(Table::Live(Order::Spog), &[s, p])?, segment.count(Table::Live(Order::Posg), &[p, o])?]
+            .map(|n| 1.0 / n.max(1) as f64))
     });
     if let Some(shares) = sampled? {
         return Ok(shares);
     }
-    let first = snapshot.live_prefix(Order::Posg, &Key::prefix(&[predicate]))?.take(FRESH_MAX);
-    let first: Vec<_> = first.map(|row| row.map(|(fact, _)| [fact.subject, fact.object])).collect::<Result<_, _>>()?;
+    let first =
+        snapshot.versions(&Selection::of(Order::Posg, Lifetimes::LIVE).with_prefix(&[predicate]))?.take(READ_MAX);
+    let first: Vec<_> = first.map(|row| row.map(|(fact, ..)| [fact.subject, fact.object])).collect::<Result<_, _>>()?;
     let distinct = |i: usize| first.iter().map(|terms| terms[i]).collect::<foldhash::HashSet<_>>().len();
     Ok([0, 1].map(|i| distinct(i) as f64 / first.len().max(1) as f64))
 }
@@ -126,9 +126,9 @@ fn sample_distinct(snapshot: &Snapshot, predicate: TermId) -> Result<[f64; 2], S
 /// that have any.
 fn sample_pair(snapshot: &Snapshot, first: TermId, second: &[TermId]) -> Result<[f64; 2], StorageError> {
     let sampled = sample(snapshot, first, |segment, [p, _, s]| {
-        let (own, terms) = (segment.count(Order::Spog, &[s, p])?.max(1), [&[segment.term_id(s)?], second].concat());
-        let facts: u64 =
-            snapshot.segments().map(|segment| count(segment, Order::Spog, &terms)).sum::<Result<_, _>>()?;
+        let (own, terms) =
+            (segment.count(Table::Live(Order::Spog), &[s, p])?.max(1), [&[segment.term_id(s)?], second].concat());
+        let facts = snapshot.rows_with(Order::Spog, &terms)?;
         Ok([facts, facts.min(1)].map(|n| n as f64 / own as f64))
     });
     // A sample without a match only shows that matches are rare.
@@ -141,15 +141,18 @@ fn sample(
     predicate: TermId,
     measure: impl Fn(&Arc<Segment>, [u32; 3]) -> Result<[f64; 2], StorageError>,
 ) -> Result<Option<[f64; 2]>, StorageError> {
-    let sizes = snapshot.segments().map(|segment| Ok((count(segment, Order::Posg, &[predicate])?, segment)));
+    let table = Table::Live(Order::Posg);
+    let rows_in =
+        |segment: &Arc<Segment>| segment.local_id(&predicate)?.map_or(Ok(0), |id| segment.count(table, &[id]));
+    let sizes = snapshot.segments().map(|segment| Ok((rows_in(segment)?, segment)));
     let largest = sizes.collect::<Result<Vec<_>, StorageError>>()?.into_iter().max_by_key(|(rows, _)| *rows);
-    let Some((rows, segment)) = largest.filter(|(rows, _)| *rows > FRESH_MAX as u64) else { return Ok(None) };
-    let (mut blocks, mut samples) = (segment.blocks(Order::Posg, segment.local_id(&predicate)?.as_slice()), Vec::new());
+    let Some((rows, segment)) = largest.filter(|(rows, _)| *rows > READ_MAX as u64) else { return Ok(None) };
+    let (mut blocks, mut samples) = (segment.blocks(table, segment.local_id(&predicate)?.as_slice()), Vec::new());
     while let Some(block) = blocks.read()? {
-        for [p, o, s, _] in (0..block.values.len()).step_by(64).map(|i| block.row(i)) {
+        for [p, o, s, _] in (0..block.len()).step_by(64).map(|i| block.row(i)) {
             samples.push(measure(segment, [p, o, s])?);
         }
-        blocks.skip(rows / SAMPLES);
+        blocks.skip_to_position(blocks.position() + rows / SAMPLES);
     }
     Ok(Some([0, 1].map(|i| samples.iter().map(|sample| sample[i]).sum::<f64>() / samples.len() as f64)))
 }

@@ -1,10 +1,11 @@
 //! Sends this view's image, and the blocks of its files, to new replicas of the same ranges.
 
 use super::service::ViewService;
+use crate::bootstrap::image::chunks_of;
 use crate::refusal::Refusal;
 use crate::storage::{LAYOUT, StoredFile};
 use beam_wire::CallError;
-use beam_wire::message::view::{FileBlock, ImageChunk, ViewBlock, ViewImage};
+use beam_wire::message::view::{FileBlock, ViewBlock, ViewImage};
 use beam_wire::quic::Handle;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -15,22 +16,13 @@ const LEASE: Duration = Duration::from_secs(180);
 
 impl ViewService {
     pub(super) async fn image(self, mut call: Handle<ViewImage>) -> Result<(), CallError> {
-        let (snapshot, layout) = (self.store.snapshot(), call.request.layout);
-        let mut reader = snapshot.image().filter(|_| layout == LAYOUT).ok_or(Refusal::NoImage { layout })?;
-        loop {
-            self.shared.keep_readable(snapshot.progress().applied, self.status.reply().applied);
-            let chunk;
-            (chunk, reader) = self.env.blocking_aside(move || (reader.read(), reader)).await;
-            let Some(chunk) = chunk.map_err(|e| self.refuse(e.into()))? else { return Ok(()) };
-            match &chunk {
-                ImageChunk::Rows { rows, .. } => {
-                    self.scan.pace(rows.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum()).await;
-                }
-                ImageChunk::End { .. } => self.leases.add(snapshot.files().cloned().collect(), self.env.now()),
-                ImageChunk::Segment(_) | ImageChunk::History(_) => {}
-            }
+        let layout = call.request.layout;
+        let saved = self.store.saved_snapshot().filter(|_| layout == LAYOUT).ok_or(Refusal::NoImage { layout })?;
+        self.leases.add(saved.files().cloned().collect(), self.env.now());
+        for chunk in self.read(move || chunks_of(&saved)).await.map_err(|e| self.refuse(e.into()))? {
             call.reply(&chunk).await?;
         }
+        Ok(())
     }
 
     pub(super) async fn block(self, mut call: Handle<ViewBlock>) -> Result<(), CallError> {

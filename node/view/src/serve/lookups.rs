@@ -26,7 +26,7 @@ impl ViewService {
         let service = self.clone();
         let open = move || {
             let request = Request { at: At::Exact(at), space, range, patterns: &[pattern], limit: limit.into() };
-            Ok(Lookup::open(&service.store, &service.shared, &service.held, &request)?.page_from(from))
+            Ok(Lookup::open(&service.store, &service.shared, &request)?.page_from(from))
         };
         self.send_facts(&mut call, Slices::of(false, open, Lookup::slice)).await
     }
@@ -78,7 +78,7 @@ impl ViewService {
         let mut slices = Slices::of(
             ids.len() <= inline::KEYS_MAX,
             move || TermLookup::open(&service.store, at, ids),
-            |lookup| Ok(lookup.slice()?),
+            TermLookup::slice,
         );
         loop {
             let (terms, done) = slices.next(&self).await?;
@@ -106,8 +106,8 @@ impl ViewService {
         let open = move || {
             let request = Request { at, space, range, patterns: &patterns, limit };
             match at {
-                At::Exact(_) => Lookup::open(&service.store, &service.shared, &service.held, &request),
-                At::AtLeast(_) => Lookup::count(&service.store, &service.shared, &service.held, &request),
+                At::Exact(_) => Lookup::open(&service.store, &service.shared, &request),
+                At::AtLeast(_) => Lookup::count(&service.store, &service.shared, &request),
             }
         };
         Slices::of(is_small, open, Lookup::slice)

@@ -241,10 +241,7 @@ async fn report_places(instances: Vec<Arc<Instance>>, mut call: Handle<ViewPlace
     for instance in instances {
         let shared = instance.shared_status();
         let place = match instance.service() {
-            Some(service) => {
-                let store = service.store.clone();
-                service.read(move || store.place()).await.map_err(|e| service.refuse(e.into()))?
-            }
+            Some(service) => service.store.place(),
             None => shared.resting_place(),
         };
         call.reply(&ViewPlace { status: shared.reply(), place, rollback: shared.rollback() }).await?;

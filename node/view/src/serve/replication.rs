@@ -42,9 +42,7 @@ impl ViewService {
     pub(super) async fn checkpoint(self, mut call: Handle<ViewCheckpoint>) -> Result<(), CallError> {
         let snapshot = self.store.snapshot();
         let opened = self
-            .read(move || {
-                checkpoint::version(&snapshot).and_then(|version| Ok((version, snapshot.checkpoint_pieces()?)))
-            })
+            .read(move || checkpoint::version(&snapshot).map(|version| (version, snapshot.checkpoint_pieces(&[]))))
             .await;
         let (version, mut pieces) = opened.map_err(|e| self.refuse(e.into()))?;
         let at = version.ok_or(Refusal::NoCheckpoint)?;

@@ -6,11 +6,10 @@
 //! aside.removing/  they are being deleted
 //! ```
 
-use super::error::{OpenError, StorageError};
-use super::open::{ENGINE, IDENTITY, SEGMENTS, check_closed};
+use super::error::OpenError;
+use super::open::{ENGINE, IDENTITY, SEGMENTS, lock_directory};
 use super::options::Disks;
-use super::progress::{Progress, write_progress};
-use super::store::{META_IMAGE, META_PROGRESS, META_UNFINISHED, Store};
+use super::store::Store;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,7 +21,7 @@ const REMOVING: &str = "aside.removing";
 impl Store {
     /// Moves the data of a directory aside, in place of what is there. Refused while it is open.
     pub fn set_aside(directory: &Path, disks: &dyn Disks) -> Result<(), OpenError> {
-        check_closed(directory)?;
+        let _locked = lock_directory(directory)?;
         let moved =
             remove(directory).and_then(|()| fs::create_dir(directory.join(MOVING))).and_then(|()| sync(directory));
         moved
@@ -38,25 +37,6 @@ impl Store {
     /// Deletes the old files, if there are any.
     pub fn remove_aside(directory: &Path) -> Result<(), OpenError> {
         remove(directory).map_err(|why| OpenError::Io { directory: directory.into(), why })
-    }
-
-    /// Marks an empty store as one that is filled from the old files. After a crash it is discarded, as a part of an image is.
-    pub fn begin_rollback(&self) -> Result<(), StorageError> {
-        let mut batch = self.db.batch();
-        batch.insert(&self.meta, META_IMAGE, []);
-        batch.insert(&self.meta, META_UNFINISHED, []);
-        self.writer().commit(batch, None)?;
-        self.persist()
-    }
-
-    /// Ends that, durably. The store has no counters and checksums yet.
-    pub fn finish_rollback(&self, progress: &Progress) -> Result<(), StorageError> {
-        let mut batch = self.db.batch();
-        batch.insert(&self.meta, META_PROGRESS, write_progress(progress));
-        batch.remove(&self.meta, META_IMAGE);
-        batch.remove(&self.meta, META_UNFINISHED);
-        self.writer().commit(batch, None)?;
-        self.persist()
     }
 }
 

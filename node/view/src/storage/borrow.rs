@@ -1,17 +1,17 @@
 //! Opens the directory of a stopped view without changing it.
 //!
-//! The engine cannot open files for reading only: it repairs its journal, compacts, and removes what it does not know. After a disaster,
-//! the directory may be the last copy of the data, on a disk that is full or mounted read-only. So the store is opened in a temporary
-//! directory, which has links to the large files that never change, and copies of the others.
+//! Opening a store removes files that it does not know, and the engine of earlier layouts also repairs its journal and compacts. After a
+//! disaster, the directory may be the last copy of the data, on a disk that is full or mounted read-only. So the store is opened in a
+//! temporary directory, which has links to the files that never change, and copies of the others.
 
 use super::error::OpenError;
-use super::open::{ENGINE, IDENTITY, SEGMENTS};
+use super::open::{self, ENGINE, IDENTITY, SEGMENTS, not_locked};
 use super::options::{Disks, StoreOptions};
 use super::store::Store;
 use beam_disk::{Directory, Disk};
 use beam_wire::message::view::Served;
 use beam_wire::{Name, Point, Range, Space};
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub struct BorrowedStore {
     /// Its data. What is written to it is lost.
     pub store: Store,
     _temporary: TempDir,
-    _lock: File,
+    _locks: Vec<File>,
 }
 
 impl BorrowedStore {
@@ -46,11 +46,11 @@ impl BorrowedStore {
     /// Opens a view's directory. Refused while a node has it open.
     pub fn open(directory: &Path) -> Result<BorrowedStore, OpenError> {
         let io = |why| OpenError::Io { directory: directory.into(), why };
-        let lock = File::open(directory.join(ENGINE).join(LOCK)).map_err(io)?;
-        lock.try_lock_shared().map_err(|error| match error {
-            TryLockError::WouldBlock => OpenError::InUse { directory: directory.into() },
-            TryLockError::Error(why) => io(why),
-        })?;
+        // Programs of earlier layouts take the second.
+        let paths =
+            [directory.join(open::LOCK), directory.join(ENGINE).join(LOCK)].into_iter().filter(|path| path.exists());
+        let locks = paths.map(File::open).collect::<io::Result<Vec<_>>>().map_err(io)?;
+        locks.iter().try_for_each(File::try_lock_shared).map_err(|error| not_locked(directory, error))?;
         let identity = fs::read_to_string(directory.join(IDENTITY)).map_err(io)?;
         let invalid =
             || io(io::Error::other(format!("{IDENTITY} is damaged, or was written by a newer version of Beam")));
@@ -58,7 +58,7 @@ impl BorrowedStore {
 
         let temporary = mirror_view(directory).map_err(|why| {
             let place = std::env::temp_dir();
-            io(io::Error::new(why.kind(), format!("copying its journal to {} (TMPDIR) failed: {why}", place.display())))
+            io(io::Error::new(why.kind(), format!("linking its files in {} (TMPDIR) failed: {why}", place.display())))
         })?;
         let options = StoreOptions { cache_bytes: CACHE_BYTES, disks: Arc::new(ReadOnly), ..StoreOptions::default() };
         let store = Store::open(temporary.path(), &cluster, &serves, &options).map_err(|error| match error {
@@ -66,7 +66,7 @@ impl BorrowedStore {
             OpenError::Storage { why, .. } => OpenError::Storage { directory: directory.into(), why },
             error => error,
         })?;
-        Ok(BorrowedStore { cluster, serves, store, _temporary: temporary, _lock: lock })
+        Ok(BorrowedStore { cluster, serves, store, _temporary: temporary, _locks: locks })
     }
 }
 
@@ -90,7 +90,6 @@ fn mirror_view(directory: &Path) -> io::Result<TempDir> {
     // It gets a part of the database.
     fs::set_permissions(temporary.path(), std::os::unix::fs::PermissionsExt::from_mode(0o700))?;
     fs::copy(directory.join(IDENTITY), temporary.path().join(IDENTITY))?;
-    // Layout 1 has no segments.
     for name in [ENGINE, SEGMENTS].into_iter().filter(|name| directory.join(name).exists()) {
         mirror(&directory.join(name), &temporary.path().join(name), name == SEGMENTS)?;
     }
@@ -105,7 +104,7 @@ fn mirror(from: &Path, to: &Path, is_immutable: bool) -> io::Result<()> {
         let (from, to) = (from.join(&name), to.join(&name));
         if from.is_dir() {
             mirror(&from, &to, name == TABLES)?;
-        } else if is_immutable && name != LOCK {
+        } else if is_immutable && name != LOCK && !name.to_string_lossy().ends_with(".new") {
             std::os::unix::fs::symlink(from, to)?;
         } else {
             io::copy(&mut File::open(from)?, &mut File::create(to)?)?;

@@ -3,8 +3,9 @@
 //!
 //! Each range that the view holds is divided at every boundary that partitioning a space into up to [`PARTITIONS_MAX`]
 //! equal parts would have. So views of different partitionings have checksums of the same ranges. The checksum of a
-//! range is the number and the set hash of its live facts, each with the index of its insertion, or of its terms. One
-//! more hash covers the state that verdicts depend on.
+//! range is the number and the set hash of its live facts, each with the index of its insertion. One more hash covers the
+//! state that verdicts depend on. Terms have no checksums, because replicas drop unused ones at different times: the id of a term
+//! is its hash.
 //!
 //! The changes by recent entries are kept as well. So the checksums can also be returned as of a slightly older index,
 //! which all replicas have applied.
@@ -26,11 +27,6 @@ pub fn hash_fact(fact: &Fact, inserted: LogIndex) -> SetHash {
 /// The hash of a past version of a fact.
 pub fn hash_past_version(fact: &Fact, inserted: LogIndex, deleted: LogIndex) -> SetHash {
     SetHash::of(FactBytes::new(2, fact, &[inserted, deleted]).as_slice())
-}
-
-/// The hash of an encoded term.
-pub fn hash_term(id: &TermId, term: &[u8]) -> SetHash {
-    SetHash::of_parts(3, &[&id.0, term])
 }
 
 /// The bytes of a fact that are hashed, on the stack. Those of a live fact in the default graph fit one block of the
@@ -65,13 +61,21 @@ impl FactBytes {
 /// The checksum of a range.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Checksum {
-    /// The number of facts or terms.
+    /// The number of facts.
     pub count: u64,
     /// The hash of their set.
     pub hash: SetHash,
 }
 
-/// The ranges of a view that have a checksum each.
+impl Checksum {
+    /// Adds a member.
+    pub fn add(&mut self, hash: SetHash) {
+        self.count += 1;
+        self.hash += hash;
+    }
+}
+
+/// The ranges of a view that have a checksum each. Those of the term space stay empty, except in scans.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChecksumRanges {
     served: Vec<Served>,
@@ -128,9 +132,9 @@ impl ChecksumRanges {
         vec![Checksum::default(); self.served.len()]
     }
 
-    /// Checksums as they are sent to other nodes.
-    pub fn to_message(&self, checksums: &[Checksum]) -> Vec<RangeChecksum> {
-        let each = self.served.iter().zip(checksums);
+    /// The checksums of one space, as they are sent to other nodes.
+    pub fn to_message(&self, space: Space, checksums: &[Checksum]) -> Vec<RangeChecksum> {
+        let each = self.served.iter().zip(checksums).filter(|(served, _)| served.space == space);
         each.map(|(served, Checksum { count, hash })| RangeChecksum { served: *served, count: *count, sum: *hash })
             .collect()
     }
@@ -144,7 +148,7 @@ struct Change {
     /// The position of the range.
     range: u32,
     /// The change of the count.
-    count: i32,
+    count: i64,
     /// The hash to add.
     hash: SetHash,
 }
@@ -154,16 +158,16 @@ struct Change {
 pub struct ChecksumChanges(Vec<Change>);
 
 impl ChecksumChanges {
-    /// An entry adds a fact or term.
+    /// An entry adds a fact.
     pub fn add(&mut self, index: LogIndex, range: usize, hash: SetHash) {
         self.0.push(Change { index, range: range as u32, count: 1, hash });
     }
 
-    /// An entry removes a fact or term.
-    pub fn remove(&mut self, index: LogIndex, range: usize, hash: SetHash) {
+    /// An entry removes some facts.
+    pub fn remove(&mut self, index: LogIndex, range: usize, facts: Checksum) {
         let mut negated = SetHash::default();
-        negated -= hash;
-        self.0.push(Change { index, range: range as u32, count: -1, hash: negated });
+        negated -= facts.hash;
+        self.0.push(Change { index, range: range as u32, count: -(facts.count as i64), hash: negated });
     }
 
     /// An entry changes the state of the verdicts. `range` is [`ChecksumRanges::verdicts`].
@@ -222,7 +226,7 @@ pub struct ChecksumsAt {
 pub enum Unavailable {
     /// The view has not applied and judged that entry yet.
     NotApplied,
-    /// A large transaction or a cleared graph is still being written to the rows.
+    /// A large transaction or a cleared graph is not complete yet.
     Unsettled,
     /// It is too old. This is the oldest index with checksums.
     TooOld(LogIndex),
@@ -252,24 +256,16 @@ impl Checksums {
         &self.newest.ranges
     }
 
-    /// Adds the changes of entries up to `applied` and `judged`. Returns the positions of the ranges that have changed.
+    /// Adds the changes of entries up to `applied` and `judged`.
     /// While the rows are not `settled`, they are of no single index, so there are no checksums as of any.
-    pub fn add(
-        &mut self,
-        changes: ChecksumChanges,
-        applied: LogIndex,
-        judged: LogIndex,
-        settled: bool,
-    ) -> BTreeSet<usize> {
+    pub fn add(&mut self, changes: ChecksumChanges, applied: LogIndex, judged: LogIndex, settled: bool) {
         debug_assert!(applied >= self.applied && judged >= self.judged, "checksums go back to an earlier entry");
-        let mut changed = BTreeSet::new();
         for change in changes.merged() {
             match self.newest.ranges.get_mut(change.range as usize) {
                 None => self.newest.verdicts += change.hash,
                 Some(checksum) => {
-                    checksum.count = checksum.count.wrapping_add_signed(change.count.into());
+                    checksum.count = checksum.count.wrapping_add_signed(change.count);
                     checksum.hash += change.hash;
-                    changed.insert(change.range as usize);
                 }
             }
             if change.index > self.complete_after {
@@ -285,7 +281,6 @@ impl Checksums {
             self.complete_after = applied.max(judged);
         }
         (self.applied, self.judged, self.settled) = (applied, judged, settled);
-        changed
     }
 
     /// Whether the rows are of one index: see [`Checksums::add`].
@@ -309,7 +304,7 @@ impl Checksums {
             match then.ranges.get_mut(change.range as usize) {
                 None => then.verdicts -= change.hash,
                 Some(checksum) => {
-                    checksum.count = checksum.count.wrapping_add_signed(-i64::from(change.count));
+                    checksum.count = checksum.count.wrapping_add_signed(-change.count);
                     checksum.hash -= change.hash;
                 }
             }
@@ -367,13 +362,13 @@ mod tests {
             changes
         };
         assert_eq!(checksums.as_of(LogIndex(10)), Err(Unavailable::NotApplied));
-        assert!(checksums.add(judged(LogIndex(9), 10, 12), LogIndex(10), LogIndex(10), true).is_empty());
+        checksums.add(judged(LogIndex(9), 10, 12), LogIndex(10), LogIndex(10), true);
         let mut expected = vec![(LogIndex(10), at(&ranges.empty(), hash(12)))];
         for index in (11..11 + 2 * changes_max as u64).map(LogIndex) {
             let mut changes = judged(index, index.0 + 1, index.0 + 2);
             changes.add(index, index.0 as usize % count, hash(index.0));
             if index.0 % 3 == 0 {
-                changes.remove(index, index.0 as usize % count, hash(index.0));
+                changes.remove(index, index.0 as usize % count, Checksum { count: 1, hash: hash(index.0) });
             }
             checksums.add(changes, index, index, true);
             expected.push((index, at(checksums.newest(), hash(index.0 + 2))));

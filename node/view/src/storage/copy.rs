@@ -1,110 +1,161 @@
-//! Filling a store with data copied from other views, or from a backup, instead of from the log.
+//! Filling a store with data copied from other views, from a backup or from its old files, instead of from the log.
 
+use super::Result;
 use super::error::StorageError;
 use super::progress::Progress;
-use super::row::Row;
-use super::store::{META_UNCOMPARED, META_UNFINISHED, Store};
-use super::term::StoredTerm;
-use beam_segments::Builder;
-use beam_segments::keys::{Key, Order};
-use beam_wire::{Fact, LogIndex, TermId, codec};
+use super::snapshot::Snapshot;
+use super::state::Origin;
+use super::store::Store;
+use super::versions::FactVersion;
+use beam_segments::{Builder, Lifetimes, NEVER, Order, Table};
+use beam_wire::{LogIndex, Term, TermId, codec};
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 impl Store {
     /// The state of a copy in progress, as it was saved; none if no copy is in progress.
-    pub fn unfinished_copy<T: DeserializeOwned>(&self) -> Result<Option<T>, StorageError> {
-        let Some(saved) = self.meta.get(META_UNFINISHED)? else { return Ok(None) };
+    pub fn unfinished_copy<T: DeserializeOwned>(&self) -> Result<Option<T>> {
+        let Origin::UnfinishedCopy(saved) = self.origin() else { return Ok(None) };
         codec::decode(&saved).map(Some).map_err(|e| StorageError::Damaged(e.to_string()))
     }
 
     /// Whether a copy is in progress.
-    pub fn has_unfinished_copy(&self) -> Result<bool, StorageError> {
-        Ok(self.meta.contains_key(META_UNFINISHED)?)
+    pub fn has_unfinished_copy(&self) -> bool {
+        matches!(self.origin(), Origin::UnfinishedCopy(_))
     }
 
-    /// Saves the state of a copy, durably and after the data that was added before.
-    pub fn save_unfinished_copy<T: Serialize>(&self, state: &T) -> Result<(), StorageError> {
-        self.meta.insert(META_UNFINISHED, codec::encode(state))?;
-        self.persist()
+    /// Saves the state of a copy, durably and with the data that was added before.
+    pub fn save_unfinished_copy<T: Serialize>(&self, state: &T) -> Result<()> {
+        self.change_notes(|notes| notes.origin = Origin::UnfinishedCopy(codec::encode(state).into()));
+        self.persist()?;
+        self.remove_unused()
     }
 
-    /// Adds versions of facts (fact, inserted, deleted), each to some orders, and terms. The live facts and the terms
-    /// become a segment. What is there already may be added again.
+    /// Adds versions of facts, each to some orders, and terms. What is there already may be added again.
     pub fn ingest<'a>(
         &self,
-        facts: impl Iterator<Item = (&'a [Order], &'a (Fact, LogIndex, Option<LogIndex>))>,
-        terms: impl IntoIterator<Item = (TermId, StoredTerm)>,
-    ) -> Result<(), StorageError> {
-        let terms = terms.into_iter();
-        let records = facts.size_hint().0 + terms.size_hint().0;
-        let (mut builder, mut past) = (Builder::with_room_for_ids(records), Vec::new());
-        for (orders, (fact, inserted, deleted)) in facts.filter(|(orders, _)| !orders.is_empty()) {
-            match deleted {
-                None => builder.add_fact(fact, orders, Row::Live(*inserted).value()),
-                Some(deleted) => past.extend(orders.iter().map(|o| (*o, Key::past(*o, fact, *deleted, *inserted)))),
+        versions: impl Iterator<Item = (&'a [Order], &'a FactVersion)>,
+        terms: &[(TermId, Bytes)],
+    ) -> Result<()> {
+        let (snapshot, mut builder) = (self.snapshot(), Builder::default());
+        builder.reserve_ids(versions.size_hint().0 / 2 + terms.len());
+        // The last first term, and whether the store has rows that begin with it. Mostly it has none.
+        let mut known = None;
+        for (orders, version) in versions {
+            let (Some(order), (fact, inserted, deleted)) = (orders.first().copied(), version) else { continue };
+            let first = (order, order.arrange(fact)[0]);
+            if known.is_none_or(|(last, _)| last != first) {
+                known = Some((first, snapshot.has_row(order, &[first.1], None)?));
+            }
+            if known == Some((first, false)) || !snapshot.has_row(order, &order.arrange(fact), Some(*inserted))? {
+                builder.add_fact(fact, orders, inserted.0, deleted.map_or(NEVER, |deleted| deleted.0));
             }
         }
-        terms.for_each(|(id, term)| builder.add_term(&id, &term.text, term.inserted.0));
-        self.ingest_past(past)?;
-        let segment = self.write_segment(builder)?;
-        let mut writer = self.writer();
-        let mut layers = writer.layers();
-        layers.segments.extend(segment);
-        writer.switch(layers)?;
-        drop(writer);
-        self.limit_segments()
+        drop(snapshot);
+        terms.iter().try_for_each(|(id, text)| self.add_copied_term(&mut builder, id, text))?;
+        let layer = self.write_layer(builder, !terms.is_empty())?;
+        self.change(|state| {
+            state.layers.extend(layer);
+            state.limit_memory(self, false)
+        })?;
+        self.limit_files()
+    }
+
+    /// Adds a term of which it is not known which facts have it.
+    pub(super) fn add_copied_term(&self, builder: &mut Builder, id: &TermId, text: &[u8]) -> Result<()> {
+        builder.add_term(id, text);
+        if self.held().has_all_facts() {
+            return Ok(());
+        }
+        let term = codec::decode::<Term>(text).map_err(|e| StorageError::Damaged(format!("a term: {e}")))?;
+        if self.held().must_pin(id.point(), term.can_be_predicate().is_ok() || term.can_be_graph().is_ok()) {
+            builder.pin(id);
+        }
+        Ok(())
     }
 
     /// Adds pieces of a verdict checkpoint.
-    pub fn put_checkpoint(&self, pieces: &[(Bytes, Bytes)]) -> Result<(), StorageError> {
+    pub fn put_checkpoint(&self, pieces: &[(Bytes, Bytes)]) -> Result<()> {
         let mut batch = self.batch();
         pieces.iter().for_each(|(key, piece)| batch.put_checkpoint_piece(key, piece));
         batch.commit()
     }
 
     /// Removes the pieces that [`Store::put_checkpoint`] has added.
-    pub fn remove_checkpoint(&self) -> Result<(), StorageError> {
+    pub fn remove_checkpoint(&self) -> Result<()> {
         let mut batch = self.batch();
-        for piece in self.snapshot().checkpoint_pieces()? {
-            batch.remove_checkpoint_piece(&piece?.0);
-        }
+        self.snapshot().checkpoint_keys().for_each(|key| batch.remove_checkpoint_piece(key));
         batch.commit()
     }
 
     /// Ends a copy, durably. From now on the store is as if it had applied the log, except that it has no counters and
     /// checksums yet.
-    pub fn finish_copy(&self, progress: &Progress) -> Result<(), StorageError> {
-        // Set first, so that a finished copy is never read without this mark.
-        self.meta.insert(META_UNCOMPARED, [])?;
-        let mut batch = self.batch();
-        batch.put_progress(progress);
-        batch.remove_unfinished_copy();
-        batch.commit()?;
-        self.persist()
+    pub fn finish_copy(&self, progress: &Progress) -> Result<()> {
+        self.finish_filling(progress, Origin::Rows)
+    }
+
+    /// Marks an empty store as one that is filled from the view's old files. If that is interrupted, it must be discarded.
+    pub fn begin_rollback(&self) {
+        self.change_notes(|notes| notes.origin = Origin::UnfinishedRollback);
+    }
+
+    /// Whether that has begun, and not ended.
+    pub fn has_unfinished_rollback(&self) -> bool {
+        self.origin() == Origin::UnfinishedRollback
+    }
+
+    /// Ends it, as [`Store::finish_copy`] does.
+    pub fn finish_rollback(&self, progress: &Progress) -> Result<()> {
+        self.finish_filling(progress, Origin::Trusted)
     }
 
     /// Whether its data was copied, and has not been compared with other views since.
-    pub fn awaits_comparison(&self) -> Result<bool, StorageError> {
-        Ok(self.meta.contains_key(META_UNCOMPARED)?)
+    pub fn awaits_comparison(&self) -> bool {
+        matches!(self.origin(), Origin::Rows | Origin::Image)
+    }
+
+    /// Whether its checksums came with an image, too, so that they must first be compared with its data.
+    pub fn awaits_scan(&self) -> bool {
+        self.origin() == Origin::Image
     }
 
     /// Records that the copied data was compared with other views.
-    pub fn note_compared(&self) -> Result<(), StorageError> {
-        Ok(self.meta.remove(META_UNCOMPARED)?)
+    pub fn note_compared(&self) {
+        self.change_notes(|notes| notes.origin = Origin::Trusted);
     }
 
-    fn ingest_past(&self, mut rows: Vec<(Order, Key)>) -> Result<(), StorageError> {
-        rows.sort_unstable();
-        rows.dedup();
-        for rows in rows.chunk_by(|a, b| a.0 == b.0) {
-            let keyspace = &self.past[&rows[0].0];
-            let mut ingestion = keyspace.start_ingestion()?;
-            rows.iter().try_for_each(|(_, key)| ingestion.write(key.as_ref(), []))?;
-            ingestion.finish()?;
-            self.await_compaction(keyspace)?;
+    fn finish_filling(&self, progress: &Progress, origin: Origin) -> Result<()> {
+        self.change(|state| {
+            (state.progress, state.notes.origin) = (progress.clone(), origin);
+            (state.counters, state.checksums) = Default::default();
+            Ok(())
+        })?;
+        self.persist()?;
+        self.remove_unused()
+    }
+
+    fn origin(&self) -> Origin {
+        self.state().notes.origin.clone()
+    }
+}
+
+impl Snapshot {
+    /// Whether any table of an order has a row that begins with some terms, and has this index of insertion.
+    fn has_row(&self, order: Order, prefix: &[TermId], inserted: Option<LogIndex>) -> Result<bool> {
+        let wanted = inserted.map_or(Lifetimes::ALL, |at| Lifetimes { inserted: [at.0; 2], ..Lifetimes::ALL });
+        let tables = [Table::Live(order), Table::Past(order)];
+        for segment in self.segments().filter(|segment| tables.iter().any(|table| segment.rows_in(*table) > 0)) {
+            let Some(ids) = segment.local_ids(prefix)? else { continue };
+            for table in tables {
+                let mut blocks = segment.blocks(table, &ids[..prefix.len()]).only(wanted);
+                while let Some(block) = blocks.read()? {
+                    if inserted.is_none_or(|inserted| block.inserted.contains(&inserted.0)) {
+                        return Ok(true);
+                    }
+                }
+            }
         }
-        Ok(())
+        Ok(false)
     }
 }

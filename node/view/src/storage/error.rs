@@ -8,10 +8,7 @@ use std::path::PathBuf;
 /// Reading or writing failed, or returned data that was never written. The view stops applying.
 #[derive(Debug, thiserror::Error)]
 pub enum StorageError {
-    /// The storage engine could not read or write.
-    #[error("the storage engine failed: {0}")]
-    Engine(#[from] fjall::Error),
-    /// A segment, or another file beside the engine's, could not be read or written.
+    /// A file could not be read or written.
     #[error("the view's disk failed: {0}")]
     Io(#[from] io::Error),
     /// The data read is not what was written.
@@ -22,32 +19,16 @@ pub enum StorageError {
 impl StorageError {
     /// Whether a file could not be written for lack of space.
     pub fn is_disk_full(&self) -> bool {
-        use fjall::{Error, LsmError};
-        match self {
-            StorageError::Io(e) | StorageError::Engine(Error::Io(e) | Error::Storage(LsmError::Io(e))) => {
-                matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
-            }
-            _ => false,
-        }
+        use io::ErrorKind::{QuotaExceeded, StorageFull};
+        matches!(self, StorageError::Io(e) if matches!(e.kind(), StorageFull | QuotaExceeded))
     }
 
     /// Whether the data on disk is not what was written. Otherwise the disk itself has failed or is full, and
     /// rebuilding the view on it would not help.
     pub fn is_damage(&self) -> bool {
-        use fjall::{Error, LsmError};
-        let truncated = |e: &io::Error| matches!(e.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData);
         match self {
             StorageError::Damaged(_) => true,
-            StorageError::Io(e) | StorageError::Engine(Error::Io(e) | Error::Storage(LsmError::Io(e))) => truncated(e),
-            StorageError::Engine(
-                Error::Storage(_)
-                | Error::JournalRecovery(_)
-                | Error::Decompress(_)
-                | Error::InvalidTrailer
-                | Error::InvalidTag(_)
-                | Error::Unrecoverable,
-            ) => true,
-            StorageError::Engine(_) => false,
+            StorageError::Io(e) => matches!(e.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::InvalidData),
         }
     }
 }
@@ -97,7 +78,7 @@ pub enum OpenError {
         /// The error of the operating system.
         why: io::Error,
     },
-    /// The storage engine failed, or its data is damaged.
+    /// Its data cannot be read, or is damaged.
     #[error("cannot open {}: {why}", directory.display())]
     Storage {
         /// The directory.

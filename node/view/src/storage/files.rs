@@ -1,31 +1,83 @@
-//! The immutable files of a view: segments, and the write history.
+//! The immutable files of a view: segments, tombstones, and pieces of the verdict checkpoint.
 //!
-//! A file is written and synced before the manifest names it, and removed only after a manifest without it is durable. It
-//! is hashed in *blocks*, the unit in which it is scanned for damage and sent to replicas.
+//! A file is synced before a manifest names it, and removed once no state has it any more, not even the durable one. It is hashed
+//! in *blocks*, the unit in which it is scanned for damage and sent to replicas.
 
 use super::error::StorageError;
+use super::store::lock;
 use beam_disk::{Disk, DiskFile};
-use beam_segments::{ReadAt, SegmentError};
+use beam_segments::{Memory, Pieces, ReadAt, Segment, SegmentError, Tombstones};
 use beam_wire::message::view::FileHashes;
 use beam_wire::probe::{Bug, is_planted};
 use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A long file is synced after this many blocks, so that other syncs on the disk never wait for all of it.
 pub(super) const UNSYNCED_BLOCKS_MAX: usize = 32;
 
-pub(super) const SEGMENT: &str = "segment";
-pub(super) const HISTORY: &str = "history";
+/// What the names of files end with. Layout 2 had the last.
+const KINDS: [&str; 4] = [Segment::KIND, Tombstones::KIND, Pieces::KIND, "history"];
+
+/// Says whether the writing of a file is to be given up.
+pub(super) type Cancelled<'a> = &'a dyn Fn() -> bool;
+
+/// What a file can have.
+pub(super) trait Content {
+    /// What its name ends with.
+    const KIND: &str;
+
+    fn open(file: impl ReadAt, memory: &Memory) -> Result<Arc<Self>, SegmentError>;
+}
+
+impl Content for Segment {
+    const KIND: &str = "segment";
+
+    fn open(file: impl ReadAt, memory: &Memory) -> Result<Arc<Self>, SegmentError> {
+        Segment::open(file, memory)
+    }
+}
+
+impl Content for Tombstones {
+    const KIND: &str = "tombstones";
+
+    fn open(file: impl ReadAt, memory: &Memory) -> Result<Arc<Self>, SegmentError> {
+        Tombstones::open(file, memory)
+    }
+}
+
+impl Content for Pieces {
+    const KIND: &str = "checkpoint";
+
+    fn open(file: impl ReadAt, _: &Memory) -> Result<Arc<Self>, SegmentError> {
+        Pieces::open(file).map(Arc::new)
+    }
+}
+
+/// The content of a file, or of its bytes in memory.
+pub(super) struct Held<T> {
+    pub content: Arc<T>,
+    /// None while it is only in memory.
+    pub file: Option<Arc<StoredFile>>,
+}
+
+impl<T> Clone for Held<T> {
+    fn clone(&self) -> Self {
+        Held { content: self.content.clone(), file: self.file.clone() }
+    }
+}
 
 /// The directory of the files.
 pub(super) struct Files {
     pub disk: Arc<dyn Disk>,
+    pub memory: Memory,
     block_bytes: u32,
     next: AtomicU64,
+    /// All that are open.
+    open: Mutex<Vec<Arc<StoredFile>>>,
 }
 
 /// A file in the manifest.
@@ -40,44 +92,47 @@ pub struct StoredFile {
     pub(super) record: FileRecord,
     id: [u8; 32],
     file: DiskFile,
+    is_synced: AtomicBool,
 }
 
 impl Files {
-    pub fn open(disk: Arc<dyn Disk>, block_bytes: u32) -> io::Result<Files> {
-        let last = disk.list()?.iter().filter_map(|name| Files::number_of(name)).max();
-        Ok(Files { disk, block_bytes, next: AtomicU64::new(last.unwrap_or(0) + 1) })
-    }
-
-    /// The number in a name that [`Files::new_name`] has given.
-    pub fn number_of(name: &str) -> Option<u64> {
-        name.split_once('.').filter(|(_, kind)| [SEGMENT, HISTORY].contains(kind))?.0.parse().ok()
+    pub fn open(disk: Arc<dyn Disk>, memory: Memory, block_bytes: u32) -> io::Result<Files> {
+        let last = disk.list()?.iter().filter_map(|name| number_of(name)).max();
+        Ok(Files { disk, memory, block_bytes, next: AtomicU64::new(last.unwrap_or(0) + 1), open: Mutex::default() })
     }
 
     pub fn new_name(&self, kind: &str) -> String {
         format!("{:08}.{kind}", self.next.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// Writes a new file, durably. Fails as soon as it `is_cancelled`.
-    pub fn write(
+    /// Writes new content, and opens it. Without `on_disk` it stays in memory.
+    pub fn hold<T: Content>(
         &self,
-        kind: &str,
-        is_cancelled: &dyn Fn() -> bool,
-        content: impl FnOnce(&mut dyn Write) -> Result<(), SegmentError>,
-    ) -> Result<Arc<StoredFile>, StorageError> {
-        let name = self.new_name(kind);
+        on_disk: Option<Cancelled<'_>>,
+        write: impl FnOnce(&mut dyn Write) -> Result<(), SegmentError>,
+    ) -> Result<Held<T>, StorageError> {
+        let Some(is_cancelled) = on_disk else {
+            let mut bytes = Vec::new();
+            write(&mut bytes)?;
+            return Ok(Held { content: T::open(bytes, &self.memory)?, file: None });
+        };
+        let name = self.new_name(T::KIND);
         let hashes = FileHashes { bytes: 0, block_bytes: self.block_bytes, blocks: Vec::new() };
         let mut writer = BlockWriter { file: self.disk.create(&name)?, hashes, block: Vec::new(), is_cancelled };
-        let written = content(&mut writer).and_then(|()| Ok(writer.finish().and_then(|()| self.disk.sync_dir())?));
-        if let Err(error) = written {
+        if let Err(error) = write(&mut writer).and_then(|()| Ok(writer.write_block()?)) {
             if let Err(why) = self.disk.remove(&name) {
                 tracing::warn!("an incomplete file stays until the view is next opened: {why}");
             }
             return Err(error.into());
         }
-        Ok(StoredFile::new(FileRecord { name, hashes: writer.hashes }, writer.file))
+        self.content_of(self.add(FileRecord { name, hashes: writer.hashes }, writer.file, false))
     }
 
-    /// Opens a file that the manifest names.
+    pub fn content_of<T: Content>(&self, file: Arc<StoredFile>) -> Result<Held<T>, StorageError> {
+        Ok(Held { content: T::open(file.clone(), &self.memory)?, file: Some(file) })
+    }
+
+    /// Opens a file that is synced.
     pub fn read(&self, record: FileRecord) -> Result<Arc<StoredFile>, StorageError> {
         let FileRecord { name, hashes } = &record;
         let file = self.disk.open(name).map_err(|error| match error.kind() {
@@ -85,15 +140,52 @@ impl Files {
             _ => error.into(),
         })?;
         match file.len()? {
-            bytes if bytes == hashes.bytes => Ok(StoredFile::new(record, file)),
+            bytes if bytes == hashes.bytes => Ok(self.add(record, file, true)),
             bytes => Err(StorageError::Damaged(format!("{name} has {bytes} bytes instead of {}", hashes.bytes))),
         }
     }
+
+    fn add(&self, record: FileRecord, file: DiskFile, is_synced: bool) -> Arc<StoredFile> {
+        let file = Arc::new(StoredFile { id: record.hashes.id(), record, file, is_synced: is_synced.into() });
+        lock(&self.open).push(file.clone());
+        file
+    }
+
+    /// Removes the files that nothing has open any more.
+    pub fn remove_unused(&self) -> io::Result<()> {
+        let unused: Vec<_> = lock(&self.open).extract_if(.., |file| Arc::strong_count(file) == 1).collect();
+        unused.iter().try_for_each(|file| self.disk.remove(&file.record.name))
+    }
+
+    /// Removes the files that a crash has left. No file may be written meanwhile.
+    pub fn remove_unknown(&self) -> io::Result<()> {
+        let open = lock(&self.open);
+        let is_unknown = |name: &String| number_of(name).is_some() && open.iter().all(|file| file.record.name != *name);
+        self.disk.list()?.into_iter().filter(is_unknown).try_for_each(|name| self.disk.remove(&name))
+    }
+
+    /// The size of all open files.
+    pub fn bytes(&self) -> u64 {
+        lock(&self.open).iter().map(|file| file.record.hashes.bytes).sum()
+    }
+}
+
+/// The number in a name that [`Files::new_name`] has given.
+fn number_of(name: &str) -> Option<u64> {
+    name.split_once('.').filter(|(_, kind)| KINDS.contains(kind))?.0.parse().ok()
 }
 
 impl StoredFile {
-    fn new(record: FileRecord, file: DiskFile) -> Arc<StoredFile> {
-        Arc::new(StoredFile { id: record.hashes.id(), record, file })
+    /// Makes its content durable. Returns whether it was not before: its directory must then be synced.
+    pub(super) fn sync(&self) -> io::Result<bool> {
+        if self.is_synced.load(Ordering::Relaxed) {
+            return Ok(false);
+        }
+        if !is_planted(Bug::SegmentNotSynced) {
+            self.file.sync_data()?;
+        }
+        self.is_synced.store(true, Ordering::Relaxed);
+        Ok(true)
     }
 
     /// See [`FileHashes::id`].
@@ -143,7 +235,7 @@ struct BlockWriter<'a> {
     file: DiskFile,
     hashes: FileHashes,
     block: Vec<u8>,
-    is_cancelled: &'a dyn Fn() -> bool,
+    is_cancelled: Cancelled<'a>,
 }
 
 impl BlockWriter<'_> {
@@ -156,11 +248,6 @@ impl BlockWriter<'_> {
         self.hashes.blocks.push(xxh3_64(&self.block));
         self.block.clear();
         if self.hashes.blocks.len().is_multiple_of(UNSYNCED_BLOCKS_MAX) { self.file.sync_data() } else { Ok(()) }
-    }
-
-    fn finish(&mut self) -> io::Result<()> {
-        self.write_block()?;
-        if is_planted(Bug::SegmentNotSynced) { Ok(()) } else { self.file.sync_data() }
     }
 }
 

@@ -43,4 +43,18 @@ impl HeldRanges {
     pub fn covers(&self, space: Space, range: &Range) -> bool {
         self.ranges(space).iter().any(|held| held.first <= range.first && range.last <= held.last)
     }
+
+    /// Whether the view holds every fact, by its subject or by its object.
+    pub fn has_all_facts(&self) -> bool {
+        self.covers(Space::Subject, &Range::ALL) || self.covers(Space::Object, &Range::ALL)
+    }
+
+    /// Whether the view must keep a term for ever, because it would not notice when the last fact with it is gone.
+    ///
+    /// Facts are placed by their subjects and objects. So a view has all facts with a term if it holds the term's point in both of
+    /// these spaces, unless the term is a predicate or a graph.
+    pub fn must_pin(&self, point: Point, is_predicate_or_graph: bool) -> bool {
+        let has_its_facts = || self.contains(Space::Subject, point) && self.contains(Space::Object, point);
+        !self.has_all_facts() && (is_predicate_or_graph || !has_its_facts())
+    }
 }

@@ -1,69 +1,89 @@
-//! Which segments are merged next. Only neighbours can be: the order of segments decides which row of a fact counts.
+//! Which layers are merged next.
 
 use std::ops::Range;
 
-/// Segments of similar size are merged when there are this many. With fewer, a load writes each fact more often; with more,
+/// Layers of similar size are merged when there are this many. With fewer, a load writes each fact more often; with more,
 /// each look-up asks more filters.
 const INPUTS_MIN: usize = 6;
 const INPUTS_MAX: usize = 64;
 
-/// Such a merge makes a segment at least this many times as large as its largest input.
+/// Such a merge makes a layer at least this many times as large as its largest input.
 const GROWTH_MIN: u64 = 3;
 
-/// While a view rests, a segment is rewritten for newer ones of at least this fraction of its size. At any time, it is for as
-/// many tombstones.
-const WORTH_ONE_IN: u64 = 8;
+/// What is small is rewritten for smaller ones of at least this fraction of its size.
+const SMALL_ONE_IN: u64 = 3;
+
+/// While a view rests, any layer is rewritten for smaller ones of at least this fraction of its size.
+const RESTING_ONE_IN: u64 = 8;
+
+/// Where the longest end of a list of descending sizes begins that is worth merging, if they are all small. So `n` rows are in
+/// about log₃ `n` parts.
+pub(super) fn tail(sizes: &[u64]) -> Option<usize> {
+    let firsts = sizes.len().saturating_sub(INPUTS_MAX)..sizes.len().saturating_sub(1);
+    firsts.into_iter().find(|first| sizes[first + 1..].iter().sum::<u64>() * SMALL_ONE_IN >= sizes[*first])
+}
 
 /// What the choice depends on.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Candidate {
-    /// Rows and terms.
     pub size: u64,
-    pub tombstones: u64,
     pub ids: u64,
-    /// It is an input of a running merge.
-    pub busy: bool,
+    /// So many of its live rows are deleted that they slow readers down.
+    pub is_worn: bool,
 }
 
-/// Segments, oldest first.
+/// The layers that are files, and that no merge is reading. The largest is first.
 pub(super) struct Candidates {
-    pub segments: Vec<Candidate>,
-    /// The most ids that the inputs of a merge may have together.
+    pub layers: Vec<Candidate>,
+    /// The most ids that several inputs of a merge may have together.
     pub ids_max: u64,
 }
 
 impl Candidates {
-    /// The merge of similar segments that costs least for each segment that it removes.
+    /// A merge of layers that are smaller than a size.
+    pub fn small(&self, below: u64) -> Option<Range<usize>> {
+        let first = self.layers.partition_point(|layer| layer.size >= below);
+        let sizes: Vec<u64> = self.layers[first..].iter().map(|layer| layer.size).collect();
+        Some(first + tail(&sizes)?..self.layers.len())
+    }
+
+    /// The merge of similar layers that costs least for each layer that it removes.
     pub fn similar(&self) -> Option<Range<usize>> {
-        let largest = |inputs: &Range<usize>| self.segments[inputs.clone()].iter().map(|s| s.size).max().unwrap_or(0);
-        let size = |inputs: &Range<usize>| self.sum(inputs.clone(), |s| s.size);
-        let all = (0..self.segments.len()).flat_map(|first| self.from(first));
-        all.filter(|inputs| inputs.len() >= INPUTS_MIN && size(inputs) >= GROWTH_MIN * largest(inputs))
-            .min_by_key(|inputs| size(inputs) / (inputs.len() as u64 - 1))
+        let all = (0..self.layers.len()).flat_map(|first| self.from(first));
+        all.filter(|inputs| {
+            inputs.len() >= INPUTS_MIN && self.size(inputs) >= GROWTH_MIN * self.layers[inputs.start].size
+        })
+        .min_by_key(|inputs| self.size(inputs) / (inputs.len() as u64 - 1))
     }
 
-    /// The longest merge that removes many deleted facts or, if the view rests, that is worth its cost. `rested` then has the rows
-    /// of the load that has ended, which count wherever they were merged to.
-    pub fn cleanup(&self, rested: Option<u64>) -> Option<Range<usize>> {
-        let resting = rested.is_some();
-        (0..self.segments.len()).filter_map(|first| self.from(first).last()).find(|inputs| {
-            let newer = inputs.start + 1..inputs.end;
-            let gain = self.sum(newer, |s| if resting { s.size } else { s.tombstones }).max(rested.unwrap_or(0));
-            // Otherwise tombstones would be merged with each other, again and again, until they reach what they hide.
-            (resting || inputs.start == 0) && gain * WORTH_ONE_IN >= self.segments[inputs.start].size
+    /// A worn layer, with the smaller ones.
+    pub fn worn(&self) -> Option<Range<usize>> {
+        self.longest_from(self.layers.iter().position(|layer| layer.is_worn)?)
+    }
+
+    /// The longest merge that is worth its cost while the view rests. The rows of a load that has ended count wherever they were
+    /// merged to: so a large load ends as one layer, which is the same on all replicas.
+    pub fn resting(&self, loaded_rows: u64) -> Option<Range<usize>> {
+        (0..self.layers.len()).filter_map(|first| self.longest_from(first)).find(|inputs| {
+            let gain = self.size(&(inputs.start + 1..inputs.end)).max(loaded_rows);
+            inputs.len() > 1 && gain * RESTING_ONE_IN >= self.layers[inputs.start].size
         })
     }
 
-    /// The possible merges that begin with a segment, shortest first.
+    /// A layer, and as many of the smaller ones as one merge can take. None if there is no such layer.
+    pub fn longest_from(&self, first: usize) -> Option<Range<usize>> {
+        self.from(first).last()
+    }
+
+    /// The possible merges that begin with a layer, shortest first.
     fn from(&self, first: usize) -> impl Iterator<Item = Range<usize>> {
-        let ranges = (first + 2..=self.segments.len().min(first + INPUTS_MAX)).map(move |end| first..end);
-        ranges.take_while(|inputs| {
-            self.segments[inputs.clone()].iter().all(|s| !s.busy) && self.sum(inputs.clone(), |s| s.ids) <= self.ids_max
-        })
+        let ranges = (first + 1..=self.layers.len().min(first + INPUTS_MAX)).map(move |end| first..end);
+        let ids = |inputs: &Range<usize>| self.layers[inputs.clone()].iter().map(|layer| layer.ids).sum::<u64>();
+        ranges.take_while(move |inputs| inputs.len() == 1 || ids(inputs) <= self.ids_max)
     }
 
-    fn sum(&self, inputs: Range<usize>, of: impl Fn(&Candidate) -> u64) -> u64 {
-        self.segments[inputs].iter().map(of).sum()
+    fn size(&self, inputs: &Range<usize>) -> u64 {
+        self.layers[inputs.clone()].iter().map(|layer| layer.size).sum()
     }
 }
 
@@ -72,43 +92,43 @@ mod tests {
     use super::*;
 
     fn of(sizes: &[u64]) -> Candidates {
-        let segment = |size: &u64| Candidate { size: *size, ids: *size, ..Candidate::default() };
-        Candidates { segments: sizes.iter().map(segment).collect(), ids_max: u64::MAX }
+        let layer = |size: &u64| Candidate { size: *size, ids: *size, is_worn: false };
+        Candidates { layers: sizes.iter().map(layer).collect(), ids_max: u64::MAX }
     }
 
     #[test]
-    fn similar_segments_are_merged_unless_they_are_busy_or_too_large() {
+    fn similar_layers_are_merged_unless_they_are_too_large() {
         assert_eq!(of(&[900, 10, 10, 10, 10, 10]).similar(), None);
         let mut six = of(&[900, 10, 10, 10, 10, 10, 10]);
         assert_eq!(six.similar(), Some(1..7));
         six.ids_max = 59;
         assert_eq!(six.similar(), None);
-        (six.ids_max, six.segments[3].busy) = (60, true);
-        assert_eq!(six.similar(), None);
     }
 
     #[test]
-    fn a_large_segment_is_rewritten_only_for_an_eighth_of_its_size() {
-        assert_eq!(of(&[800, 60, 39]).cleanup(Some(99)), Some(1..3));
-        assert_eq!(of(&[800, 60, 39]).cleanup(Some(100)), Some(0..3));
+    fn a_large_layer_is_rewritten_only_for_an_eighth_of_its_size_or_when_it_is_worn() {
+        assert_eq!(of(&[800, 60, 39]).resting(99), Some(1..3));
+        assert_eq!(of(&[800, 60, 39]).resting(100), Some(0..3));
         let mut enough = of(&[800, 60, 40]);
-        assert_eq!((enough.cleanup(Some(0)), enough.cleanup(None)), (Some(0..3), None));
-        (enough.segments[1].tombstones, enough.segments[2].tombstones) = (60, 40);
-        assert_eq!(enough.cleanup(None), Some(0..3));
+        assert_eq!((enough.resting(0), enough.small(800), enough.worn()), (Some(0..3), Some(1..3), None));
+        (enough.layers[0].is_worn, enough.ids_max) = (true, 10);
+        assert_eq!(enough.worn(), Some(0..1));
     }
 
     #[test]
-    fn a_long_load_leaves_few_segments_and_writes_each_row_a_few_times() {
+    fn a_long_load_leaves_few_layers_and_writes_each_row_a_few_times() {
         let (mut sizes, mut loaded, mut merged) = (Vec::new(), 0, 0);
         for size in (0..2000).map(|i| 100 + i * i % 900) {
             sizes.push(size);
             loaded += size;
-            while let Some(inputs) = of(&sizes).similar() {
+            loop {
+                sizes.sort_unstable_by(|a, b| b.cmp(a));
+                let Some(inputs) = of(&sizes).similar() else { break };
                 let size = sizes[inputs.clone()].iter().sum();
                 sizes.splice(inputs, [size]);
                 merged += size;
             }
-            assert!(sizes.len() <= 20, "{sizes:?}");
+            assert!(sizes.len() <= 24, "{sizes:?}");
         }
         assert!(merged <= 5 * loaded, "{merged} for {loaded}");
     }

@@ -1,98 +1,86 @@
-//! A view's data on disk.
+//! A view's data: immutable files, and a manifest that names them.
 //!
-//! A [`Store`] holds, for each order of terms ([`Order`](beam_segments::Order)), the live facts and their past versions; the
-//! term dictionary; the number of facts per predicate; range checksums ([`checksums`]); the newest verdict checkpoint;
-//! and how far the view has applied the log ([`Progress`]). It is the only part of the program that knows the storage
-//! engine.
+//! A [`Store`] holds the versions of facts in each [`Order`](beam_segments::Order) of terms; the terms; the number of facts per
+//! predicate; range checksums ([`checksums`]); the newest verdict checkpoint; and how far the view has applied the log
+//! ([`Progress`]). All of that is one immutable [`state`], which each change replaces.
 //!
-//! - All writes of a [`Batch`] become readable at the same moment, and survive a kill of the process together.
-//! - [`Store::persist`] syncs them to the disk. After a power loss the store may be back at an older batch, never
-//!   between two: the engine syncs its journal before it writes a table.
-//! - A [`Snapshot`] reads one version of all data, whatever is written meanwhile.
+//! - All writes of a [`Batch`] become readable at the same moment.
+//! - [`Store::persist`] makes a state durable ([`manifest`]). After a crash the store has the last such state, and the view reads
+//!   the later entries from the log again.
+//! - A [`Snapshot`] reads one state, whatever is written or removed meanwhile.
 //!
-//! # Layers
+//! # Facts
 //!
-//! Live facts and terms lie in a stack of [`layers`], in which the newest [`row`] of a fact counts:
+//! Each version of a fact is one row of each order, in exactly one [`layer`]. So layers have no order, and none hides another.
 //!
 //! ```text
-//! small batches ──► active generation   in fjall, a log-structured merge tree: good at writing little
-//!                   frozen generation   being folded ─┐
-//! large batches ──► newest segment    ◄───────────────┘
-//!                   …                   immutable columns: small, good at reading; neighbours are merged
-//!                   oldest segment
+//! inserted    a row in a live table of the batch's new layer
+//! deleted     a tombstone for that row, or a clear of its graph in that layer      (deletions)
+//! merged      a row in a past table, with the index of its deletion                (merge)
+//! too old     dropped by a later merge, with the terms that only it had            (jobs)
 //! ```
 //!
-//! [`fold`] moves rows down, in the background. Everything else stays in fjall. `docs/disk-view.md` has the format, the order of
-//! syncs, and why it is fjall. Three of its weaknesses are worked around:
+//! Small layers are in memory until the state is saved. [`versions`] reads all layers at once.
 //!
-//! - It keeps each version of a row in memory until it writes a table, and a scan walks all of them. A fact that
-//!   changes again and again is therefore *hot*: it is stored apart, where it is only ever read by its whole key
-//!   ([`hot`]).
-//! - It searches each table and memtable for a key. Recent results are therefore cached
-//!   (`lookup/row_cache.rs`). An entry is valid for as long as the write history shows no
-//!   write to what it covers, so nothing has to be invalidated when facts change.
-//! - Compaction drops past versions that are too old to be read, but only where something is written. A background pass
-//!   removes the rest ([`maintenance::prune`](crate::maintenance::prune)), in slices, at a limited rate, and only
-//!   after the new oldest index is durable.
+//! # Terms
+//!
+//! A batch stores the terms of its facts in its own layer, even if other layers have them. So a merge can drop a term that none of
+//! its rows has, whatever is applied meanwhile. There are two exceptions. A term that facts of other partitions may have is
+//! *pinned* ([`HeldRanges`]). And a copy receives facts and terms apart, so one of its layers may *lend* terms to another.
 //!
 //! # Damage
 //!
-//! Segments go through [`beam_disk`], which tests simulate. fjall's file system cannot be replaced, so tests truncate its
-//! journal and flip bits in its real files instead (`src/tests`). The view is then either complete at an earlier index and
-//! continues from there, or reports damage and is rebuilt. No checksum of a block shows that rows are missing or are
-//! not those that were applied. A scan of all data finds these: once a day, and on `beam verify`
-//! ([`integrity::Scan`](crate::integrity::Scan)). A verdict checkpoint contains its own hash, which scans and
-//! restarts verify. Data copied from other views is compared with all replicas by checksums as soon as the view serves.
+//! All files go through [`beam_disk`], which tests simulate, and each page has a checksum. No such checksum shows that rows are
+//! missing or are not those that were applied. A scan of all data finds these: once a day, and on `beam verify`
+//! ([`integrity::Scan`](crate::integrity::Scan)). `docs/disk-view.md` has the format, and the order of syncs.
 
 mod aside;
 mod batch;
 mod borrow;
+mod checkpoint;
 pub(crate) mod checksums;
 mod copy;
+mod deletions;
 mod download;
-mod engine;
 mod error;
 mod files;
-mod fold;
-mod generation;
 mod held;
-mod history_file;
-mod hot;
 mod image;
-mod layers;
+mod jobs;
+mod layer;
+mod manifest;
+mod merge;
 mod merge_policy;
 mod open;
 mod options;
 mod place;
 mod progress;
-mod prune;
-mod reclaim;
-mod row;
-mod scan;
+mod released;
 mod snapshot;
+mod sorted;
+mod state;
 mod store;
-mod term;
-#[cfg(test)]
-mod testing;
-mod writer;
+mod tombstones;
+mod versions;
 
 pub use batch::Batch;
 pub use beam_segments::keys::orders;
 pub use borrow::BorrowedStore;
+pub use checkpoint::{CheckpointPieces, SLOTS, slots_key};
+pub use deletions::Deletions;
 pub use download::Download;
 pub use error::{OpenError, StorageError};
 pub use files::StoredFile;
-pub use fold::Job;
 pub use held::HeldRanges;
-pub use history_file::{SLOTS, slots_key};
-pub use hot::{DeletionCounter, Found, Heat};
+pub use image::Image;
+pub use jobs::{Job, PruneStep, Pruning, Written};
+pub use layer::Layer;
 pub use open::LAYOUT;
 pub(crate) use open::write_durably;
 pub use options::{Disks, StoreOptions};
-pub use progress::{Clear, Progress, Rules, Unsettled, read_counter};
-pub use prune::Pruned;
-pub use row::Row;
-pub use scan::{LiveScan, TermScan};
-pub use snapshot::{Scan, Snapshot, StoredBytes};
+pub use progress::{Clear, Progress, Rules, Unsettled};
+pub use snapshot::{Snapshot, TermScan};
 pub use store::Store;
-pub use term::StoredTerm;
+pub use versions::{Cursor, FactVersion, Selection, Step, Versions};
+
+type Result<T> = std::result::Result<T, StorageError>;

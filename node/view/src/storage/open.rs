@@ -2,43 +2,35 @@
 //!
 //! ```text
 //! view.txt   which view this is: cluster, spaces, ranges
-//! facts/     the engine's files
-//! segments/  segments, and the write history
+//! view.lock  locked while the view is open
+//! segments/  the manifest, and the files that it names
+//! facts/     the rest of an earlier layout, until that is converted
 //! aside/     its old files, while it is rebuilt after a recovery
 //! ```
 //!
-//! `view.txt` is written last and removed first: without it, the engine's files are incomplete or discarded.
+//! `view.txt` is written last and removed first: without it, the other files are incomplete or discarded.
 
-use super::engine::{Engine, keyspace_options};
 use super::error::{OpenError, StorageError};
 use super::files::Files;
-use super::layers::Layers;
+use super::held::HeldRanges;
 use super::options::StoreOptions;
-use super::prune::PrunedVersions;
-use super::snapshot::Committed;
-use super::store::{OpenStore, Store};
+use super::state::State;
+use super::store::Store;
+use super::{manifest, released};
 use beam_segments::Memory;
-use beam_segments::keys::orders;
 use beam_wire::Name;
 use beam_wire::message::view::Served;
-use fjall::compaction::filter::Factory;
-use fjall::{AbstractTree, CompressionType, Database, Keyspace, KeyspaceCreateOptions};
-use std::collections::BTreeMap;
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, Mutex};
 
-/// The version of the disk format. Layout 1 had no segments, and is converted. The terms of layout 2 lack their entries.
+/// The version of the disk format. Layouts 1 and 2 are [converted](released).
 pub const LAYOUT: u16 = 3;
 
 pub(super) const IDENTITY: &str = "view.txt";
+pub(super) const LOCK: &str = "view.lock";
 pub(super) const ENGINE: &str = "facts";
 pub(super) const SEGMENTS: &str = "segments";
-const PAST: &str = "past-";
-/// The maximum number of open files of one view: a dozen views stay below the usual limit of a process.
-const FILES_MAX: usize = 64;
 
 impl Store {
     /// Opens a view's directory. Creates it if it does not exist.
@@ -49,23 +41,31 @@ impl Store {
         options: &StoreOptions,
     ) -> Result<Store, OpenError> {
         let io = |why| OpenError::Io { directory: directory.into(), why };
-        std::fs::create_dir_all(directory).map_err(io)?;
+        fs::create_dir_all(directory).map_err(io)?;
+        let locked = lock_directory(directory)?;
         super::aside::finish_moving(directory, &*options.disks).map_err(io)?;
         let wanted = identity(LAYOUT, cluster, serves);
-        let found = match std::fs::read_to_string(directory.join(IDENTITY)) {
+        let found = match fs::read_to_string(directory.join(IDENTITY)) {
             Ok(found) => Some(found),
             Err(e) if e.kind() == io::ErrorKind::NotFound => None,
             Err(e) => return Err(io(e)),
         };
-        let is_current = found.as_ref() == Some(&wanted);
-        match found {
-            Some(found) if (1..=LAYOUT).any(|layout| found == identity(layout, cluster, serves)) => {}
-            Some(found) => return Err(OpenError::OtherView { directory: directory.into(), found, wanted }),
-            // Discarded, or its creation was interrupted: nothing in it is valid.
-            None => remove_engine(directory)?,
+        let (is_new, is_current) = (found.is_none(), found.as_ref() == Some(&wanted));
+        if let Some(found) =
+            found.filter(|found| (1..=LAYOUT).all(|layout| *found != identity(layout, cluster, serves)))
+        {
+            return Err(OpenError::OtherView { directory: directory.into(), found, wanted });
         }
-        let store = guarded(|| open_store(directory, serves, options)).map_err(|why| match why {
-            StorageError::Engine(fjall::Error::Locked) => OpenError::InUse { directory: directory.into() },
+        let opened = || {
+            let disk = options.disks.open(&directory.join(SEGMENTS))?;
+            let files = Files::open(disk, Memory::new(options.cache_bytes), options.block_bytes)?;
+            let store = Store::new(directory, HeldRanges::new(serves), options, files, locked);
+            store.load(is_new).map(|()| store)
+        };
+        let store = opened().map_err(|why| match why {
+            StorageError::Io(why) if why.kind() == io::ErrorKind::ResourceBusy => {
+                OpenError::InUse { directory: directory.into() }
+            }
             why => OpenError::Storage { directory: directory.into(), why },
         })?;
         // From here on, programs that know only earlier layouts refuse the directory.
@@ -75,14 +75,42 @@ impl Store {
         Ok(store)
     }
 
+    /// Opens the durable state, and removes all else. A store that `is_new` may have the files of a discarded one.
+    fn load(&self, is_new: bool) -> Result<(), StorageError> {
+        // A killed process may have replaced the manifest without a sync.
+        self.files.disk.sync_dir()?;
+        let engine = self.directory.join(ENGINE);
+        let found = match if is_new { None } else { manifest::read(&self.files)? } {
+            None if is_new => None,
+            None if engine.exists() => released::open(self, &engine)?,
+            None => return Err(StorageError::Damaged("the manifest is missing".into())),
+            state => state,
+        };
+        let state = match found {
+            Some(state) => state,
+            None => {
+                // The disk may be full of the discarded files.
+                if is_new {
+                    self.files.remove_unknown()?;
+                }
+                manifest::write(&self.files, &State::default()).map(|()| State::default())?
+            }
+        };
+        if state.released.is_none() {
+            remove_if_present(&engine)?;
+        }
+        self.files.remove_unknown()?;
+        self.set_saved(state)
+    }
+
     /// Discards the data of a directory, durably: it is deleted when the directory is next opened.
     pub fn discard(directory: &Path) -> Result<(), OpenError> {
         let io = |why| OpenError::Io { directory: directory.into(), why };
-        match std::fs::remove_file(directory.join(IDENTITY)) {
+        match fs::remove_file(directory.join(IDENTITY)) {
             Err(why) if why.kind() != io::ErrorKind::NotFound => return Err(io(why)),
             _ => {}
         }
-        std::fs::File::open(directory).and_then(|directory| directory.sync_all()).map_err(io)
+        File::open(directory).and_then(|directory| directory.sync_all()).map_err(io)
     }
 
     /// Deletes the data of a directory; with `whole`, the directory itself, too. Refused while it is open.
@@ -91,106 +119,34 @@ impl Store {
             return Ok(());
         }
         let io = |why| OpenError::Io { directory: directory.into(), why };
+        let _locked = lock_directory(directory)?;
         Store::discard(directory)?;
-        remove_engine(directory)?;
         Store::remove_aside(directory)?;
-        let rest = if whole { directory.to_owned() } else { directory.join(SEGMENTS) };
-        if rest.exists() { std::fs::remove_dir_all(rest).map_err(io) } else { Ok(()) }
-    }
-
-    /// After a damaged entry, the engine ignores the rest of its journal. Tables that it wrote earlier may contain
-    /// later data, so parts of the view would be of different indexes. To detect this, each batch writes a mark to
-    /// `meta`: no table may be newer than the last mark. An unfinished copy is not of one index anyway, and writing its
-    /// rows twice does no harm.
-    fn check_journal(&self) -> Result<(), StorageError> {
-        let of = |keyspace: &Keyspace| keyspace.tree.get_highest_persisted_seqno();
-        let snapshot = self.snapshot();
-        let tables = snapshot.keyspaces().filter_map(of).max();
-        if tables > self.meta.tree.get_highest_seqno() && !self.has_unfinished_copy()? {
-            return Err(StorageError::Damaged("its journal ends before the data in its tables".into()));
-        }
-        Ok(())
+        let removed = match whole {
+            true => fs::remove_dir_all(directory),
+            false => [ENGINE, SEGMENTS].iter().try_for_each(|name| remove_if_present(&directory.join(name))),
+        };
+        removed.map_err(io)
     }
 }
 
-/// Deletes the engine's files, and with them the manifest. Refused while they are open.
-fn remove_engine(directory: &Path) -> Result<(), OpenError> {
-    let engine = directory.join(ENGINE);
-    if !engine.exists() {
-        return Ok(());
-    }
-    check_closed(directory)?;
-    std::fs::remove_dir_all(&engine).map_err(|why| OpenError::Io { directory: directory.into(), why })
+/// Locks a directory until the result is dropped. Fails while a store has it open.
+pub(super) fn lock_directory(directory: &Path) -> Result<File, OpenError> {
+    let io = |why| OpenError::Io { directory: directory.into(), why };
+    let file = File::options().create(true).truncate(false).write(true).open(directory.join(LOCK)).map_err(io)?;
+    file.try_lock().map_err(|error| not_locked(directory, error))?;
+    Ok(file)
 }
 
-/// Fails while the engine of a directory is open.
-pub(super) fn check_closed(directory: &Path) -> Result<(), OpenError> {
-    match guarded(|| open_engine(&directory.join(ENGINE), 1 << 20, Arc::default())) {
-        Err(StorageError::Engine(fjall::Error::Locked)) => Err(OpenError::InUse { directory: directory.into() }),
-        _ => Ok(()),
+pub(super) fn not_locked(directory: &Path, error: TryLockError) -> OpenError {
+    match error {
+        TryLockError::WouldBlock => OpenError::InUse { directory: directory.into() },
+        TryLockError::Error(why) => OpenError::Io { directory: directory.into(), why },
     }
 }
 
-/// The engine panics on some journals with flipped bits. This is treated as damage, like the errors that it returns.
-fn guarded<T>(open: impl FnOnce() -> Result<T, StorageError>) -> Result<T, StorageError> {
-    catch_unwind(AssertUnwindSafe(open)).unwrap_or(Err(fjall::Error::Unrecoverable.into()))
-}
-
-fn open_engine(path: &Path, cache_bytes: u64, prunable: Arc<AtomicU64>) -> Result<Engine, StorageError> {
-    let past = move |name: &str| -> Option<Arc<dyn Factory>> {
-        name.starts_with(PAST).then(|| Arc::new(PrunedVersions(prunable.clone())) as Arc<dyn Factory>)
-    };
-    let db = Database::builder(path)
-        .cache_size(cache_bytes)
-        .journal_compression(CompressionType::None)
-        .max_journaling_size(64 << 20)
-        .max_cached_files(Some(FILES_MAX))
-        .with_compaction_filter_factories(Arc::new(past))
-        // With several workers, the first one busy-waits for the next compaction while another one compacts.
-        .worker_threads(1)
-        .open()?;
-    Ok(Engine::new(db))
-}
-
-fn open_store(directory: &Path, serves: &[Served], options: &StoreOptions) -> Result<Store, StorageError> {
-    let StoreOptions { cache_bytes, memtable_bytes, .. } = *options;
-    let prunable = Arc::<AtomicU64>::default();
-    let prunable_in_compactions = if options.disks.prunes_in_compactions() { prunable.clone() } else { Arc::default() };
-    let db = open_engine(&directory.join(ENGINE), cache_bytes / 8, prunable_in_compactions)?;
-    let mut past = BTreeMap::new();
-    for order in serves.iter().flat_map(|served| orders(served.space)) {
-        let name = format!("{PAST}{}", order.name());
-        past.insert(*order, db.keyspace(&name, || keyspace_options(memtable_bytes, 16 << 10, false))?);
-    }
-    let small = |name| db.keyspace(name, || KeyspaceCreateOptions::default().max_memtable_size(memtable_bytes));
-    let (meta, memory) = (small("meta")?, Memory::new(cache_bytes / 8 * 7));
-    let files = Files::open(options.disks.open(&directory.join(SEGMENTS))?, options.block_bytes)?;
-    let layers = Arc::new(Layers::open(&db, &meta, &files, &memory, memtable_bytes)?);
-    let store = Store(Arc::new(OpenStore {
-        checkpoint: small("checkpoint")?,
-        counts: small("counts")?,
-        hot: db.keyspace("hot", || keyspace_options(memtable_bytes, 4 << 10, true))?,
-        committed: Mutex::new(Committed::read(&db, &meta, layers)?),
-        writer: Mutex::default(),
-        merging: Mutex::default(),
-        received: Mutex::default(),
-        written_rows: AtomicU64::new(0),
-        #[cfg(test)]
-        synced_bytes: Mutex::default(),
-        options: options.clone(),
-        directory: directory.to_owned(),
-        files,
-        memory,
-        meta,
-        past,
-        prunable,
-        db,
-    }));
-    store.check_journal()?;
-    // The engine has synced the journal that it recovered.
-    options.disks.note_synced(directory);
-    store.snapshot().layers().remove_others(&store.db, &store.files)?;
-    Ok(store)
+pub(super) fn remove_if_present(directory: &Path) -> io::Result<()> {
+    if directory.exists() { fs::remove_dir_all(directory) } else { Ok(()) }
 }
 
 /// The content of `view.txt`: readable by people, and compared byte by byte.
@@ -202,12 +158,12 @@ fn identity(layout: u16, cluster: &Name, serves: &[Served]) -> String {
     text
 }
 
-/// Writes a small file beside the engine's, atomically and durably.
+/// Writes a small file in a real directory, atomically and durably.
 pub(crate) fn write_durably(directory: &Path, name: &str, text: &str) -> io::Result<()> {
     let temporary = directory.join(format!("{name}.new"));
-    let mut file = std::fs::File::create(&temporary)?;
+    let mut file = File::create(&temporary)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()?;
-    std::fs::rename(temporary, directory.join(name))?;
-    std::fs::File::open(directory)?.sync_all()
+    fs::rename(temporary, directory.join(name))?;
+    File::open(directory)?.sync_all()
 }

@@ -1,62 +1,55 @@
-//! The open disk of a view: reading single rows, syncing, and limits on memory.
+//! The open store of a view, and the one place where its state changes.
 
-use super::checksums::{Checksum, ChecksumRanges};
-use super::engine::Engine;
-use super::error::StorageError;
+use super::Result;
 use super::files::Files;
-use super::hot;
+use super::held::HeldRanges;
+use super::jobs::Busy;
 use super::options::StoreOptions;
 use super::place::StoredPlace;
-use super::progress::{Progress, count_key, read_count};
-use super::snapshot::{Committed, Snapshot};
-use super::writer::WriterState;
+use super::progress::Progress;
+use super::released::Released;
+use super::state::{Notes, State};
 use crate::disk_space::Reserve;
 use beam_disk::budget::Budget;
-use beam_segments::keys;
-use beam_segments::keys::Order;
-use beam_segments::{Memory, Segment};
 use beam_wire::env::{Size, Sizes};
-use beam_wire::message::view::Served;
-use beam_wire::{Fact, LogIndex, TermId, codec};
-use fjall::{AbstractTree, Keyspace, PersistMode, Slice};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
+use std::fs::File;
 use std::ops::Deref;
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The open disk of one view. Cheap to clone. It closes when the last clone is dropped.
+/// The open store of one view. Cheap to clone. It closes when the last clone is dropped, and what was not saved is then lost.
 #[derive(Clone)]
-pub struct Store(pub(super) Arc<OpenStore>);
+pub struct Store(Arc<OpenStore>);
 
 /// What the clones of a [`Store`] share.
 pub struct OpenStore {
     pub(super) options: StoreOptions,
     pub(super) directory: PathBuf,
+    held: HeldRanges,
     /// What new snapshots read.
-    pub(super) committed: Mutex<Arc<Committed>>,
-    pub(super) writer: Mutex<WriterState>,
-    /// The inputs of running merges.
-    pub(super) merging: Mutex<Vec<Arc<Segment>>>,
-    /// Rows of facts and terms since it was opened.
+    current: Mutex<Arc<State>>,
+    /// Held while the next state is made.
+    changing: Mutex<()>,
+    /// What a crash would leave.
+    pub(super) saved: Mutex<Arc<State>>,
+    /// Held while a state is saved.
+    pub(super) saving: Mutex<()>,
+    pub(super) is_broken: AtomicBool,
+    pub(super) busy: Mutex<Busy>,
+    next_layer: AtomicU64,
+    /// Rows and deletions since [`Store::has_rested`] was last called.
     pub(super) written_rows: AtomicU64,
+    /// Rows of large batches since the view last rested.
+    pub(super) loaded_rows: AtomicU64,
     /// The entries that were received from the log, from the last applied one on.
     pub(super) received: Mutex<VecDeque<StoredPlace>>,
+    /// The data of an earlier layout, until its files are removed.
+    pub(super) released: Mutex<Option<Arc<Released>>>,
     pub(super) files: Files,
-    pub(super) memory: Memory,
-    pub(super) meta: Keyspace,
-    pub(super) checkpoint: Keyspace,
-    pub(super) counts: Keyspace,
-    pub(super) hot: Keyspace,
-    pub(super) past: BTreeMap<Order, Keyspace>,
-    /// Past versions that were deleted at or before this index may be removed.
-    pub(super) prunable: Arc<AtomicU64>,
-    /// See [`Store::track_syncs`].
-    #[cfg(test)]
-    pub(super) synced_bytes: Mutex<Option<Arc<AtomicU64>>>,
-    /// It holds the lock of the directory, so it is dropped last.
-    pub(super) db: Engine,
+    /// The lock of the directory. It is dropped last.
+    _lock: File,
 }
 
 impl Deref for Store {
@@ -67,43 +60,86 @@ impl Deref for Store {
     }
 }
 
-// Keys in `meta`.
-pub(super) const META_PROGRESS: &[u8] = b"progress";
-/// The layers.
-pub(super) const META_MANIFEST: &[u8] = b"manifest";
-/// Present while an image is received. Its value is empty.
-pub(super) const META_IMAGE: &[u8] = b"image";
-/// The state of a copy in progress.
-pub(super) const META_UNFINISHED: &[u8] = b"unfinished";
-/// Present while copied data has not been compared with other views. Its value is empty unless the data was an image.
-pub(super) const META_UNCOMPARED: &[u8] = b"uncompared";
-/// The format of the checksums, and the index that they are of.
-pub(super) const META_SUMMED: &[u8] = b"summed";
-const META_SUM: &[u8] = b"sum/";
-/// The checksums of all ranges.
-pub(super) const META_SUMS: &[u8] = b"sums";
-/// Written with every batch. Its value is empty.
-pub(super) const META_BATCH: &[u8] = b"batch";
-
-/// The version of [`ChecksumRanges`] and of what is hashed. Checksums of another version are computed again.
-pub(super) const CHECKSUM_FORMAT: u16 = 1;
-
-/// fjall slows commits down from 20 runs of new tables of one order on, and stops them at 30.
-const NEW_TABLES_MAX: usize = 16;
-
-/// fjall blocks a commit at four sealed memtables or 30 runs of new tables, and goes on blocking if its worker fails. The store could
-/// then never be closed. So commits wait here, a little earlier.
-const SEALED_MAX: usize = 3;
-const BLOCKING_TABLES: usize = 27;
+/// Takes a lock, also after its holder has panicked: states are replaced as a whole, so none is ever half changed.
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 impl Store {
+    /// An empty store. The caller gives it its state by [`Store::set_saved`].
+    pub(super) fn new(directory: &Path, held: HeldRanges, options: &StoreOptions, files: Files, locked: File) -> Store {
+        Store(Arc::new(OpenStore {
+            options: options.clone(),
+            directory: directory.to_owned(),
+            held,
+            current: Mutex::default(),
+            changing: Mutex::default(),
+            saved: Mutex::default(),
+            saving: Mutex::default(),
+            is_broken: AtomicBool::new(false),
+            busy: Mutex::default(),
+            next_layer: AtomicU64::new(0),
+            written_rows: AtomicU64::new(0),
+            loaded_rows: AtomicU64::new(0),
+            received: Mutex::default(),
+            released: Mutex::default(),
+            files,
+            _lock: locked,
+        }))
+    }
+
+    /// Sets the state that the disk has.
+    pub(super) fn set_saved(&self, state: State) -> Result<()> {
+        *lock(&self.saved) = self.replace(state)?;
+        Ok(())
+    }
+
+    /// Replaces the state by one that does not follow from it.
+    pub(super) fn replace(&self, new: State) -> Result<Arc<State>> {
+        let targets = new.tombstones.iter().flat_map(|file| file.content.groups()).map(|group| group.target.0);
+        let last = new.layers.iter().map(|layer| layer.number).chain(targets).max();
+        self.next_layer.fetch_max(last.map_or(0, |last| last + 1), Ordering::Relaxed);
+        self.change(|state| {
+            *state = new;
+            Ok(())
+        })
+    }
+
+    pub(super) fn state(&self) -> Arc<State> {
+        lock(&self.current).clone()
+    }
+
+    /// Changes a copy of the state, shows it to new snapshots, and returns it. After an error, nothing has changed.
+    pub(super) fn change(&self, change: impl FnOnce(&mut State) -> Result<()>) -> Result<Arc<State>> {
+        let _one_at_a_time = lock(&self.changing);
+        let before = self.state();
+        let mut next = State::clone(&before);
+        change(&mut next)?;
+        debug_assert!(next.progress.applied >= before.progress.applied, "the applied index of snapshots falls");
+        let next = Arc::new(next);
+        *lock(&self.current) = next.clone();
+        Ok(next)
+    }
+
+    pub(super) fn change_notes(&self, change: impl FnOnce(&mut Notes)) {
+        let _one_at_a_time = lock(&self.changing);
+        let mut next = State::clone(&self.state());
+        change(&mut next.notes);
+        *lock(&self.current) = Arc::new(next);
+    }
+
+    pub(super) fn new_layer_number(&self) -> u64 {
+        self.next_layer.fetch_add(1, Ordering::Relaxed)
+    }
+
     /// Where it is.
-    pub fn directory(&self) -> &std::path::Path {
+    pub fn directory(&self) -> &Path {
         &self.directory
     }
 
-    pub(super) fn committed(&self) -> MutexGuard<'_, Arc<Committed>> {
-        self.committed.lock().expect("no holder panics")
+    /// The ranges of its view.
+    pub fn held(&self) -> &HeldRanges {
+        &self.held
     }
 
     /// Whether so little was written since the last call that the view rests.
@@ -111,72 +147,9 @@ impl Store {
         self.written_rows.swap(0, Ordering::Relaxed) < self.sizes().get(Size::DirectRows) as u64
     }
 
-    /// Reads `count` hot facts, starting at a key. Returns those that have not changed since `oldest`, each with the
-    /// index of its insertion if it is live; and the key to continue from, none at the end.
-    pub fn cooled(&self, oldest: LogIndex, from: &[u8], count: usize) -> Result<Cooled, StorageError> {
-        let mut cooled = Vec::new();
-        for (number, row) in self.hot.range(from..).enumerate() {
-            let (key, value) = row.into_inner()?;
-            if number == count {
-                return Ok((cooled, Some(key)));
-            }
-            let (live, since) = hot::read(&value)?;
-            if since <= oldest {
-                cooled.push((keys::read_live(Order::Spog, &key)?, live.then_some(since)));
-            }
-        }
-        Ok((cooled, None))
-    }
-
-    /// The number of live facts in the subject space with this predicate, in the default graph or in named graphs.
-    pub fn count(&self, predicate: &TermId, named: bool) -> Result<u64, StorageError> {
-        read_count(self.counts.get(count_key(predicate, named))?.as_deref())
-    }
-
     /// How far the view has applied the log.
     pub fn progress(&self) -> Progress {
-        self.snapshot().progress().clone()
-    }
-
-    /// The stored checksums, if they are of this index. They are older if a program without checksums has applied
-    /// entries since.
-    pub fn checksums(&self, ranges: &ChecksumRanges, applied: LogIndex) -> Result<Option<Vec<Checksum>>, StorageError> {
-        let damaged = |what: &str| StorageError::Damaged(what.into());
-        let Some(summed) = self.meta.get(META_SUMMED)? else { return Ok(None) };
-        let summed: (u16, LogIndex) = codec::decode(&summed).map_err(|_| damaged("the index of the checksums"))?;
-        if summed != (CHECKSUM_FORMAT, applied) {
-            return Ok(None);
-        }
-        let together = self.meta.get(META_SUMS)?;
-        let read = |(position, served)| {
-            let checksum = match (self.meta.get(checksum_key(served))?, &together) {
-                (Some(row), _) => read_checksum(&row),
-                (None, Some(all)) => all.chunks(CHECKSUM_BYTES).nth(position).and_then(read_checksum),
-                (None, None) => Some(Checksum::default()),
-            };
-            checksum.ok_or_else(|| damaged("a range checksum"))
-        };
-        ranges.served().iter().enumerate().map(read).collect::<Result<_, StorageError>>().map(Some)
-    }
-
-    /// Syncs all committed batches to the disk.
-    pub fn persist(&self) -> Result<(), StorageError> {
-        #[cfg(test)]
-        self.note_sync();
-        self.db.persist(PersistMode::SyncData)?;
-        self.options.disks.note_synced(&self.directory);
-        Ok(())
-    }
-
-    /// Fails once the engine has failed to write anything. A commit that waits for the engine's worker would wait
-    /// forever if that has died, so this must be called from another task.
-    pub fn check_engine(&self) -> Result<(), StorageError> {
-        Ok(self.db.persist(PersistMode::Buffer)?)
-    }
-
-    /// Whether nothing can be written until the store is opened again: the engine has failed, or a writer has panicked.
-    pub fn is_broken(&self) -> bool {
-        self.writer.is_poisoned() || self.merging.is_poisoned() || self.check_engine().is_err()
+        self.state().progress.clone()
     }
 
     /// See [`StoreOptions::budget`].
@@ -195,95 +168,8 @@ impl Store {
     }
 
     /// The size on disk, in bytes.
-    pub fn disk_bytes(&self) -> Result<u64, StorageError> {
-        let engine_bytes = self.options.disks.engine_bytes(self.db.disk_space()?);
-        Ok(engine_bytes + self.snapshot().files().map(|file| file.hashes().bytes).sum::<u64>())
+    pub fn disk_bytes(&self) -> Result<u64> {
+        let engine_bytes = lock(&self.released).as_ref().map(|released| released.engine_bytes()).transpose()?;
+        Ok(self.files.bytes() + engine_bytes.unwrap_or(0))
     }
-
-    /// Allows past versions that were deleted at or before `oldest` to be removed. The caller has made durable that no
-    /// older version can be read.
-    pub fn allow_pruning(&self, oldest: LogIndex) {
-        self.prunable.fetch_max(oldest.0, Ordering::AcqRel);
-    }
-
-    /// Past versions that were deleted at or before this index may have been removed.
-    pub fn prunable(&self) -> LogIndex {
-        LogIndex(self.prunable.load(Ordering::Acquire))
-    }
-
-    /// The orders that the view stores.
-    pub fn orders(&self) -> impl Iterator<Item = Order> {
-        self.past.keys().copied()
-    }
-
-    /// Seals memtables above `memtable_bytes`: fjall does so at the size that was set when the store was created, by another
-    /// machine perhaps. Then waits while all of them are larger than `write_bytes`. fjall blocks writers at four sealed
-    /// memtables of one keyspace, but its worker seals them, and may be compacting while writes continue.
-    pub(super) fn throttle(&self) -> Result<(), StorageError> {
-        let (snapshot, StoreOptions { memtable_bytes, write_bytes, .. }) = (self.snapshot(), &self.options);
-        let active = |keyspace: &Keyspace| keyspace.tree.active_memtable().size();
-        for keyspace in snapshot.keyspaces().filter(|keyspace| active(keyspace) > *memtable_bytes) {
-            keyspace.rotate_memtable()?;
-        }
-        // The engine's own sum goes on counting the memtables of dropped generations.
-        let sealed = || snapshot.keyspaces().map(|keyspace| keyspace.sealed_memtable_count() as u64).sum::<u64>();
-        while snapshot.keyspaces().map(active).sum::<u64>() + sealed() * memtable_bytes > *write_bytes {
-            if let Some(largest) =
-                snapshot.keyspaces().max_by_key(|keyspace| active(keyspace)).filter(|_| sealed() == 0)
-            {
-                largest.rotate_memtable()?;
-            }
-            self.check_engine()?;
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        let would_block = |keyspace: &Keyspace| {
-            keyspace.sealed_memtable_count() >= SEALED_MAX || keyspace.tree.l0_run_count() >= BLOCKING_TABLES
-        };
-        while snapshot.keyspaces().any(would_block) {
-            self.check_engine()?;
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        Ok(())
-    }
-
-    /// Waits while an order has so many new tables that fjall would block the next commit until they are compacted: that takes
-    /// a minute after a large copy, and a view that applies nothing falls behind.
-    pub(super) fn await_compaction(&self, keyspace: &Keyspace) -> Result<(), StorageError> {
-        while keyspace.tree.l0_run_count() >= NEW_TABLES_MAX {
-            self.check_engine()?;
-            std::thread::sleep(Duration::from_millis(10));
-        }
-        Ok(())
-    }
-}
-
-impl Snapshot {
-    pub(super) fn keyspaces(&self) -> impl Iterator<Item = &Keyspace> {
-        let OpenStore { meta, checkpoint, counts, hot, past, .. } = &*self.store;
-        let fresh = self.layers().generations.iter().flat_map(|generation| &generation.keyspaces);
-        fresh.chain(past.values()).chain([meta, checkpoint, counts, hot])
-    }
-}
-
-/// Facts that are no longer hot, each with the index of its insertion if it is live; and the key to continue from.
-pub type Cooled = (Vec<(Fact, Option<LogIndex>)>, Option<Slice>);
-
-/// The key of the checksum of a range.
-pub(super) fn checksum_key(Served { space, range }: &Served) -> Vec<u8> {
-    [META_SUM, &[*space as u8], &range.first.0.to_be_bytes(), &range.last.0.to_be_bytes()].concat()
-}
-
-/// The hash, then the count.
-const CHECKSUM_BYTES: usize = 40;
-
-pub(super) fn write_checksum(Checksum { count, hash }: &Checksum) -> [u8; CHECKSUM_BYTES] {
-    let mut bytes = [0; CHECKSUM_BYTES];
-    bytes[..32].copy_from_slice(&<[u8; 32]>::from(*hash));
-    bytes[32..].copy_from_slice(&count.to_le_bytes());
-    bytes
-}
-
-fn read_checksum(bytes: &[u8]) -> Option<Checksum> {
-    let (hash, count) = bytes.split_first_chunk::<32>()?;
-    Some(Checksum { count: u64::from_le_bytes(count.try_into().ok()?), hash: (*hash).into() })
 }

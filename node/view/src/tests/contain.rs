@@ -18,11 +18,12 @@ use std::io::{self, ErrorKind};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// The entry that is large enough to be written as a segment.
+/// The entry that has a far larger segment than all others together.
 const LARGE: u64 = 7;
 const LAST: u64 = 9;
+const SEGMENT_BYTES: u64 = 2048;
 
-/// What happens when a segment is written.
+/// What happens when a segment grows beyond [`SEGMENT_BYTES`].
 #[derive(Clone, Copy, Debug)]
 enum Fault {
     Panic,
@@ -51,13 +52,8 @@ struct FaultyDisk(Directory, Faults);
 
 impl Disk for FaultyDisk {
     fn create(&self, name: &str) -> io::Result<DiskFile> {
-        let fault = *self.1.0.lock().unwrap();
-        match fault.filter(|_| name.ends_with(".segment")) {
-            Some(Fault::Panic) => panic!("a bug in segments"),
-            Some(Fault::Exit(code)) => std::process::exit(code),
-            Some(Fault::Error(kind)) => Err(kind.into()),
-            None => self.0.create(name),
-        }
+        let file = self.0.create(name)?;
+        Ok(if name.ends_with(".segment") { DiskFile::new(FaultyFile(file, self.1.clone())) } else { file })
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
@@ -93,7 +89,38 @@ impl Disk for FaultyDisk {
     }
 }
 
-/// Each entry after the genesis inserts one fact, and entry [`LARGE`] twenty.
+#[derive(Debug)]
+struct FaultyFile(DiskFile, Faults);
+
+impl redb::StorageBackend for FaultyFile {
+    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        let fault = *self.1.0.lock().unwrap();
+        match fault.filter(|_| offset >= SEGMENT_BYTES) {
+            Some(Fault::Panic) => panic!("a bug in segments"),
+            Some(Fault::Exit(code)) => std::process::exit(code),
+            Some(Fault::Error(kind)) => Err(kind.into()),
+            None => self.0.write(offset, data),
+        }
+    }
+
+    fn len(&self) -> io::Result<u64> {
+        self.0.len()
+    }
+
+    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        self.0.read(offset, out)
+    }
+
+    fn set_len(&self, len: u64) -> io::Result<()> {
+        self.0.set_len(len)
+    }
+
+    fn sync_data(&self) -> io::Result<()> {
+        self.0.sync_data()
+    }
+}
+
+/// Each entry after the genesis inserts one fact, and entry [`LARGE`] many.
 fn log() -> Model {
     let mut model = Model::new();
     model.begin(1000);
@@ -105,7 +132,7 @@ fn log() -> Model {
             reads: Vec::new(),
             epoch: 1,
             deletes: Vec::new(),
-            inserts: (0..if index == LARGE { 20 } else { 1 }).map(fact).collect(),
+            inserts: (0..if index == LARGE { 200 } else { 1 }).map(fact).collect(),
         });
     }
     model
@@ -114,10 +141,7 @@ fn log() -> Model {
 /// Starts a view that gets all entries in one frame, and lets it run for a while.
 async fn start(env: &Env, directory: &Path, entries: &[Entry], faults: &Faults) -> Arc<Instance> {
     let mut options = ViewOptions::new(model::cluster(), all(Range::ALL), directory);
-    // Folding meets the panic, too. Invalid data that it meets would be damage.
-    let folds = matches!(*faults.0.lock().unwrap(), Some(Fault::Panic));
-    let fold_rows = if folds { 48 } else { 1 << 20 };
-    options.store = StoreOptions { disks: Arc::new(faults.clone()), fold_rows, ..StoreOptions::tiny() };
+    options.store = StoreOptions { disks: Arc::new(faults.clone()), ..StoreOptions::tiny() };
     let entries = entries.to_vec();
     let view = Instance::start_with(env, options, None, move |_, first: LogIndex, _| {
         let committed = LogIndex(entries.len() as u64);
@@ -136,7 +160,7 @@ fn assert_serves(view: &Instance, model: &Model, index: u64, state: ViewState) {
     let patterns = [Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any }];
     let at = At::Exact(model::version(index));
     let request = Request { at, space: Space::Subject, range: Range::ALL, patterns: &patterns, limit: u64::MAX };
-    let mut lookup = Lookup::open(&service.store, &service.shared, &service.held, &request).unwrap();
+    let mut lookup = Lookup::open(&service.store, &service.shared, &request).unwrap();
     let mut found = BTreeSet::new();
     loop {
         let slice = lookup.slice().unwrap();

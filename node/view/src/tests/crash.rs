@@ -1,4 +1,4 @@
-//! Faults of the disk at every step of writing, folding and merging segments, and of removing what they replace.
+//! Faults of the disk at every step of writing, saving and merging, and of removing what they replace.
 
 use super::*;
 use crate::ViewError;
@@ -7,11 +7,11 @@ use beam_disk::Disk;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_wire::env::sim::SimWorld;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 const LENGTH: u64 = 60;
+const HISTORY: u64 = 25;
 
-/// The last entries of the runs. Long runs become segments, short ones rows of a generation.
+/// The last entries of the runs. Long runs become files at once, short ones when they are saved.
 const RUNS: [u64; 8] = [20, 21, 22, 40, 41, 42, 43, LENGTH];
 
 impl Disks for SimDisk {
@@ -20,7 +20,7 @@ impl Disks for SimDisk {
     }
 }
 
-/// A view with its segments on a simulated disk.
+/// A view with its files on a simulated disk.
 struct Story {
     model: Model,
     disk: SimDisk,
@@ -31,14 +31,14 @@ struct Story {
 impl Story {
     fn new(seed: u64) -> Story {
         let disk = SimDisk::seeded(&SimWorld::new(seed).env("disk"), seed, SimDiskOptions::default());
-        let (model, chance) = (Model::random(5, LENGTH as usize), StdRng::seed_from_u64(seed));
+        let (model, chance) = (Model::random_with_bulks(5, LENGTH as usize), StdRng::seed_from_u64(seed));
         Story { model, disk, directory: tempfile::tempdir().unwrap(), chance }
     }
 
     fn open(&self) -> Result<(Store, Applier), ViewError> {
-        let options = StoreOptions { disks: Arc::new(self.disk.clone()), fold_rows: 8, ..StoreOptions::tiny() };
+        let options = StoreOptions { disks: Arc::new(self.disk.clone()), ..StoreOptions::tiny() };
         let store = Store::open(self.directory.path(), &model::cluster(), &all(Range::ALL), &options)?;
-        Ok((store.clone(), Applier::open(store, apply_options(&all(Range::ALL), 30, u64::MAX))?))
+        Ok((store.clone(), Applier::open(store, apply_options(30, HISTORY))?))
     }
 
     fn follow(&self, store: &Store, applier: &mut Applier) -> Result<(), ViewError> {
@@ -46,8 +46,11 @@ impl Story {
             if applier.next().0 <= until {
                 applier.apply(&run(&self.model.entries, applier.next(), until))?;
             }
+            while applier.is_unsettled() {
+                applier.settle()?;
+            }
             if until == 43 || until == LENGTH {
-                store.fold_and_merge(true)?;
+                store.merge_all(true)?;
             }
         }
         Ok(())
@@ -56,13 +59,17 @@ impl Story {
     /// Reopens the view: it is whole, continues to the end, and leaves no other files.
     fn recovers(&mut self) {
         let (store, mut applier) = self.open().unwrap();
-        assert_eq!(scan(&store, &applier).unwrap(), None);
+        check_checksums(&self.model, &store, &applier);
         self.follow(&store, &mut applier).unwrap();
         assert_eq!(scan(&store, &applier).unwrap(), None);
-        for index in [self.chance.random_range(RUNS[0]..LENGTH), LENGTH] {
+        for index in [self.chance.random_range(LENGTH - HISTORY..LENGTH), LENGTH] {
             compare(&self.model, &store, &applier, &all(Range::ALL), index, &mut self.chance);
         }
-        assert_eq!(self.disk.list().unwrap().len(), store.snapshot().files().count());
+        assert_eq!(self.files().len(), store.snapshot().files().count());
+    }
+
+    fn files(&self) -> Vec<String> {
+        self.disk.list().unwrap().into_iter().filter(|name| !name.starts_with("manifest")).collect()
     }
 }
 
@@ -72,22 +79,17 @@ fn at_every_step(loss: Loss, fault: impl Fn(&SimDisk, u64)) {
         println!("step {step}");
         let mut story = Story::new(step);
         let (store, mut applier) = story.open().unwrap();
-        let synced = store.track_syncs();
+        let before = story.disk.operations();
         fault(&story.disk, step);
         match story.follow(&store, &mut applier) {
-            Ok(()) if story.disk.operations() < step => return assert!(step > 30, "only {step} steps"),
+            Ok(()) if story.disk.operations() < before + step => return assert!(step > 30, "only {step} steps"),
             Ok(()) => {}
             Err(error) => assert!(!error.is_damage(), "{error}"),
         }
+        let durable = store.durable();
         story.disk.crash(loss);
         drop((store, applier));
-        let ((journal, end), synced) = (Store::journal(story.directory.path()), synced.load(Ordering::Relaxed));
-        let kept = match loss {
-            Loss::Nothing => end,
-            Loss::Unsynced => synced,
-            Loss::Torn => story.chance.random_range(synced..=end),
-        };
-        std::fs::File::options().write(true).open(journal).unwrap().set_len(kept).unwrap();
+        assert!(story.open().unwrap().0.progress().applied >= durable);
         story.recovers();
     }
 }
@@ -114,30 +116,29 @@ async fn a_full_disk_at_any_step_leaves_the_view_whole() {
 }
 
 #[tokio::test]
-async fn a_failed_fold_or_merge_changes_nothing_and_can_be_repeated() {
+async fn a_failed_merge_changes_nothing_and_can_be_repeated() {
     let mut story = Story::new(1);
     let (store, mut applier) = story.open().unwrap();
     RUNS.iter().for_each(|until| drop(applier.apply(&run(&story.model.entries, applier.next(), *until)).unwrap()));
-    let (files, mut failures) = (|| story.disk.list().unwrap(), 0);
-    while store.next_job(true).unwrap().is_some() {
-        let (before, write) = (files(), || store.next_job(true).unwrap().unwrap().write(&|| false));
-        story.disk.full_before(2, 1);
-        assert!(write().is_err_and(|error| error.is_disk_full()));
-        story.disk.fail_syncs(true);
-        assert!(write().is_err_and(|error| !error.is_disk_full() && !error.is_damage()));
-        story.disk.fail_syncs(false);
-        assert_eq!(files(), before);
-        story.disk.fail_reads(1);
-        assert!(write().is_err_and(|error| !error.is_damage()));
-        write().unwrap().switch().unwrap();
-        failures += 1;
-    }
-    assert!(failures >= 2, "a fold and a merge");
+    let (before, write) = (story.files(), || store.rewrite_job().unwrap().unwrap().write(&|| false));
+    story.disk.full_before(2, 1);
+    assert!(write().is_err_and(|error| error.is_disk_full()));
+    story.disk.fail_reads(1);
+    assert!(write().is_err_and(|error| !error.is_damage()));
+    assert_eq!(story.files(), before);
+    write().unwrap().switch().unwrap();
+
+    // A later sync may succeed although the data of this one is lost.
+    story.disk.fail_syncs(true);
+    assert!(store.persist().is_err_and(|error| !error.is_disk_full() && !error.is_damage()));
+    story.disk.fail_syncs(false);
+    assert!(store.is_broken() && store.persist().is_err());
+    store.remove_unused().unwrap();
     drop((store, applier));
     story.recovers();
 }
 
-/// A bit flips in a file before each fold and merge. The damage is reported, or goes away with the file.
+/// A bit flips in a file before each merge. The damage is reported, or goes away with the file.
 #[tokio::test]
 async fn a_flipped_bit_is_never_merged_into_a_segment() {
     let mut reported = 0;
@@ -148,14 +149,15 @@ async fn a_flipped_bit_is_never_merged_into_a_segment() {
         for job in (0..seed % 4).map_while(|_| store.next_job(true).unwrap()) {
             job.write(&|| false).unwrap().switch().unwrap();
         }
-        store.remove_retired().unwrap();
-        let files = story.disk.list().unwrap();
+        store.persist().unwrap();
+        store.remove_unused().unwrap();
+        let files = story.files();
         let file = &files[story.chance.random_range(0..files.len())];
         story.disk.flip(file, story.chance.random_range(0..story.disk.len(file).unwrap()), 1 << (seed % 8)).unwrap();
         let found = scan(&store, &applier).unwrap_err();
         assert!(found.is_damage() && found.to_string().contains(file), "{found}");
 
-        let merged = store.fold_and_merge(true).and_then(|()| scan(&store, &applier));
+        let merged = store.merge_all(true).and_then(|()| scan(&store, &applier));
         drop((store, applier));
         match merged {
             Ok(_) => story.recovers(),

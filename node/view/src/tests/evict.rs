@@ -24,7 +24,11 @@ fn evict_while_applying(seed: u64) -> usize {
     let mut restored = 0;
     while applier.next().0 <= LENGTH {
         if applier.verdicts().rules().is_some() {
-            assert_eq!(log_needed_after(&store).unwrap(), applier.applied().checkpoint, "a copy would report another");
+            assert_eq!(
+                log_needed_after(&store.snapshot()).unwrap(),
+                applier.applied().checkpoint,
+                "a copy would report another"
+            );
         }
         match applier.apply(&run(&model.entries, applier.next(), applier.next().0)) {
             Ok(_) => {
@@ -41,7 +45,7 @@ fn evict_while_applying(seed: u64) -> usize {
             }
             Err(error) => panic!("{error}"),
         }
-        applier = Applier::open(store.clone(), apply_options(&serves, 1, u64::MAX)).unwrap();
+        applier = Applier::open(store.clone(), apply_options(1, u64::MAX)).unwrap();
     }
     assert_eq!(applier.verdicts().hash(), keeping.verdicts().hash());
     compare(&model, &store, &applier, &serves, LENGTH, &mut StdRng::seed_from_u64(seed));

@@ -98,10 +98,7 @@ async fn missing_checksums_are_computed_after_the_start() {
     let (store, mut applier) = open(directory.path(), &serves, 30);
     applier.apply(&run(&model.entries, LogIndex(1), 100)).unwrap();
     let facts = applier.applied().progress.facts;
-    let mut batch = store.batch();
-    batch.put_checksums_index(LogIndex(0));
-    batch.put_progress(&Progress { facts: 0, ..applier.applied().progress });
-    batch.commit().unwrap();
+    store.finish_copy(&Progress { facts: 0, ..applier.applied().progress }).unwrap();
     drop((store, applier));
 
     let view = Instance::start_with(&env, options(directory.path()), None, |_, _, _| stream::pending()).await.unwrap();

@@ -69,12 +69,8 @@ pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outc
     for index in verdicts.take_dropped_parts() {
         batch.remove_checkpoint_piece(&part_key(index));
     }
-    let (dirty, history) = (verdicts.take_dirty(), verdicts.history().clone());
-    // The whole history, packed, is as large as a quarter of its chunks.
-    if dirty.len() > history.chunks() / 4 {
-        batch.put_history((0..history.chunks()).map(move |chunk| history.indexes(chunk)));
-    } else {
-        dirty.into_iter().for_each(|chunk| batch.put_checkpoint_piece(&slots_key(chunk), &history.chunk(chunk)));
+    for chunk in verdicts.take_dirty() {
+        batch.put_checkpoint_piece(&slots_key(chunk), &verdicts.history().chunk(chunk));
     }
     let window = verdicts.rules().map(|rules| rules.window);
     let lowest = |judged: LogIndex| judged.0.saturating_sub(window.unwrap_or(PIECE_INDEXES));
@@ -110,9 +106,8 @@ pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outc
 
 /// Replaces the checkpoint by one at `judged` that knows nothing of earlier entries. Everything counts as written by the entry
 /// before, so whatever was read earlier conflicts. Outcomes begin at `judged`, which makes earlier ids expire.
-pub fn write_blank(batch: &mut Batch<'_>, old: &Snapshot, judged: LogIndex, rules: Rules) -> Result<(), StorageError> {
+pub fn write_blank(batch: &mut Batch<'_>, old: &Snapshot, judged: LogIndex, rules: Rules) {
     let cleared = LogIndex(judged.0 - 1);
-    let history = WriteHistory::new(1 << rules.slots_log2);
     let mut outcomes = Outcomes::default();
     outcomes.push(judged, Outcome::Skip, None);
     let piece = Piece { first: judged, codes: Vec::from_iter(outcomes.code(judged)), committed: Vec::new() };
@@ -122,16 +117,8 @@ pub fn write_blank(batch: &mut Batch<'_>, old: &Snapshot, judged: LogIndex, rule
         (log_key(judged.0 / PIECE_INDEXES), codec::encode(&piece)),
         (HASH.to_vec(), codec::encode(&(judged, hash_clear(cleared)))),
     ];
-    for piece in old.checkpoint_pieces()? {
-        let (key, _) = piece?;
-        // A batch has each key once.
-        if !key.starts_with(SLOTS) && pieces.iter().all(|(new, _)| new[..] != key[..]) {
-            batch.remove_checkpoint_piece(&key);
-        }
-    }
+    old.checkpoint_keys().for_each(|key| batch.remove_checkpoint_piece(key));
     pieces.iter().for_each(|(key, value)| batch.put_checkpoint_piece(key, value));
-    batch.put_history((0..history.chunks()).map(move |chunk| history.indexes(chunk)));
-    Ok(())
 }
 
 /// Whether a piece is the body of an entry after an index.
@@ -143,11 +130,8 @@ pub fn is_part_after(key: &[u8], index: LogIndex) -> bool {
 /// judged. But a restore or a recovery may have replaced those entries by then, and a later checkpoint would count the parts as staged.
 pub fn remove_later_parts(store: &Store, judged: LogIndex) -> Result<(), StorageError> {
     let mut batch = store.batch();
-    for row in store.snapshot().checkpoint_rows(PART) {
-        let (key, _) = row?;
-        if is_part_after(&key, judged) {
-            batch.remove_checkpoint_piece(&key);
-        }
+    for key in store.snapshot().checkpoint_keys().filter(|key| is_part_after(key, judged)) {
+        batch.remove_checkpoint_piece(key);
     }
     batch.commit()
 }
@@ -159,8 +143,7 @@ pub fn write_part(batch: &mut Batch<'_>, index: LogIndex, body: &[u8]) {
 
 impl StoredParts for Store {
     fn part(&self, at: LogIndex) -> Result<Option<Bytes>, StorageError> {
-        let body = self.snapshot().checkpoint_piece(&part_key(at))?;
-        Ok(body.map(|body| Bytes::copy_from_slice(&body)))
+        self.snapshot().checkpoint_piece(&part_key(at))
     }
 }
 
@@ -290,7 +273,7 @@ impl Verifier {
 
 /// Loads the newest checkpoint. Without one, returns the state before the first entry.
 pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageError> {
-    let mut pieces = snapshot.checkpoint_pieces()?;
+    let mut pieces = snapshot.checkpoint_pieces(&[]);
     let Some(head) = pieces.next().transpose()? else { return Ok((VerdictState::new(), Outcomes::default())) };
     let mut verifier = Verifier::default();
     verifier.add(&head.0, &head.1)?;

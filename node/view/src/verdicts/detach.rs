@@ -17,7 +17,7 @@ pub fn detach_from_log(store: &Store, to: LogIndex) -> Result<bool, StorageError
     let from = verdicts.judged();
     let mut batch = store.batch();
     if let Some(rules) = verdicts.rules().filter(|_| from < to) {
-        checkpoint::write_blank(&mut batch, &snapshot, to, rules.clone())?;
+        checkpoint::write_blank(&mut batch, &snapshot, to, rules.clone());
         return batch.commit().map(|()| true);
     }
     verdicts.drop_evicted();

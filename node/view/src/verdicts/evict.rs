@@ -6,14 +6,15 @@
 
 use super::checkpoint::{PART, index_of_part, part_key, version, write_part};
 use super::parts::StagedPart;
-use crate::storage::{StorageError, Store};
+use crate::storage::{Snapshot, StorageError, Store};
 use beam_wire::LogIndex;
 use bytes::Bytes;
 
-/// Replaces the bodies of all parts from an index on by stubs, durably. Returns their size in bytes. The store must have no applier.
+/// Replaces the bodies of all parts from an index on by stubs, and frees their space. Returns their size in bytes.
+/// The store must have no applier.
 pub fn evict_parts(store: &Store, from: LogIndex) -> Result<u64, StorageError> {
     let (mut batch, mut evicted_bytes) = (store.batch(), 0);
-    for row in store.snapshot().checkpoint_rows(PART) {
+    for row in store.snapshot().checkpoint_pieces(PART) {
         let (key, value) = row?;
         let index = index_of_part(&key)?;
         let (id, part) = StagedPart::read(index, &value)?;
@@ -24,6 +25,7 @@ pub fn evict_parts(store: &Store, from: LogIndex) -> Result<u64, StorageError> {
     }
     batch.commit()?;
     store.persist()?;
+    store.remove_unused()?;
     Ok(evicted_bytes)
 }
 
@@ -41,10 +43,9 @@ pub fn restore_part(store: &Store, index: LogIndex, body: &[u8]) -> Result<bool,
 }
 
 /// The index after which a store needs the log: that of its checkpoint, or the one before its first evicted part. Reads all parts.
-pub fn log_needed_after(store: &Store) -> Result<LogIndex, StorageError> {
-    let snapshot = store.snapshot();
-    let judged = version(&snapshot)?.map_or(LogIndex(0), |at| at.index);
-    for row in snapshot.checkpoint_rows(PART) {
+pub fn log_needed_after(snapshot: &Snapshot) -> Result<LogIndex, StorageError> {
+    let judged = version(snapshot)?.map_or(LogIndex(0), |at| at.index);
+    for row in snapshot.checkpoint_pieces(PART) {
         let (key, value) = row?;
         if StagedPart::is_stub(&value) {
             return Ok(judged.min(LogIndex(index_of_part(&key)?.0.saturating_sub(1))));

@@ -69,13 +69,8 @@ impl WriteHistory {
 
     /// A chunk as a checkpoint stores it: little-endian indexes.
     pub fn chunk(&self, i: usize) -> Vec<u8> {
-        self.indexes(i).into_iter().map(u64::to_le_bytes).collect::<Vec<_>>().into_flattened()
-    }
-
-    /// The indexes in the slots of a chunk.
-    pub fn indexes(&self, i: usize) -> Vec<u64> {
         let slots = &self.slots[i * SLOTS_PER_CHUNK..self.slots.len().min((i + 1) * SLOTS_PER_CHUNK)];
-        slots.iter().map(|slot| slot.load(Ordering::Relaxed)).collect()
+        slots.iter().map(|slot| slot.load(Ordering::Relaxed).to_le_bytes()).collect::<Vec<_>>().into_flattened()
     }
 
     /// Restores a stored chunk. Returns false if its number or length is wrong.

@@ -57,7 +57,6 @@ pub struct Violation {
 #[derive(Clone, Copy, Debug)]
 pub enum Seen {
     TornWrites,
-    ViewLostUnsynced,
     QueueOverflowed,
     RecoveredFromLog,
     RecoveredFromViews,
@@ -76,7 +75,6 @@ pub enum Seen {
 impl Seen {
     pub const ALL: &[Seen] = &[
         Seen::TornWrites,
-        Seen::ViewLostUnsynced,
         Seen::QueueOverflowed,
         Seen::RecoveredFromLog,
         Seen::RecoveredFromViews,

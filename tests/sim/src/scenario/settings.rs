@@ -25,7 +25,6 @@ pub struct Settings {
     may_log_rot: bool,
     history: u64,
     checkpoint: u64,
-    fold_rows: u64,
     block_bytes: u32,
 }
 
@@ -54,7 +53,6 @@ impl Settings {
             may_log_rot: scenario.has(Kind::BitRot) && *node == scenario.fragile_log,
             history: chance.scaled(100..=10_000),
             checkpoint: chance.scaled(8..=100),
-            fold_rows: chance.scaled(100..=2000),
             block_bytes: chance.scaled(1 << 10..=64 << 10) as u32,
         }
     }
@@ -73,10 +71,6 @@ impl Settings {
             log.scan_every = FRAGILE_LOG_SCANS_EVERY;
         }
         view.sizes = self.sizes.clone();
-        view.fold_rows = self.fold_rows;
         view.block_bytes = self.block_bytes;
-        // The engine writes full memtables on a thread of its own, which no seed controls. So they never fill.
-        view.memtable_bytes = 1 << 30;
-        view.write_bytes = 8 << 30;
     }
 }

@@ -108,9 +108,6 @@ impl Machine {
             disk.crash(loss);
         }
         self.until_down().await;
-        if site.view_disks.cut_journals(&self.view_directory(), loss).expect("the journals can be changed") > 0 {
-            site.recorder.count(Seen::ViewLostUnsynced);
-        }
         hold
     }
 

@@ -16,7 +16,7 @@ async fn copy_image(cluster: &Cluster, directory: &Path, blocks: usize) -> Resul
     cluster.left.store(blocks, Ordering::Relaxed);
     let finished = cluster.env.timeout(Duration::from_secs(10), copy.finish(&sources, |_| arrived += 1)).await;
     let finished = finished.ok().transpose()?.is_some();
-    assert_eq!((store.has_unfinished_image().unwrap(), store.awaits_scan().unwrap()), (!finished, finished));
+    assert_eq!((store.durable() > LogIndex(0), store.awaits_scan()), (finished, finished));
     Ok((arrived, finished))
 }
 
@@ -41,7 +41,10 @@ fn an_interrupted_image_is_resumed_by_block_and_equals_its_source() {
             assert_eq!(copy_image(&cluster, directory.path(), 2).await.unwrap(), (2, false));
             // A power cut tears one of the two.
             let files = std::fs::read_dir(directory.path().join("segments")).unwrap().map(|file| file.unwrap().path());
-            let torn = files.max_by_key(|path| path.metadata().unwrap().len()).unwrap();
+            let torn = files
+                .filter(|path| !path.ends_with("manifest"))
+                .max_by_key(|path| path.metadata().unwrap().len())
+                .unwrap();
             let mut bytes = std::fs::read(&torn).unwrap();
             *bytes.last_mut().unwrap() ^= 1;
             std::fs::write(torn, bytes).unwrap();
@@ -72,14 +75,4 @@ fn an_image_fails_only_if_no_replica_sends_its_blocks() {
         let both = Cluster::new(&env, vec![source("a", 1), source("b", u32::MAX)]);
         assert!(copy_image(&both, directory.path(), usize::MAX).await.unwrap().1);
     });
-}
-
-#[test]
-fn rows_that_no_image_has_are_refused() {
-    let directory = tempfile::tempdir().unwrap();
-    let store = opened(directory.path(), &all(Range::ALL));
-    for (table, key) in [(0, &[1; 69][..]), (4, b"manifest"), (5, b""), (11, b"x")] {
-        assert!(!store.put_image_rows(table, &[(Bytes::copy_from_slice(key), Bytes::new())]).unwrap(), "table {table}");
-    }
-    assert!(!store.has_unfinished_image().unwrap());
 }

@@ -3,24 +3,29 @@
 use super::*;
 use crate::apply::ApplyError;
 use crate::bootstrap::rollback::roll_back;
+use crate::storage::PruneStep;
 use crate::tests::scan;
 use beam_wire::{Term, codec};
 
 /// After each of two recoveries, it must agree with a replica that has never applied the lost entries.
 #[test]
-fn a_view_that_goes_back_has_no_terms_of_the_lost_entries() {
+fn a_view_that_goes_back_drops_the_terms_of_the_lost_entries() {
     let mut given_up = [0; 2];
     for seed in 1..8 {
         let model = Model::random_with_bulks(seed, 100);
         let given_up = &mut given_up;
         simulate(seed, |env| async move {
-            let serves = all(Range::partition(0, 1 + seed as u32 % 2));
+            let serves = all(Range::ALL);
             let view = |applied| Source::new(&env, "a".into(), serves.clone(), &model.entries, applied, u32::MAX);
             let (ahead, directories) = (view(100), [(); 2].map(|()| tempfile::tempdir().unwrap()));
             let mut old = ahead.store.clone();
             for (recovery, kept) in [20, 8].into_iter().enumerate() {
                 let new = opened(directories[recovery].path(), &serves);
                 roll_back(&env, &old, &new, &serves, LogIndex(kept), drop).await.unwrap();
+                let mut pruning = new.begin_pruning(true).unwrap();
+                while let PruneStep::Job(job) = new.prune(&mut pruning).unwrap() {
+                    job.write(&|| false).unwrap().switch().unwrap();
+                }
                 assert_eq!(terms(&new), terms(&view(kept).store), "seed {seed}, at entry {kept}");
                 given_up[recovery] += terms(&old).len() - terms(&new).len();
                 old = new;
@@ -44,7 +49,7 @@ fn a_view_goes_back_if_a_recovery_has_lost_the_large_transaction_that_it_was_app
     let mut recovered = model.entries[..kept.0 as usize].to_vec();
     recovered.push(model::begin(9, kept.0));
     let follow = |store: &Store| {
-        let mut applier = Applier::open(store.clone(), apply_options(serves, 7, u64::MAX)).unwrap();
+        let mut applier = Applier::open(store.clone(), apply_options(7, u64::MAX)).unwrap();
         applier.apply(&run(&recovered, applier.next(), kept.next().0)).map(|_| applier)
     };
     assert!(matches!(follow(&old), Err(ApplyError::LeftBehind { applied, .. }) if applied == kept.next()));
@@ -78,7 +83,7 @@ fn a_view_does_not_go_back_with_a_damaged_term() {
         let [old, new] = directories.each_ref().map(|directory| opened(directory.path(), &serves));
         let [written, found] = ["urn:written", "urn:found"].map(|iri| Term::Iri(iri.into()));
         let mut batch = old.batch();
-        batch.put_term(&TermId::of(&written), &codec::encode(&found), LogIndex(1));
+        batch.put_term(&TermId::of(&written), &codec::encode(&found));
         batch.commit().unwrap();
         let error = roll_back(&env, &old, &new, &serves, LogIndex(1), drop).await.unwrap_err();
         assert!(error.is_damage() && error.to_string().contains("the id of another one"), "{error}");

@@ -2,17 +2,17 @@
 
 use super::*;
 use crate::apply::Applier;
-use crate::storage::{Batch, Heat, Progress};
+use crate::storage::{Batch, Progress};
 use crate::tests::model;
 use crate::tests::model::{Attempt, Model};
-use crate::tests::{all, open_with, run, scan};
-use beam_wire::{Point, Range, TransactionId};
+use crate::tests::{all, open_with, run, scan, versions};
+use beam_wire::{Fact, Point, Range, TransactionId};
 
 const LENGTH: u64 = 150;
 /// Almost everything.
 const HELD: Range = Range { first: Point(1 << 60), last: Point(u64::MAX) };
 
-/// A random log. Then eight facts, each with its own predicate, are inserted and deleted until they are hot. Then many
+/// A random log. Then eight facts, each with its own predicate, are inserted and deleted a few times. Then many
 /// facts are inserted that stay.
 fn log(seed: u64) -> Model {
     let mut model = Model::random(seed, 60);
@@ -43,7 +43,7 @@ fn difference_after(change: impl FnOnce(&Store, &mut Batch<'_>)) -> String {
     // Entry by entry: within one run, inserting and deleting a fact leaves nothing.
     for until in 1..=LENGTH {
         applier.apply(&run(&model.entries, applier.next(), until)).unwrap();
-        store.fold_and_merge(false).unwrap();
+        store.merge_all(false).unwrap();
     }
     assert_eq!(scan(&store, &applier).unwrap(), None, "it is undamaged");
     let mut batch = store.batch();
@@ -59,13 +59,23 @@ fn difference_after(change: impl FnOnce(&Store, &mut Batch<'_>)) -> String {
 }
 
 fn live(store: &Store, order: Order) -> (Fact, LogIndex) {
-    store.snapshot().live_range(order, &everything()).unwrap().next().expect("there are facts").unwrap()
+    let (fact, inserted, _) = versions(store, order, Lifetimes::LIVE)[0];
+    (fact, inserted)
+}
+
+/// Takes the first live fact from one order, as if it had never been there.
+fn lose(store: &Store, batch: &mut Batch<'_>, order: Order) -> (Fact, LogIndex) {
+    let (fact, inserted) = live(store, order);
+    batch.delete(&Order::ALL[order as usize..][..1], &fact, inserted, LogIndex(0));
+    (fact, inserted)
 }
 
 #[test]
 fn a_lost_fact_is_found_in_every_order() {
-    for order in [Order::Spog, Order::Posg, Order::Opsg] {
-        let found = difference_after(|store, batch| batch.put_live(order, &live(store, order).0, None, Heat::Cold));
+    for order in Order::ALL {
+        let found = difference_after(|store, batch| {
+            lose(store, batch, order);
+        });
         let place = format!("in the live facts ({})", order.name());
         assert!(found.starts_with("there are ") && found.contains(&place), "{found}");
     }
@@ -73,10 +83,10 @@ fn a_lost_fact_is_found_in_every_order() {
 
 #[test]
 fn a_wrong_insert_index_is_found() {
-    for order in [Order::Spog, Order::Posg, Order::Opsg] {
+    for order in Order::ALL {
         let found = difference_after(|store, batch| {
-            let (fact, inserted) = live(store, order);
-            batch.put_live(order, &fact, Some(LogIndex(inserted.0 ^ 1)), Heat::Cold);
+            let (fact, inserted) = lose(store, batch, order);
+            batch.put_version(&[order], &(fact, LogIndex(inserted.0 ^ 1), None));
         });
         assert!(found.contains("are not all as they were written in the live facts"), "{found}");
     }
@@ -87,7 +97,7 @@ fn a_fact_that_was_never_written_is_found() {
     let found = difference_after(|store, batch| {
         let (mut fact, inserted) = live(store, Order::Spog);
         fact.object.0[16] ^= 1;
-        batch.put_live(Order::Spog, &fact, Some(inserted), Heat::Cold);
+        batch.put_version(&[Order::Spog], &(fact, inserted, None));
     });
     assert!(found.contains("the live facts (spog)"), "{found}");
     let elsewhere = |id: &TermId| id.point() < HELD.first;
@@ -96,7 +106,7 @@ fn a_fact_that_was_never_written_is_found() {
         while !elsewhere(&fact.object) {
             fact.object.0[16] = fact.object.0[16].wrapping_add(1);
         }
-        batch.put_live(Order::Opsg, &fact, Some(inserted), Heat::Cold);
+        batch.put_version(&[Order::Opsg], &(fact, inserted, None));
     });
     assert!(found.contains("outside the view's ranges"), "{found}");
 }
@@ -106,7 +116,7 @@ fn a_past_version_that_only_one_order_has_is_found() {
     for order in [Order::Spog, Order::Posg] {
         let found = difference_after(|store, batch| {
             let (fact, inserted) = live(store, order);
-            batch.put_past(order, &fact, LogIndex(LENGTH), inserted);
+            batch.put_version(&[order], &(fact, inserted, Some(LogIndex(LENGTH))));
         });
         assert!(found.contains("in the past versions (posg)"), "{found}");
     }
@@ -115,12 +125,32 @@ fn a_past_version_that_only_one_order_has_is_found() {
 #[test]
 fn a_changed_term_is_found() {
     let found = difference_after(|store, batch| {
-        let (id, term) = store.snapshot().terms_range(&everything()).unwrap().next().expect("there are terms").unwrap();
-        let mut text = term.text.to_vec();
-        *text.last_mut().unwrap() ^= 1;
-        batch.put_term(&id, &text, term.inserted);
+        let (mut id, text) = store.snapshot().terms_in(everything()).unwrap().next().expect("there are terms").unwrap();
+        let flip = |id: &mut TermId| id.0[16] = id.0[16].wrapping_add(1);
+        flip(&mut id);
+        while id.point() < HELD.first {
+            flip(&mut id);
+        }
+        batch.put_term(&id, &text);
     });
-    assert!(found.contains("are not all as they were written in the terms"), "{found}");
+    assert!(found.ends_with("is not as it was written"), "{found}");
+}
+
+#[test]
+fn a_missing_term_is_reported_to_be_compared_with_replicas() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut applier) = open_with(directory.path(), &all(Range::ALL), 40, u64::MAX);
+    applier.apply(&run(&log(11).entries, LogIndex(1), LENGTH)).unwrap();
+    let missing = || {
+        let mut scan = Scan::new(store.snapshot(), ChecksumRanges::of(store.held()), (LogIndex(0), LogIndex(0)));
+        while scan.slice().unwrap().is_some() {}
+        scan.scanned().past.iter().map(|sum| sum.count).sum::<u64>()
+    };
+    assert_eq!(missing(), 0);
+    let (mut batch, (fact, inserted)) = (store.batch(), live(&store, Order::Spog));
+    batch.put_version(&Order::ALL, &(Fact { subject: TermId::of(&model::term('s', 1000)), ..fact }, inserted, None));
+    batch.commit().unwrap();
+    assert_eq!(missing(), 1);
 }
 
 /// A missing counter counts as 0.
@@ -153,81 +183,34 @@ fn a_wrong_total_is_found() {
     assert!(found.starts_with("the counter of all facts is "), "{found}");
 }
 
-/// Checksums cover only live facts, so they do not show that a deleted fact lacks its mark. If that fact is inserted
-/// again, it is written as an ordinary one. Later its separate row, unchanged for a whole history, overwrites it, and
-/// the fact is lost.
-#[test]
-fn a_hot_fact_without_a_mark_is_found() {
-    for order in [Order::Spog, Order::Posg, Order::Opsg] {
-        let found = difference_after(|store, batch| batch.put_live(order, &hot_and_deleted(store), None, Heat::Cold));
-        let marked = format!("are marked in the live facts ({})", order.name());
-        assert!(found.contains("hot facts have a row of their own, but ") && found.ends_with(&marked), "{found}");
-    }
-    let found = difference_after(|store, batch| {
-        let mut fact = hot_and_deleted(store);
-        for id in [&mut fact.subject, &mut fact.object] {
-            while id.point() >= HELD.first {
-                id.0[16] = id.0[16].wrapping_add(1);
-            }
-        }
-        batch.put_hot(&fact, false, LogIndex(LENGTH));
-    });
-    assert!(found.contains("the rows of hot facts include some outside the view's ranges"), "{found}");
-}
-
-#[test]
-fn a_mark_without_a_row_is_found() {
-    let found = difference_after(|store, batch| batch.remove_hot(&hot_and_deleted(store)));
-    assert!(found.contains("a hot fact has no row of its own"), "{found}");
-}
-
-/// A hot fact that is not live.
-fn hot_and_deleted(store: &Store) -> Fact {
-    let (hot, _) = store.cooled(LogIndex(u64::MAX), &[], usize::MAX).unwrap();
-    let held = |fact: &Fact| fact.subject.point() >= HELD.first && fact.object.point() >= HELD.first;
-    hot.into_iter().find(|(fact, live)| live.is_none() && held(fact)).expect("there is such a fact").0
-}
-
-/// Whatever ranges it holds, while facts become hot and ordinary again, predicates lose their last facts, and the
-/// engine compacts.
+/// Whatever ranges it holds, while predicates lose their last facts and old versions are removed.
 #[test]
 fn an_undamaged_view_is_never_reported() {
     let half = Range::partition(1, 2);
     let of = |spaces: &[Space], range| spaces.iter().map(|space| Served { space: *space, range }).collect::<Vec<_>>();
     let apart = [of(&[Space::Subject], Range::partition(0, 2)), of(&[Space::Object], half)].concat();
     let held = [all(Range::ALL), all(half), of(&[Space::Subject], half), of(&[Space::Object], half), apart];
-    let (mut cooled, mut empty_counters) = (0, 0);
     for (seed, serves) in (0..).zip(&held) {
         let (model, directory) = (log(seed), tempfile::tempdir().unwrap());
         let (store, mut applier) = open_with(directory.path(), serves, 40, 20);
-        let mut hot = 0;
         for until in (3..=LENGTH).step_by(3) {
-            let oldest = applier.apply(&run(&model.entries, applier.next(), until)).unwrap().progress.oldest;
-            store.fold_and_merge(until % 18 == 0).unwrap();
-            if until % 30 == 0 {
-                store.allow_pruning(oldest);
-                store.compact().unwrap();
-            }
+            applier.apply(&run(&model.entries, applier.next(), until)).unwrap();
+            store.merge_all(until % 18 == 0).unwrap();
             assert_eq!(scan(&store, &applier).unwrap(), None, "{serves:?} at {until}");
-            let before =
-                std::mem::replace(&mut hot, store.cooled(LogIndex(u64::MAX), &[], usize::MAX).unwrap().0.len());
-            cooled += before.saturating_sub(hot);
-            empty_counters += store.snapshot().counters().filter(|row| row.as_ref().unwrap().1[..] == [0; 8]).count();
         }
     }
-    assert!(cooled > 0 && empty_counters > 0, "{cooled} facts became ordinary, {empty_counters} counters were 0");
 }
 
-/// The engine's checksums do not show that a piece is missing or stale.
+/// The checksums of pages do not show that a piece is missing or stale.
 #[test]
 fn a_damaged_checkpoint_is_found_and_not_loaded() {
     let piece = |store: &Store, prefix: &[u8]| {
-        let pieces = store.snapshot().checkpoint_pieces().unwrap().map(Result::unwrap);
+        let pieces = store.snapshot().checkpoint_pieces(&[]).map(Result::unwrap);
         let found = pieces.filter(|(key, value)| key.starts_with(prefix) && value.iter().any(|byte| *byte != 0));
         let (key, value) = found.last().expect("there is such a piece");
         (key.to_vec(), value.to_vec())
     };
-    let found = difference_after(|_, batch| batch.put_history(std::iter::empty()));
+    let found = difference_after(|store, batch| batch.remove_checkpoint_piece(&piece(store, b"slots/").0));
     assert!(found.contains("the verdict checkpoint does not match its hash"), "{found}");
     let found = difference_after(|store, batch| {
         let (key, mut chunk) = piece(store, b"slots/");
@@ -247,13 +230,10 @@ fn a_damaged_checkpoint_is_found_and_not_loaded() {
         let (store, mut applier) = open_with(directory.path(), &all(HELD), 40, u64::MAX);
         applier.apply(&run(&model.entries, applier.next(), LENGTH)).unwrap();
         drop(applier);
-        let options = || crate::tests::apply_options(&all(HELD), 40, u64::MAX);
+        let options = || crate::tests::apply_options(40, u64::MAX);
         assert!(Applier::open(store.clone(), options()).is_ok(), "it is undamaged");
         let mut batch = store.batch();
-        match prefix {
-            b"slots/" => batch.put_history(std::iter::empty()),
-            _ => batch.remove_checkpoint_piece(&piece(&store, prefix).0),
-        }
+        batch.remove_checkpoint_piece(&piece(&store, prefix).0);
         batch.commit().unwrap();
         let error = Applier::open(store, options()).err().expect("a piece is missing");
         assert!(error.is_damage(), "{error}");

@@ -1,9 +1,9 @@
-//! Folds and merges in the background, one segment at a time.
+//! Merges in the background, one segment at a time.
 
 use crate::error::{ViewError, caught};
 use crate::refusal::Refusal;
 use crate::serve::service::{CurrentService, ViewService};
-use crate::storage::StorageError;
+use crate::storage::{Job, StorageError};
 use beam_wire::env::Env;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,18 +18,16 @@ const QUIET_CHECKS: u32 = 6;
 const FAILURE_PAUSE: Duration = Duration::from_secs(30);
 
 /// Runs for as long as the view does.
-pub async fn fold_regularly(env: Env, current: CurrentService) {
+pub async fn merge_regularly(env: Env, current: CurrentService) {
     let (mut pause, mut quiet) = (CHECK_EVERY, 0u32);
     loop {
         env.sleep(std::mem::replace(&mut pause, CHECK_EVERY)).await;
         let Some(service) = current.get() else { continue };
         quiet = quiet.saturating_add(1);
-        let folding =
-            async { Ok::<_, Refusal>(caught(async { Ok(fold_and_merge(&service, &mut quiet).await?) }).await) };
-        match service.while_open(folding).await {
+        let merging = async { Ok::<_, Refusal>(caught(async { Ok(merge_due(&service, &mut quiet).await?) }).await) };
+        match service.while_open(merging).await {
             // After the service was closed, it goes on with the next one.
             Ok(Ok(())) | Err(_) => {}
-            // If the engine itself has failed, applying notices that.
             Ok(Err(why)) if why.is_disk_full() => {
                 tracing::warn!("segments are not merged until the disk has more free space: {why}");
                 pause = FAILURE_PAUSE;
@@ -43,8 +41,8 @@ pub async fn fold_regularly(env: Env, current: CurrentService) {
     }
 }
 
-/// Does all that is due. Only writing has low priority: the other steps take a lock that applying needs.
-async fn fold_and_merge(service: &ViewService, quiet: &mut u32) -> Result<(), StorageError> {
+/// Does all that is due.
+async fn merge_due(service: &ViewService, quiet: &mut u32) -> Result<(), StorageError> {
     let env = &service.env;
     loop {
         service.leases.expire(env.now());
@@ -56,13 +54,18 @@ async fn fold_and_merge(service: &ViewService, quiet: &mut u32) -> Result<(), St
         let next = env.blocking(move || match store.is_broken() {
             // A segment could be written, but not be added: it would only take space.
             true => Ok(None),
-            false => store.remove_retired().and_then(|()| store.next_job(resting)),
+            false => store.remove_unused().and_then(|()| store.next_job(resting)),
         });
         let Some(job) = next.await? else { return Ok(()) };
-        // If this future is dropped, the thread must not keep the store open for the rest of a long merge.
-        let awaited = Arc::new(());
-        let waiting = Arc::downgrade(&awaited);
-        let written = env.blocking_aside(move || job.write(&|| waiting.strong_count() == 0)).await?;
-        env.blocking(move || written.switch()).await?;
+        perform(env, job).await?;
     }
+}
+
+/// Does a job. Only writing has low priority: switching takes a lock that applying needs.
+pub(super) async fn perform(env: &Env, job: Job) -> Result<(), StorageError> {
+    // If this future is dropped, the thread must not keep the store open for the rest of a long merge.
+    let awaited = Arc::new(());
+    let waiting = Arc::downgrade(&awaited);
+    let written = env.blocking_aside(move || job.write(&|| waiting.strong_count() == 0)).await?;
+    env.blocking(move || written.switch()).await
 }

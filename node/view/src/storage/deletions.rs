@@ -1,0 +1,196 @@
+//! Which live rows of a layer were deleted since it was written: one by one, or with their graphs.
+
+use super::Result;
+use super::layer::Layer;
+use super::progress::Clear;
+use super::state::State;
+use beam_segments::{Block, Lifetimes, NEVER, Order, Segment, SegmentError, Table, Target, Tombstones};
+use beam_wire::fact::GraphPattern;
+use beam_wire::{LogIndex, TermId};
+use immutable_chunkmap::map::MapS;
+use smallvec::SmallVec;
+use std::sync::Arc;
+
+/// The graphs of a layer that were cleared. All of its rows are older than any of these clears, so only the first clear of a graph
+/// counts. Cheap to clone.
+#[derive(Clone, Default)]
+pub(super) struct Clears {
+    /// When the default graph was cleared.
+    pub default: Option<LogIndex>,
+    /// When all named graphs were.
+    pub all_named: Option<LogIndex>,
+    /// When single named graphs were before that, by their local ids.
+    pub named: MapS<u32, LogIndex>,
+    /// The first and the last of all these indexes.
+    pub span: Option<[LogIndex; 2]>,
+    /// About how many facts of the layer they have deleted.
+    pub facts: u64,
+}
+
+impl Layer {
+    /// Deletes the facts of some graphs. It reads a few pages at most.
+    pub(super) fn clear(&mut self, Clear { graphs, at }: Clear) -> Result<()> {
+        let (segment, order, all) = (self.segment().clone(), self.main_order(), self.facts());
+        let in_default = segment.rows_in_default_graph(order);
+        let clears = &mut self.clears;
+        let mut is_changed = false;
+        if graphs.matches(&TermId::DEFAULT_GRAPH) && segment.has_default_graph() && clears.default.is_none() {
+            (clears.default, is_changed) = (Some(at), true);
+            clears.facts += in_default;
+        }
+        match graphs {
+            _ if clears.all_named.is_some() || !has_named_graphs(&segment) => {}
+            GraphPattern::Default => {}
+            GraphPattern::AnyNamed | GraphPattern::Any => {
+                (clears.all_named, is_changed) = (Some(at), true);
+                clears.facts = if clears.default.is_some() { all } else { all - in_default };
+            }
+            GraphPattern::Named(graph) => {
+                if let Some(local) = segment.local_id(&graph)?.filter(|local| clears.named.get(local).is_none()) {
+                    clears.named.insert_cow(local, at);
+                    clears.facts += segment.count(Table::Live(Order::Gspo), &[local])?;
+                    is_changed = true;
+                }
+            }
+        }
+        if is_changed {
+            clears.span = Some([clears.span.map_or(at, |[first, _]| first), at]);
+        }
+        Ok(())
+    }
+
+    /// Its clears after an index, oldest first.
+    pub(super) fn clears_after(&self, index: LogIndex) -> Result<Vec<Clear>> {
+        let Clears { default, all_named, named, .. } = &self.clears;
+        let mut clears = Vec::new();
+        for (graphs, at) in [(GraphPattern::Default, *default), (GraphPattern::AnyNamed, *all_named)] {
+            clears.extend(at.filter(|at| *at > index).map(|at| Clear { graphs, at }));
+        }
+        for (local, at) in named.into_iter().filter(|(_, at)| **at > index) {
+            clears.push(Clear { graphs: GraphPattern::Named(self.segment().term_id(*local)?), at: *at });
+        }
+        clears.sort_by_key(|clear| clear.at);
+        Ok(clears)
+    }
+}
+
+fn has_named_graphs(segment: &Segment) -> bool {
+    Order::ALL.into_iter().any(|order| segment.rows_in(Table::Live(order)) > segment.rows_in_default_graph(order))
+}
+
+/// The deleted rows of one live table of a layer.
+pub struct Deletions {
+    target: Target,
+    clears: Clears,
+    /// The local id of the default graph, if the layer has it.
+    default_graph: Option<u64>,
+    /// The files that have tombstones for the table.
+    files: SmallVec<[Arc<Tombstones>; 4]>,
+    /// Those of the table's rows, with these deletions.
+    lifetimes: Lifetimes,
+}
+
+impl State {
+    pub(super) fn deletions(&self, layer: &Layer, order: Order) -> Deletions {
+        let (target, segment, clears) = ((layer.number, order), layer.segment(), layer.clears.clone());
+        let (mut files, mut first) = (SmallVec::new(), clears.span.map_or(NEVER, |[first, _]| first.0));
+        for file in &self.tombstones {
+            if let Some(group) = file.content.group(target) {
+                first = first.min(group.deleted[0]);
+                files.push(file.content.clone());
+            }
+        }
+        let in_default = segment.rows_in_default_graph(order);
+        let in_named = segment.rows_in(Table::Live(order)) - in_default;
+        let end_of = |rows, cleared: Option<LogIndex>| if rows == 0 { 0 } else { cleared.map_or(NEVER, |at| at.0) };
+        let last = end_of(in_default, clears.default).max(end_of(in_named, clears.all_named));
+        let lifetimes = Lifetimes { deleted: [first, last], ..segment.lifetimes(Table::Live(order)) };
+        Deletions { target, clears, default_graph: segment.has_default_graph().then_some(0), files, lifetimes }
+    }
+}
+
+impl Deletions {
+    /// Whether all rows are live.
+    pub fn is_empty(&self) -> bool {
+        self.files.is_empty() && self.clears.span.is_none()
+    }
+
+    /// When the rows of the table were inserted and deleted.
+    pub fn lifetimes(&self) -> Lifetimes {
+        self.lifetimes
+    }
+
+    /// The local ids of the graphs that were cleared up to an index. None if all named graphs were.
+    pub fn cleared_graphs(&self, until: LogIndex) -> Option<impl Iterator<Item = u32>> {
+        let Clears { default, all_named, named, .. } = &self.clears;
+        let named = named.into_iter().map(|(local, at)| (*local, *at));
+        let cleared = default.map(|at| (0, at)).into_iter().chain(named).filter(move |(_, at)| *at <= until);
+        all_named.is_none_or(|at| at > until).then(|| cleared.map(|(local, _)| local))
+    }
+
+    /// Whether a clear may have deleted rows in a range of indexes.
+    pub(super) fn has_clears_in(&self, [first, last]: [u64; 2]) -> bool {
+        self.clears.span.is_some_and(|span| span[0].0 <= last && first <= span[1].0)
+    }
+
+    /// The same without clears.
+    pub(super) fn only_tombstones(self) -> Deletions {
+        Deletions { clears: Clears::default(), ..self }
+    }
+
+    /// The first position from one on whose tombstone is in a range of indexes.
+    pub(super) fn next_tombstone(&self, from: u64, [first, last]: [u64; 2]) -> Result<Option<u64>> {
+        let mut next = None;
+        for file in &self.files {
+            if file.group(self.target).is_some_and(|group| group.deleted[0] > last || group.deleted[1] < first) {
+                continue;
+            }
+            for tombstone in file.read_from(self.target, from) {
+                let tombstone = tombstone?;
+                if next.is_some_and(|next| next <= tombstone.position) {
+                    break;
+                }
+                if (first..=last).contains(&tombstone.deleted) {
+                    next = Some(tombstone.position);
+                    break;
+                }
+            }
+        }
+        Ok(next)
+    }
+
+    /// Replaces `deleted` by the index of deletion of each row in a block of the table, or empties it if all are live.
+    pub fn read(&self, block: &Block, deleted: &mut Vec<u64>) -> std::result::Result<(), SegmentError> {
+        deleted.clear();
+        let mut delete = |row: usize, at: u64| {
+            deleted.resize(block.len(), NEVER);
+            deleted[row] = deleted[row].min(at);
+        };
+        if self.clears.span.is_some() {
+            let mut row = 0;
+            for graphs in block.ids[self.target.1.graph_column()].chunk_by(|a, b| a == b) {
+                if let Some(at) = self.cleared_at(graphs[0]) {
+                    (row..row + graphs.len()).for_each(|row| delete(row, at.0));
+                }
+                row += graphs.len();
+            }
+        }
+        for file in &self.files {
+            for tombstone in file.read_from(self.target, block.first) {
+                let tombstone = tombstone?;
+                match (tombstone.position - block.first) as usize {
+                    row if row < block.len() => delete(row, tombstone.deleted),
+                    _ => break,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn cleared_at(&self, graph: u64) -> Option<LogIndex> {
+        match Some(graph) == self.default_graph {
+            true => self.clears.default,
+            false => self.clears.named.get(&(graph as u32)).copied().or(self.clears.all_named),
+        }
+    }
+}

@@ -1,0 +1,300 @@
+//! Merges in the background, and the pass that removes versions which are too old.
+//!
+//! No job changes what a reader finds. A [`Job`] writes its file without a lock, for as long as that takes; then the state is
+//! switched. A crash leaves a file that the next start removes.
+
+use super::Result;
+use super::files::Held;
+use super::layer::Layer;
+use super::merge::Merged;
+use super::merge_policy::{Candidate, Candidates, tail};
+use super::released::Converted;
+use super::state::State;
+use super::store::{Store, lock};
+use crate::disk_space::Reserve;
+use beam_segments::{MERGE_BYTES_PER_ID, Tombstones};
+use beam_wire::LogIndex;
+use beam_wire::env::Size;
+use beam_wire::probe::{Branch, reached};
+use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// With more layers or files of tombstones, the thread that adds one also merges: the background has not kept up.
+const FILES_MAX: usize = 32;
+/// A layer is rewritten when this fraction of its live rows is deleted, or so many of its graphs were cleared one by one.
+const WORN_ONE_IN: u64 = 4;
+const CLEARS_MAX: usize = 4096;
+/// How often a merge catches up with deletions before it stops the applier for the rest.
+const CATCH_UPS_MAX: usize = 8;
+
+/// Files to write.
+pub struct Job {
+    work: Work,
+    /// What it reads.
+    state: Arc<State>,
+    store: Store,
+}
+
+enum Work {
+    /// Merge these layers into one with this number.
+    Layers(Vec<Layer>, u64),
+    Tombstones(Vec<Held<Tombstones>>),
+    /// Convert the data of an earlier layout.
+    Released,
+}
+
+/// What running jobs read. No other job may take it.
+#[derive(Default)]
+pub(super) struct Busy {
+    layers: Vec<u64>,
+    tombstones: bool,
+    released: bool,
+}
+
+/// A job whose files are written.
+pub struct Written {
+    output: Output,
+    job: Job,
+}
+
+enum Output {
+    Layers(Merged),
+    Tombstones(Held<Tombstones>),
+    Released(Converted),
+}
+
+/// A pass that rewrites all layers with versions that are too old, and then those that may have lent terms to them.
+pub struct Pruning {
+    until: LogIndex,
+    has_dropped: bool,
+    /// Set once no layer has such versions: the number of the first layer that was begun afterwards.
+    first_clean: Option<u64>,
+}
+
+/// What a [`Pruning`] does next.
+pub enum PruneStep {
+    /// This job.
+    Job(Job),
+    /// It must wait for another job, or for disk space.
+    Wait,
+    /// Nothing: it is complete.
+    Done,
+}
+
+impl Store {
+    /// What is to be merged next, if the disk has room for it. A view is `resting` while little is written to it.
+    pub fn next_job(&self, resting: bool) -> Result<Option<Job>> {
+        let small = self.sizes().get(Size::SmallSegmentRows) as u64;
+        let choose = |candidates: &Candidates| {
+            if candidates.layers.first().is_some_and(|largest| largest.size >= small) {
+                self.sizes().note_reached(Size::SmallSegmentRows);
+            }
+            let at_rest = || candidates.resting(self.loaded_rows.swap(0, Ordering::Relaxed));
+            let due = candidates.small(small).or_else(|| candidates.similar()).or_else(|| candidates.worn());
+            due.or_else(|| resting.then(at_rest)?)
+        };
+        match self.conversion_job()? {
+            None => self.tombstone_job()?.map_or_else(|| self.layer_job(|_, _| true, choose), |job| Ok(Some(job))),
+            job => Ok(job),
+        }
+    }
+
+    /// A merge that only writes the largest layer again, to measure what merging costs others.
+    pub fn rewrite_job(&self) -> Result<Option<Job>> {
+        self.layer_job(|_, _| true, |candidates| candidates.layers.first().map(|_| 0..1))
+    }
+
+    /// Begins a pass that removes all versions that are too old by now. With `is_thorough`, it also looks for unused terms if there
+    /// are no such versions.
+    pub fn begin_pruning(&self, is_thorough: bool) -> Result<Pruning> {
+        let until = self.state().expired_until();
+        // Jobs only read files.
+        self.change(|state| state.limit_memory(self, true))?;
+        Ok(Pruning { until, has_dropped: is_thorough, first_clean: None })
+    }
+
+    /// The next step of a pass. Its last job must have been switched.
+    pub fn prune(&self, pruning: &mut Pruning) -> Result<PruneStep> {
+        let (state, until) = (self.state(), pruning.until);
+        let has_expired =
+            |state: &State, layer: &Layer| state.first_deletion(layer).is_some_and(|first| first <= until);
+        if state.released.is_some() {
+            return Ok(PruneStep::Wait);
+        }
+        if state.layers.iter().any(|layer| has_expired(&state, layer)) {
+            pruning.has_dropped = true;
+        } else if pruning.first_clean.is_none() {
+            pruning.first_clean = Some(self.new_layer_number());
+        }
+        let is_due = |state: &State, layer: &Layer| match pruning.first_clean {
+            None => has_expired(state, layer),
+            Some(first_clean) => pruning.has_dropped && layer.lends && layer.number < first_clean,
+        };
+        if !state.layers.iter().any(|layer| is_due(&state, layer)) {
+            return Ok(PruneStep::Done);
+        }
+        Ok(self.layer_job(is_due, |candidates| candidates.longest_from(0))?.map_or(PruneStep::Wait, PruneStep::Job))
+    }
+
+    /// Does all jobs that are due on this thread, and saves the result. A `resting` store is pruned, too.
+    pub fn merge_all(&self, resting: bool) -> Result<()> {
+        self.persist()?;
+        while let Some(job) = self.next_job(resting)? {
+            job.write(&|| false)?.switch()?;
+        }
+        if resting {
+            let mut pruning = self.begin_pruning(false)?;
+            while let PruneStep::Job(job) = self.prune(&mut pruning)? {
+                job.write(&|| false)?.switch()?;
+            }
+        }
+        self.persist()?;
+        self.remove_unused()
+    }
+
+    /// Merges on this thread while there are too many files.
+    pub(super) fn limit_files(&self) -> Result<()> {
+        loop {
+            let job = match (self.state().layers.len() > FILES_MAX, self.state().tombstones.len() > FILES_MAX) {
+                (true, _) => self.layer_job(|_, _| true, Candidates::similar)?,
+                (_, true) => self.tombstone_job()?,
+                _ => None,
+            };
+            let Some(job) = job else { return Ok(()) };
+            job.write(&|| false)?.switch()?;
+            self.remove_unused()?;
+        }
+    }
+
+    /// The candidates for merges among some layers.
+    pub(super) fn candidates(&self, state: &State, layers: &[Layer]) -> Candidates {
+        let candidate = |layer: &Layer| {
+            let groups =
+                state.tombstones.iter().filter_map(|file| file.content.group((layer.number, layer.main_order())));
+            let deleted = layer.clears.facts + groups.map(|group| group.count).sum::<u64>();
+            // Readers skip a layer whose graphs were all cleared.
+            let is_read =
+                state.deletions(layer, layer.main_order()).lifetimes().deleted[1] > state.progress.written().0;
+            let has_many =
+                deleted > 0 && deleted * WORN_ONE_IN >= layer.facts() || layer.clears.named.len() > CLEARS_MAX;
+            Candidate { size: layer.size(), ids: layer.segment().ids().into(), is_worn: is_read && has_many }
+        };
+        let ids_max = (self.options.cache_bytes / MERGE_BYTES_PER_ID).min(1 << 30);
+        Candidates { layers: layers.iter().map(candidate).collect(), ids_max }
+    }
+
+    fn layer_job(
+        &self,
+        is_candidate: impl Fn(&State, &Layer) -> bool,
+        choose: impl Fn(&Candidates) -> Option<Range<usize>>,
+    ) -> Result<Option<Job>> {
+        let mut busy = lock(&self.busy);
+        let state = self.state();
+        let is_free = |layer: &&Layer| layer.segment.file.is_some() && !busy.layers.contains(&layer.number);
+        let layers: Vec<Layer> =
+            state.layers.iter().filter(is_free).filter(|l| is_candidate(&state, l)).cloned().collect();
+        let Some(inputs) = choose(&self.candidates(&state, &layers)).map(|chosen| layers[chosen].to_vec()) else {
+            return Ok(None);
+        };
+        // A layer of which nothing is left takes no space, and may be what frees the disk.
+        let is_left = |layer: &&Layer| {
+            let live = state.deletions(layer, layer.main_order()).lifetimes();
+            live.deleted[1] > state.expired_until().0 || layer.facts() == 0
+        };
+        let bytes: u64 = inputs.iter().filter(is_left).map(|input| input.segment().bytes()).sum();
+        if bytes > 0 && !self.has_room_for(bytes)? {
+            return Ok(None);
+        }
+        busy.layers.extend(inputs.iter().map(|input| input.number));
+        Ok(Some(Job { work: Work::Layers(inputs, self.new_layer_number()), state, store: self.clone() }))
+    }
+
+    fn tombstone_job(&self) -> Result<Option<Job>> {
+        let mut busy = lock(&self.busy);
+        let state = self.state();
+        let files: Vec<_> = state.tombstones.iter().filter(|tombstones| tombstones.file.is_some()).cloned().collect();
+        let sizes: Vec<u64> = files.iter().map(|file| state.needed_tombstones(&file.content)).collect();
+        let all = |file: &Held<Tombstones>| file.content.groups().iter().map(|group| group.count).sum::<u64>();
+        let mostly_unneeded = files.iter().zip(&sizes).position(|(file, needed)| 2 * needed < all(file));
+        let Some(first) = tail(&sizes).or(mostly_unneeded).filter(|_| !busy.tombstones) else { return Ok(None) };
+        if !self.has_room_for(0)? {
+            return Ok(None);
+        }
+        busy.tombstones = true;
+        Ok(Some(Job { work: Work::Tombstones(files[first..].to_vec()), state, store: self.clone() }))
+    }
+
+    fn conversion_job(&self) -> Result<Option<Job>> {
+        let mut busy = lock(&self.busy);
+        let state = self.state();
+        if state.released.is_none() || busy.released || !self.has_room_for(self.disk_bytes()?)? {
+            return Ok(None);
+        }
+        busy.released = true;
+        Ok(Some(Job { work: Work::Released, state, store: self.clone() }))
+    }
+
+    /// Whether applying could go on after this many bytes were written.
+    fn has_room_for(&self, bytes: u64) -> Result<bool> {
+        let space = self.files.disk.space()?;
+        // Some file systems report no size.
+        Ok(space.total_bytes == 0
+            || Reserve::Applying.is_left(space.free_bytes.saturating_sub(bytes), space.total_bytes))
+    }
+}
+
+impl Job {
+    /// Writes its files. It fails soon after it `is_cancelled`.
+    pub fn write(self, is_cancelled: &dyn Fn() -> bool) -> Result<Written> {
+        let Job { work, state, store } = &self;
+        let output = match work {
+            Work::Layers(inputs, number) => {
+                let layer = state.merge(store, inputs, *number, Some(is_cancelled))?;
+                let mut merged = Merged::new(state, inputs.clone(), layer);
+                for _ in 0..CATCH_UPS_MAX {
+                    if merged.catch_up(&store.state())? < store.sizes().get(Size::DirectRows) {
+                        break;
+                    }
+                }
+                Output::Layers(merged)
+            }
+            Work::Tombstones(inputs) => {
+                Output::Tombstones(state.merge_tombstones(store, inputs, Some(is_cancelled))?)
+            }
+            Work::Released => Output::Released(Converted::write(store, state, is_cancelled)?),
+        };
+        Ok(Written { output, job: self })
+    }
+}
+
+impl Drop for Job {
+    fn drop(&mut self) {
+        let mut busy = lock(&self.store.busy);
+        match &self.work {
+            Work::Layers(inputs, _) => busy.layers.retain(|number| inputs.iter().all(|input| input.number != *number)),
+            Work::Tombstones(_) => busy.tombstones = false,
+            Work::Released => busy.released = false,
+        }
+    }
+}
+
+impl Written {
+    /// Puts the new files in the place of what they were made from.
+    pub fn switch(self) -> Result<()> {
+        let Written { output, job } = self;
+        let switched = job.store.change(|state| match (output, &job.work) {
+            (Output::Layers(merged), _) => {
+                reached(Branch::SegmentsMerged);
+                merged.switch(&job.store, state)
+            }
+            (Output::Tombstones(merged), Work::Tombstones(inputs)) => {
+                state.replace_tombstones(inputs, merged);
+                Ok(())
+            }
+            (Output::Tombstones(_), _) => unreachable!("only that work has this output"),
+            (Output::Released(converted), _) => converted.switch(&job.store, state),
+        });
+        switched.map(drop)
+    }
+}

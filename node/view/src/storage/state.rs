@@ -1,0 +1,132 @@
+//! All that a store has at one moment. A change clones it, which copies no data.
+
+use super::Result;
+use super::checkpoint::Checkpoint;
+use super::checksums::Checksum;
+use super::files::{Held, StoredFile};
+use super::layer::Layer;
+use super::merge_policy::tail;
+use super::place::StoredPlace;
+use super::progress::{Clear, Progress};
+use super::released::ReleasedLayer;
+use super::store::Store;
+use beam_segments::Tombstones;
+use beam_wire::env::Size;
+use beam_wire::message::log::LogIdentity;
+use beam_wire::{LogIndex, TermId};
+use bytes::Bytes;
+use immutable_chunkmap::map::MapS;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+#[derive(Clone, Default)]
+pub(super) struct State {
+    /// The largest is first.
+    pub layers: Vec<Layer>,
+    /// The data of an earlier layout, until it is converted.
+    pub released: Option<ReleasedLayer>,
+    /// The largest file is first.
+    pub tombstones: Vec<Held<Tombstones>>,
+    pub checkpoint: Checkpoint,
+    /// The number of live facts in the subject space for each predicate, in the default graph (false) and in named graphs (true).
+    pub counters: MapS<(TermId, bool), u64>,
+    /// Of each range. None after a copy, until they are computed together with the counters.
+    pub checksums: Option<Arc<[Checksum]>>,
+    pub progress: Progress,
+    pub notes: Notes,
+}
+
+/// What a view remembers about itself. An image has none of it.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct Notes {
+    /// The log that it follows.
+    pub log: Option<LogIdentity>,
+    /// The last entry that it has received from there and applied.
+    pub place: Option<StoredPlace>,
+    pub origin: Origin,
+}
+
+/// Where the data of a store comes from, for as long as that matters.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Origin {
+    /// From the log, or from a copy that agrees with the replicas.
+    #[default]
+    Trusted,
+    /// From a copy that is in progress, with its saved state.
+    UnfinishedCopy(Bytes),
+    /// From the view's old files, of which only a part is read.
+    UnfinishedRollback,
+    /// From a copy of rows that was not compared with the replicas yet.
+    Rows,
+    /// The same for an image, whose checksums came with it.
+    Image,
+}
+
+impl State {
+    /// Its files on the disk.
+    pub fn files(&self) -> impl Iterator<Item = &Arc<StoredFile>> {
+        let layers = self.layers.iter().filter_map(|layer| layer.segment.file.as_ref());
+        let tombstones = self.tombstones.iter().filter_map(|tombstones| tombstones.file.as_ref());
+        let released = self.released.iter().flat_map(ReleasedLayer::files);
+        layers.chain(tombstones).chain(self.checkpoint.files()).chain(released)
+    }
+
+    pub fn has_layer(&self, number: u64) -> bool {
+        self.layers.iter().any(|layer| layer.number == number)
+    }
+
+    /// Deletes the facts of some graphs.
+    pub fn clear(&mut self, clear: Clear) -> Result<()> {
+        self.released.iter_mut().for_each(|released| released.clear(clear));
+        self.layers.iter_mut().try_for_each(|layer| layer.clear(clear))
+    }
+
+    /// Versions that were deleted at or before this index are not needed any more. Those of a clear are, until they are settled.
+    pub fn expired_until(&self) -> LogIndex {
+        let Progress { oldest, unsettled, .. } = &self.progress;
+        unsettled.clears.first().map_or(*oldest, |clear| LogIndex(clear.at.0 - 1).min(*oldest))
+    }
+
+    /// Sorts layers and tombstones, and drops the files of tombstones whose layers are gone.
+    pub fn tidy(&mut self) {
+        self.layers.sort_by_key(|layer| Reverse(layer.size()));
+        let mut tombstones = std::mem::take(&mut self.tombstones);
+        tombstones.retain(|file| self.needed_tombstones(&file.content) > 0);
+        tombstones.sort_by_cached_key(|file| Reverse(self.needed_tombstones(&file.content)));
+        self.tombstones = tombstones;
+    }
+
+    /// Keeps what is in memory small, and in few parts. With `is_saved`, it writes all of that to files.
+    pub fn limit_memory(&mut self, store: &Store, is_saved: bool) -> Result<()> {
+        // Where the inputs of a merge begin, and whether its result is a file.
+        let plan = |sizes: Vec<u64>| {
+            let is_large = store.sizes().is_reached(Size::DirectRows, sizes.iter().sum::<u64>() as usize);
+            if !sizes.is_empty() && (is_saved || is_large) { Some((0, true)) } else { Some((tail(&sizes)?, false)) }
+        };
+        self.tidy();
+        let layers: Vec<Layer> = self.layers.iter().filter(|layer| layer.segment.file.is_none()).cloned().collect();
+        if let Some((first, is_file)) = plan(layers.iter().map(Layer::size).collect()) {
+            let merged = self.merge(store, &layers[first..], store.new_layer_number(), is_file.then_some(&|| false))?;
+            self.replace_layers(&layers[first..], merged);
+        }
+        let files: Vec<_> = self.tombstones.iter().filter(|tombstones| tombstones.file.is_none()).cloned().collect();
+        if let Some((first, is_file)) = plan(files.iter().map(|file| self.needed_tombstones(&file.content)).collect()) {
+            let merged = self.merge_tombstones(store, &files[first..], is_file.then_some(&|| false))?;
+            self.replace_tombstones(&files[first..], merged);
+        }
+        self.checkpoint.limit_memory(store, is_saved)
+    }
+
+    pub fn replace_layers(&mut self, inputs: &[Layer], merged: impl IntoIterator<Item = Layer>) {
+        self.layers.retain(|layer| inputs.iter().all(|input| input.number != layer.number));
+        self.layers.extend(merged);
+        self.tidy();
+    }
+
+    pub fn replace_tombstones(&mut self, inputs: &[Held<Tombstones>], merged: Held<Tombstones>) {
+        self.tombstones.retain(|file| inputs.iter().all(|input| !Arc::ptr_eq(&input.content, &file.content)));
+        self.tombstones.push(merged);
+        self.tidy();
+    }
+}

@@ -1,0 +1,307 @@
+//! Reads versions of facts by their terms, from all layers at once.
+
+use super::Result;
+use super::deletions::Deletions;
+use super::layer::Layer;
+use super::snapshot::Snapshot;
+use super::sorted::Sorted;
+use super::state::State;
+pub use beam_remote::copy::target::FactVersion;
+use beam_segments::keys::{self, Key};
+use beam_segments::{Blocks, Lifetimes, NEVER, Order, Table};
+use beam_wire::message::view::KeyInterval;
+use beam_wire::{LogIndex, TermId};
+
+/// Rows that are translated together. The processor then waits for their dictionary entries at the same time.
+const TRANSLATED: usize = 64;
+
+/// Which versions are read, and in which order.
+#[derive(Clone, Copy)]
+pub struct Selection {
+    pub(super) order: Order,
+    pub(super) lifetimes: Lifetimes,
+    /// The lowest terms, as the order arranges them. All versions begin with the first `prefix` of them.
+    pub(super) from: [TermId; 4],
+    pub(super) prefix: usize,
+}
+
+impl Selection {
+    /// All versions with such lifetimes. [`Order::Gspo`] needs [`Snapshot::has_graph_order`].
+    pub fn of(order: Order, lifetimes: Lifetimes) -> Selection {
+        Selection { order, lifetimes, from: [TermId::DEFAULT_GRAPH; 4], prefix: 0 }
+    }
+
+    /// Only those that begin with up to four terms.
+    pub fn with_prefix(mut self, prefix: &[TermId]) -> Selection {
+        self.from[..prefix.len()].copy_from_slice(prefix);
+        Selection { prefix: prefix.len(), ..self }
+    }
+
+    /// Only those from some terms on, if these have the prefix.
+    pub fn beginning_at(self, from: [TermId; 4]) -> Selection {
+        if from.starts_with(self.prefix()) { Selection { from, ..self } } else { self }
+    }
+
+    pub(super) fn prefix(&self) -> &[TermId] {
+        &self.from[..self.prefix]
+    }
+}
+
+impl Snapshot {
+    /// The selected versions, by their terms. Those of one fact are neighbours, the oldest first.
+    pub fn versions(&self, selection: &Selection) -> Result<Versions> {
+        Versions::of(self.cursors_beside(None, selection)?)
+    }
+
+    /// The same without the live table of one layer, which the caller reads by itself.
+    pub fn versions_beside(&self, layer: Option<&Layer>, selection: &Selection) -> Result<Versions> {
+        Versions::of(self.cursors_beside(layer, selection)?)
+    }
+
+    /// False if [`Snapshot::versions_beside`] certainly finds none with such lifetimes.
+    pub fn has_versions_beside(&self, beside: Option<&Layer>, order: Order, lifetimes: &Lifetimes) -> bool {
+        let has_any = |layer: &Layer| {
+            let is_read = beside.is_none_or(|beside| beside.number != layer.number);
+            layer.segment().lifetimes(Table::Past(order)).overlap(lifetimes)
+                || is_read && self.deletions(layer, order).lifetimes().overlap(lifetimes)
+        };
+        self.state.released.is_some() || self.state.layers.iter().any(has_any)
+    }
+
+    /// Those in the live table of one layer that tombstones have deleted.
+    pub fn tombstoned(&self, layer: &Layer, selection: &Selection) -> Result<Versions> {
+        Versions::of(Vec::from_iter(Cursor::of_tombstones(&self.state, layer, selection)?))
+    }
+
+    /// The versions whose [keys] are in an interval. Other views send its bounds, which need not be keys.
+    pub fn versions_in(
+        &self,
+        order: Order,
+        KeyInterval { from, to }: KeyInterval,
+        lifetimes: Lifetimes,
+    ) -> Result<impl Iterator<Item = Result<FactVersion>> + Send + use<>> {
+        let is_below = move |version: &Result<FactVersion>, key: &[u8]| {
+            version.as_ref().is_ok_and(|(fact, ..)| Key::live(order, fact).as_ref() < key)
+        };
+        let versions = self.versions(&Selection::of(order, lifetimes).beginning_at(keys::padded(&from)))?;
+        let versions = versions.skip_while(move |version| is_below(version, &from));
+        Ok(versions.take_while(move |version| version.is_err() || to.as_ref().is_none_or(|to| is_below(version, to))))
+    }
+
+    /// A cursor for each table that may have selected versions: for readers that need no order, and must be able to pause.
+    pub fn cursors(&self, selection: &Selection) -> Result<Vec<Cursor>> {
+        self.cursors_beside(None, selection)
+    }
+
+    fn cursors_beside(&self, beside: Option<&Layer>, selection: &Selection) -> Result<Vec<Cursor>> {
+        let (mut cursors, Selection { order, lifetimes, .. }) = (Vec::new(), *selection);
+        for layer in &self.state.layers {
+            let has_past = layer.segment().lifetimes(Table::Past(order)).overlap(&lifetimes);
+            let is_read = beside.is_none_or(|beside| beside.number != layer.number);
+            let has_live = is_read && layer.segment().rows_in(Table::Live(order)) > 0;
+            let Some(ids) = (has_live || has_past).then(|| Start::of(layer, selection)).transpose()?.flatten() else {
+                continue;
+            };
+            if has_live {
+                cursors.extend(ids.live(layer, self.state.deletions(layer, order), selection));
+            }
+            if has_past {
+                cursors.push(ids.cursor(layer, Table::Past(order), None, selection));
+            }
+        }
+        if let Some(released) = &self.state.released {
+            cursors.extend(released.versions(selection)?.into_iter().map(|rows| Cursor(order, Source::Released(rows))));
+        }
+        Ok(cursors)
+    }
+}
+
+/// Where a selection begins in a layer.
+#[derive(Clone, Copy)]
+struct Start {
+    prefix: [u32; 4],
+    from: [u32; 4],
+}
+
+impl Start {
+    /// None if the layer lacks a term of the prefix.
+    fn of(layer: &Layer, selection: &Selection) -> Result<Option<Start>> {
+        let Some(prefix) = layer.segment().local_ids(selection.prefix())? else { return Ok(None) };
+        let is_whole = selection.from[selection.prefix..].iter().all(|term| *term == TermId::DEFAULT_GRAPH);
+        Ok(Some(Start { prefix, from: if is_whole { prefix } else { layer.segment().lower_bound(&selection.from)? } }))
+    }
+
+    fn live(self, layer: &Layer, deletions: Deletions, selection: &Selection) -> Option<Cursor> {
+        let has_any = deletions.lifetimes().overlap(&selection.lifetimes);
+        has_any.then(|| self.cursor(layer, Table::Live(selection.order), Some(deletions), selection))
+    }
+
+    fn cursor(self, layer: &Layer, table: Table, deletions: Option<Deletions>, selection: &Selection) -> Cursor {
+        let wanted = selection.lifetimes;
+        // The pages of a live table do not know what was deleted since.
+        let of_pages =
+            if deletions.is_some() { Lifetimes { inserted: wanted.inserted, ..Lifetimes::ALL } } else { wanted };
+        let mut blocks = layer.segment().blocks(table, &self.prefix[..selection.prefix]).only(of_pages);
+        if self.from != self.prefix {
+            blocks.skip_to(self.from);
+        }
+        let (deleted, selected, translated) = Default::default();
+        let rows =
+            TableRows { blocks, deletions, wanted, from: self.from, deleted, selected, translated, last: [None; 4] };
+        Cursor(selection.order, Source::Table(Box::new(rows)))
+    }
+}
+
+/// Versions in the order of their terms.
+pub struct Versions(Sorted<Cursor, ([TermId; 4], LogIndex), Option<LogIndex>>, Order);
+
+impl Versions {
+    fn of(cursors: Vec<Cursor>) -> Result<Versions> {
+        let order = cursors.first().map_or(Order::Spog, |cursor| cursor.0);
+        Ok(Versions(Sorted::of(cursors)?, order))
+    }
+}
+
+impl Iterator for Versions {
+    type Item = Result<FactVersion>;
+
+    #[inline]
+    fn next(&mut self) -> Option<Self::Item> {
+        Some(self.0.next()?.map(|((terms, inserted), deleted)| (self.1.restore(terms), inserted, deleted)))
+    }
+}
+
+/// The terms of a version as its order arranges them, and the indexes of its insertion and deletion.
+pub(super) type Row = (([TermId; 4], LogIndex), Option<LogIndex>);
+pub(super) type Rows = Box<dyn Iterator<Item = Result<Row>> + Send>;
+
+/// Reads the selected versions of one table.
+pub struct Cursor(Order, Source);
+
+enum Source {
+    Table(Box<TableRows>),
+    Released(Rows),
+}
+
+/// The result of a bounded amount of work.
+pub enum Step<T = FactVersion> {
+    /// The next version.
+    Found(T),
+    /// A page had none.
+    Skipped,
+    /// There are no more.
+    End,
+}
+
+impl Cursor {
+    /// The selected versions in the live table of a layer that tombstones have deleted; none if there are none.
+    pub(super) fn of_tombstones(state: &State, layer: &Layer, selection: &Selection) -> Result<Option<Cursor>> {
+        let deletions = state.deletions(layer, selection.order).only_tombstones();
+        if deletions.is_empty() {
+            return Ok(None);
+        }
+        Ok(Start::of(layer, selection)?.and_then(|start| start.live(layer, deletions, selection)))
+    }
+
+    /// Reads at most one page.
+    pub fn step(&mut self) -> Result<Step> {
+        Ok(match self.next_row()? {
+            Step::Found(((terms, inserted), deleted)) => Step::Found((self.0.restore(terms), inserted, deleted)),
+            Step::Skipped => Step::Skipped,
+            Step::End => Step::End,
+        })
+    }
+
+    #[inline]
+    fn next_row(&mut self) -> Result<Step<Row>> {
+        match &mut self.1 {
+            Source::Table(rows) => rows.step(),
+            Source::Released(rows) => Ok(rows.next().transpose()?.map_or(Step::End, Step::Found)),
+        }
+    }
+}
+
+impl Iterator for Cursor {
+    type Item = Result<Row>;
+
+    #[inline]
+    fn next(&mut self) -> Option<Result<Row>> {
+        loop {
+            match self.next_row() {
+                Ok(Step::Found(row)) => return Some(Ok(row)),
+                Ok(Step::Skipped) => {}
+                Ok(Step::End) => return None,
+                Err(error) => return Some(Err(error)),
+            }
+        }
+    }
+}
+
+struct TableRows {
+    blocks: Blocks,
+    /// None for a table of past versions.
+    deletions: Option<Deletions>,
+    wanted: Lifetimes,
+    from: [u32; 4],
+    /// For each row of the current block; empty if all are live.
+    deleted: Vec<u64>,
+    /// Its wanted rows that are not translated yet, and those that are. The next one is last in both.
+    selected: Vec<usize>,
+    translated: Vec<Row>,
+    /// The last translation in each column.
+    last: [Option<(u32, TermId)>; 4],
+}
+
+impl TableRows {
+    #[inline]
+    fn step(&mut self) -> Result<Step<Row>> {
+        if self.translated.is_empty() {
+            if self.selected.is_empty() && !self.select()? {
+                return Ok(Step::End);
+            }
+            self.translate()?;
+        }
+        Ok(self.translated.pop().map_or(Step::Skipped, Step::Found))
+    }
+
+    /// Reads the next block, and finds its wanted rows. Returns false at the end.
+    fn select(&mut self) -> Result<bool> {
+        let range = self.wanted.deleted;
+        if let Some(deletions) = self.deletions.as_ref().filter(|d| range[1] != NEVER && !d.has_clears_in(range)) {
+            // Only rows with tombstones are wanted.
+            let Some(position) = deletions.next_tombstone(self.blocks.position(), range)? else { return Ok(false) };
+            self.blocks.skip_to_position(position);
+        }
+        let Some(block) = self.blocks.read()? else { return Ok(false) };
+        match &self.deletions {
+            Some(deletions) => deletions.read(block, &mut self.deleted)?,
+            None => self.deleted.clone_from(&block.deleted),
+        }
+        let first = (0..block.len()).take_while(|i| block.row(*i) < self.from).count();
+        let is_wanted =
+            |i: &usize| self.wanted.contain(block.inserted[*i], self.deleted.get(*i).copied().unwrap_or(NEVER));
+        self.selected.extend((first..block.len()).rev().filter(is_wanted));
+        Ok(true)
+    }
+
+    fn translate(&mut self) -> Result<()> {
+        let (block, segment) = (self.blocks.current(), self.blocks.segment());
+        let first = self.selected.len().saturating_sub(TRANSLATED);
+        let rows = &self.selected[first..];
+        self.translated.extend(rows.iter().map(|i| {
+            let deleted = self.deleted.get(*i).copied().filter(|deleted| *deleted != NEVER).map(LogIndex);
+            (([TermId::DEFAULT_GRAPH; 4], LogIndex(block.inserted[*i])), deleted)
+        }));
+        for (column, last) in self.last.iter_mut().enumerate() {
+            for (((terms, _), _), i) in self.translated.iter_mut().zip(rows) {
+                let local = block.ids[column][*i] as u32;
+                terms[column] = match *last {
+                    Some((same, id)) if same == local => id,
+                    _ => last.insert((local, segment.term_id(local)?)).1,
+                };
+            }
+        }
+        self.selected.truncate(first);
+        Ok(())
+    }
+}

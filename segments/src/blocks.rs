@@ -1,0 +1,158 @@
+//! Reads the rows of a table as columns of local ids.
+
+use crate::column::VALUES_MAX as PAGE_ROWS;
+use crate::error::Result;
+use crate::lifetimes::Lifetimes;
+use crate::page::PageReader;
+use crate::segment::Segment;
+use crate::table::{Block, PageOfTable, Table, join};
+use std::ops::Range;
+use std::sync::Arc;
+
+/// More rows of a key are not cached.
+const KEY_ROWS_MAX: usize = 32;
+
+/// The number of a table, the length of a prefix, and its local ids.
+pub(crate) type Prefix = (u8, u8, [u32; 4]);
+/// The position of the first row with a prefix, and all such rows with the indexes of their insertion.
+pub(crate) type KeyRows = (u64, Arc<[([u32; 4], u64)]>);
+
+/// Reads rows a page at a time.
+pub struct Blocks {
+    segment: Arc<Segment>,
+    block: Block,
+    table: Table,
+    prefix: Vec<u32>,
+    pages: Range<usize>,
+    /// Pages that have none of these are skipped.
+    wanted: Lifetimes,
+    /// The block has rows that were not returned yet.
+    is_ahead: bool,
+    reader: PageReader,
+}
+
+impl Segment {
+    /// The rows of a table that begin with up to four local ids.
+    pub fn blocks(self: &Arc<Self>, table: Table, prefix: &[u32]) -> Blocks {
+        Blocks {
+            segment: self.clone(),
+            block: Block::default(),
+            table,
+            prefix: prefix.to_vec(),
+            pages: self.pages(table, prefix),
+            wanted: Lifetimes::ALL,
+            is_ahead: false,
+            reader: PageReader::default(),
+        }
+    }
+
+    /// The number of rows with a prefix. It reads two pages at most.
+    pub fn count(self: &Arc<Self>, table: Table, prefix: &[u32]) -> Result<u64> {
+        let (mut blocks, pages) = (self.blocks(table, prefix), self.pages(table, prefix));
+        let mut count = pages.len().saturating_sub(2) * PAGE_ROWS;
+        for edge in pages.clone().take(1).chain(pages.skip(1).next_back()) {
+            blocks.pages = edge..edge + 1;
+            count += blocks.read()?.map_or(0, Block::len);
+        }
+        Ok(count as u64)
+    }
+
+    /// The pages that may have rows with a prefix.
+    fn pages(&self, table: Table, prefix: &[u32]) -> Range<usize> {
+        let bound = |rest| join(std::array::from_fn(|i| prefix.get(i).copied().unwrap_or(rest)));
+        let (low, high, first) = (bound(0), bound(u32::MAX), &self.table(table).first);
+        // The page before one that begins with a fact may end with earlier versions of it.
+        let after = first.partition_point(|row| join(*row) < low);
+        let more = match first.get(after) {
+            Some(next) if join(*next) <= high => first[after..].partition_point(|row| join(*row) <= high),
+            _ => 0,
+        };
+        after.saturating_sub(1)..after + more
+    }
+}
+
+impl Blocks {
+    /// Skips the pages that certainly have no such versions.
+    pub fn only(self, wanted: Lifetimes) -> Blocks {
+        Blocks { wanted, ..self }
+    }
+
+    /// The segment that it reads.
+    pub fn segment(&self) -> &Arc<Segment> {
+        &self.segment
+    }
+
+    /// The rows that were read last.
+    #[inline]
+    pub fn current(&self) -> &Block {
+        &self.block
+    }
+
+    /// The next rows, at least one; none at the end.
+    pub fn read(&mut self) -> Result<Option<&Block>> {
+        if std::mem::take(&mut self.is_ahead) {
+            return Ok(Some(&self.block));
+        }
+        let index = self.segment.table(self.table);
+        for number in self.pages.by_ref() {
+            if index.lifetimes_of_pages.get(number).is_some_and(|page| !page.overlap(&self.wanted)) {
+                continue;
+            }
+            let rows = (index.rows as usize - number * PAGE_ROWS).min(PAGE_ROWS);
+            let page = PageOfTable { table: self.table, number, rows };
+            let decode = |content: &[u8]| self.block.decode(content, page, &self.prefix);
+            self.reader.read(&*self.segment.file, &index.section, number, decode)?;
+            if self.block.len() > 0 {
+                return Ok(Some(&self.block));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Goes on with the rows of another prefix. Ascending prefixes share reads of the file.
+    pub fn seek(&mut self, prefix: &[u32]) {
+        prefix.clone_into(&mut self.prefix);
+        (self.pages, self.is_ahead) = (self.segment.pages(self.table, prefix), false);
+    }
+
+    /// As [`Blocks::seek`], through the cache of rows: for keys that are likely to be asked for again.
+    pub fn seek_cached(&mut self, prefix: &[u32]) -> Result<()> {
+        if self.table.is_past() || self.wanted != Lifetimes::ALL {
+            self.seek(prefix);
+            return Ok(());
+        }
+        let ids = std::array::from_fn(|i| prefix.get(i).copied().unwrap_or(0));
+        let key = (self.table.number() as u8, prefix.len() as u8, ids);
+        if let Some((first, rows)) = self.segment.account.rows(key) {
+            self.block.columns(self.table).for_each(Vec::clear);
+            rows.iter().for_each(|(ids, inserted)| self.block.push(*ids, *inserted));
+            (self.block.first, self.pages, self.is_ahead) = (first, 0..0, !rows.is_empty());
+            return Ok(());
+        }
+        self.seek(prefix);
+        if self.pages.len() == 1 {
+            let count = self.read()?.map_or(0, Block::len);
+            self.is_ahead = count > 0;
+            if count <= KEY_ROWS_MAX {
+                let rows = (0..count).map(|i| (self.block.row(i), self.block.inserted[i])).collect();
+                self.segment.account.keep_rows(key, (self.block.first, rows));
+            }
+        }
+        Ok(())
+    }
+
+    /// No row that is still to be read has a lower position.
+    pub fn position(&self) -> u64 {
+        if self.is_ahead { self.block.first } else { (self.pages.start * PAGE_ROWS) as u64 }
+    }
+
+    /// Skips the pages before the one with the row at a position.
+    pub fn skip_to_position(&mut self, position: u64) {
+        self.pages.start = self.pages.start.max(position as usize / PAGE_ROWS);
+    }
+
+    /// Skips the pages before the one in which a row would be.
+    pub fn skip_to(&mut self, row: [u32; 4]) {
+        self.pages.start = self.pages.start.max(self.segment.pages(self.table, &row).start);
+    }
+}
