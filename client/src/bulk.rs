@@ -7,12 +7,16 @@ use beam_wire::command::{Builder, Bulk, Command, PartBuilder, Transact};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::term::TermError;
 use beam_wire::{LogIndex, Term, TermId, TransactionId, Version};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
 use std::collections::HashMap;
 use std::time::Duration;
+
+/// Facts of at most this size are in the entry that commits them. Without clears, that is an ordinary transaction.
+const SMALL_BYTES: usize = 32 << 10;
 
 /// The size of a part, in bytes before compression.
 const PART_BYTES: usize = BODY_BYTES_MAX - 1024;
@@ -47,6 +51,8 @@ pub struct BulkTransaction {
     at: Version,
     id: TransactionId,
     clears: Vec<GraphPattern>,
+    /// All its facts once more, while they are so few that they need no part.
+    small: Option<Builder>,
     parts: Parts,
 }
 
@@ -73,7 +79,14 @@ impl Client {
     /// As [`Client::bulk`], with an idempotency key and a version of the current epoch, such as those of [`Client::new_id`]. Of all
     /// transactions with one key, at most one is committed, and the others return its version.
     pub fn bulk_as(&self, id: TransactionId, at: Version) -> BulkTransaction {
-        BulkTransaction { client: self.clone(), at, id, clears: Vec::new(), parts: Parts::new(self, id) }
+        BulkTransaction {
+            client: self.clone(),
+            at,
+            id,
+            clears: Vec::new(),
+            small: Some(Builder::new()),
+            parts: Parts::new(self, id),
+        }
     }
 
     /// The command of a transaction. If it does not fit into one log entry, its facts are sent first.
@@ -122,6 +135,7 @@ impl BulkTransaction {
     /// changed.
     pub async fn insert(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
         self.parts.builder.add_terms(true, &fact, graph.as_ref())?;
+        self.add_to_small(|small| small.insert(fact, graph))?;
         self.parts.send_if_full().await
     }
 
@@ -131,6 +145,7 @@ impl BulkTransaction {
     /// As [`BulkTransaction::insert`].
     pub async fn delete(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
         self.parts.builder.add_terms(false, &fact, graph.as_ref())?;
+        self.add_to_small(|small| small.delete(fact, graph))?;
         self.parts.send_if_full().await
     }
 
@@ -139,7 +154,11 @@ impl BulkTransaction {
     /// # Errors
     /// As [`BulkTransaction::insert`], except for invalid terms.
     pub async fn flush(&mut self) -> Result<(), ClientError> {
-        if self.parts.builder.is_empty() { Ok(()) } else { self.parts.send().await }
+        if self.parts.builder.is_empty() {
+            return Ok(());
+        }
+        self.small = None;
+        self.parts.send().await
     }
 
     /// As [`BulkTransaction::commit`], with another timeout: for transactions that views take long to judge.
@@ -170,16 +189,29 @@ impl BulkTransaction {
 
     async fn commit_with(&mut self, client: Client, condition: Option<&Condition>) -> Result<Version, ClientError> {
         let read = condition.map_or(self.at, |condition| condition.since);
-        let transact = Condition::transact(condition, Builder::new(), self.id, read, Vec::new());
-        let bulk = Command::Bulk(Bulk { transact, clears: self.clears.clone(), parts: self.parts.finish().await? });
+        let (own, parts) = match &self.small {
+            Some(small) => (small.clone(), Vec::new()),
+            None => (Builder::new(), self.parts.finish().await?),
+        };
+        let transact = Condition::transact(condition, own, self.id, read, Vec::new());
+        let command = match parts.is_empty() && self.clears.is_empty() {
+            true => Command::Transact(transact),
+            false => Command::Bulk(Bulk { transact, clears: self.clears.clone(), parts }),
+        };
         let client = client.for_one_call();
-        match client.append(self.id, bulk.encode(), true).await {
+        match client.append(self.id, command.encode(), true).await {
             // The recovery may have kept an earlier request of this call.
             Err(error @ ClientError::EpochChanged { .. }) => {
                 client.committed_before_recovery(self.id, Some(read.epoch), &error).await?.1.ok_or(error)
             }
             appended => Ok(appended?.version),
         }
+    }
+
+    /// Follows the addition of a fact to the current part.
+    fn add_to_small(&mut self, add: impl FnOnce(&mut Builder) -> Result<(), TermError>) -> Result<(), TermError> {
+        self.small.take_if(|_| self.parts.builder.bytes() > SMALL_BYTES);
+        self.small.as_mut().map_or(Ok(()), add)
     }
 }
 

@@ -8,7 +8,7 @@ use crate::settings::{Settings, SettingsWrite};
 use crate::transact::{Preconditions, Transactions, judge, too_large};
 use crate::version::resolve::reason_by;
 use beam_engine::{FactMap, Large, QueryError, includes};
-use beam_fanout::snapshot::{Wanted, facts};
+use beam_fanout::snapshot::{Wanted, facts, graph_facts};
 use beam_fanout::{Question, Tally, Topic};
 use beam_remote::view::{Asking, Views};
 use beam_wire::command::{BULK_FORMAT, Builder, Bulk, Command, PartBuilder, Verdict};
@@ -226,9 +226,13 @@ impl Transactions {
     ) -> Result<(), CallError> {
         let wanted =
             Wanted { at, graphs: map.pattern.graph, idle: reason_by(self.env.now(), deadline) - self.env.now() };
-        let (copying, mut facts) = facts::copy(&self.env, self.fanout.views().clone(), wanted, drop).await?;
         let mapping = async {
-            while let Some(batch) = facts.next().await {
+            let tally = Tally::default();
+            let mut pages = match graph_facts(&self.env, &self.fanout, wanted, &tally) {
+                Some(pages) => pages,
+                None => facts::stream(&self.env, self.fanout.views().clone(), wanted),
+            };
+            while let Some(batch) = pages.next().await.transpose()? {
                 for fact in batch.iter().filter(|fact| map.matches(fact) && !gone(fact)) {
                     for deleted in map.deletes(fact) {
                         parts.add(false, check_mapped(&deleted)?, term).await?;
@@ -240,9 +244,8 @@ impl Transactions {
             }
             Ok(())
         };
-        let all = async { futures::try_join!(copying, mapping) };
         let timed_out = |_| Err(CallError::never(Code::Deadline, "the update exceeded its deadline"));
-        self.env.timeout_at(deadline, all).await.unwrap_or_else(timed_out).map(drop)
+        self.env.timeout_at(deadline, mapping).await.unwrap_or_else(timed_out)
     }
 }
 

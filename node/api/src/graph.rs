@@ -1,16 +1,18 @@
-//! Streams all triples of a graph, in bounded memory, as an export reads them.
+//! Streams all triples of a graph, in bounded memory, by its index or as an export reads them.
 
 use crate::admit::Limit;
+use crate::source::Sources;
 use crate::version::Versions;
 use beam_engine::CHUNK_BYTES;
+use beam_fanout::Tally;
 use beam_fanout::lookup::text_bytes;
 use beam_fanout::snapshot::{self, Batch, Wanted};
-use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::{ApiGraph, QueryReply, Shape};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Term, TermId};
+use beam_wire::{CallError, Term, TermId, Version};
+use futures::stream::{BoxStream, TryStreamExt};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -28,7 +30,7 @@ pub(super) fn limit() -> Limit {
 pub(crate) struct Graphs {
     pub env: Env,
     pub versions: Arc<Versions>,
-    pub views: RemoteViews,
+    pub sources: Arc<Sources>,
     pub limit: Limit,
 }
 
@@ -40,7 +42,21 @@ impl Graphs {
         let graphs =
             call.request.graph.as_ref().map_or(GraphPattern::Default, |graph| GraphPattern::Named(TermId::of(graph)));
         let wanted = Wanted { at: version, graphs, idle: IDLE_MAX };
-        let (reading, mut batches) = snapshot::read(&self.env, self.views.clone(), wanted, drop).await?;
+        let (Sources { fanout, terms, .. }, tally) = (&*self.sources, Tally::default());
+        let facts_fetched = match snapshot::graph_facts(&self.env, fanout, wanted, &tally) {
+            Some(pages) => {
+                let batches = snapshot::pages_with_terms(&self.env, fanout, terms, wanted, pages);
+                send_indexed(&mut call, version, batches).await?
+            }
+            None => self.send_copied(&mut call, wanted).await?,
+        };
+        call.reply(&QueryReply::Summary { facts_fetched, requests: 0, hedges: 0 }).await
+    }
+
+    /// Sends the head and the triples of a copy. Returns their number.
+    async fn send_copied(&self, call: &mut Handle<ApiGraph>, wanted: Wanted) -> Result<u64, CallError> {
+        let (version, views) = (wanted.at, self.sources.fanout.views().clone());
+        let (reading, mut batches) = snapshot::read(&self.env, views, wanted, drop).await?;
         call.reply(&QueryReply::Head { version, shape: Shape::Graph }).await?;
         // The first triple may take a scan, which the client should not start on other api nodes, too.
         call.reply(&QueryReply::Triples(Vec::new())).await?;
@@ -48,13 +64,29 @@ impl Graphs {
             let mut sent = 0;
             while let Some(batch) = batches.recv().await {
                 sent += batch.facts.len() as u64;
-                send(&mut call, batch).await?;
+                send(call, batch).await?;
             }
             Ok(sent)
         };
-        let ((), facts_fetched) = futures::try_join!(reading, sending)?;
-        call.reply(&QueryReply::Summary { facts_fetched, requests: 0, hedges: 0 }).await
+        Ok(futures::try_join!(reading, sending)?.1)
     }
+}
+
+/// Sends the head and the triples of some batches. Returns their number.
+async fn send_indexed(
+    call: &mut Handle<ApiGraph>,
+    version: Version,
+    mut batches: BoxStream<'_, Result<Batch, CallError>>,
+) -> Result<u64, CallError> {
+    // A version that cannot be read is refused before the head.
+    let (mut next, mut sent) = (batches.try_next().await?, 0);
+    call.queue(&QueryReply::Head { version, shape: Shape::Graph })?;
+    while let Some(batch) = next {
+        sent += batch.facts.len() as u64;
+        send(call, batch).await?;
+        next = batches.try_next().await?;
+    }
+    Ok(sent)
 }
 
 async fn send(call: &mut Handle<ApiGraph>, Batch { facts, terms }: Batch) -> Result<(), CallError> {

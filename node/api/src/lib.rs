@@ -163,7 +163,7 @@ impl ApiRole {
             graphs: graph::Graphs {
                 env: env.clone(),
                 versions: versions.clone(),
-                views: views.clone(),
+                sources: sources.clone(),
                 limit: graph::limit(),
             },
             watches: watch::Watches {

@@ -2,7 +2,7 @@
 
 mod facts;
 mod pieces;
-mod scan;
+pub(crate) mod scan;
 mod term_cache;
 pub(crate) mod terms;
 mod traversals;

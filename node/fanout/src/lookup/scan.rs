@@ -1,7 +1,7 @@
 //! Reads the facts of one pattern page by page. A page is named by its first fact, so any replica can send it.
 
 use super::Lookups;
-use crate::{Question, Topic, ranges_of};
+use crate::{Fanout, Question, Tally, Topic, ranges_of};
 use async_fn_stream::try_fn_stream;
 use beam_engine::FactPages;
 use beam_remote::view::{Asking, Views};
@@ -10,19 +10,31 @@ use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::ViewScan;
 use beam_wire::message::view::LookupChunk;
-use beam_wire::{CallError, Code, Fact, Range, Space};
+use beam_wire::{CallError, Code, Fact, Range, Space, Version};
+use tokio::time::Instant;
 
 pub fn scan<'a, V: Views>(source: &'a Lookups<'_, V>, pattern: Pattern) -> FactPages<'a> {
+    pages(source.fanout, source.at, pattern, &source.tally, || source.deadline)
+}
+
+/// `deadline` is asked before each page.
+pub fn pages<'a, V: Views>(
+    fanout: &'a Fanout<V>,
+    at: Version,
+    pattern: Pattern,
+    tally: &'a Tally,
+    deadline: impl Fn() -> Instant + Send + Sync + 'a,
+) -> FactPages<'a> {
     Box::pin(try_fn_stream(move |out| async move {
         let space = if pattern.subject.is_none() && pattern.object.is_some() { Space::Object } else { Space::Subject };
         let range = pattern.subject.or(pattern.object).map_or(Range::ALL, |key| ranges_of([key.point()])[0]);
-        let sizes = source.fanout.sizes();
+        let sizes = fanout.sizes();
         let page_facts = sizes.get(Size::PageFacts);
-        let mut page = ViewScan { at: source.at, space, range, pattern, from: None, limit: page_facts as u32 + 1 };
+        let mut page = ViewScan { at, space, range, pattern, from: None, limit: page_facts as u32 + 1 };
         let order = Order::of(&pattern, space);
         loop {
             // Each partition sends its first facts, so the first of all are among them.
-            let mut facts = source.fanout.ask(&page, source.deadline, &source.tally).await?.found;
+            let mut facts = fanout.ask(&page, deadline(), tally).await?.found;
             facts.sort_by_key(|fact| order.arrange(fact));
             page.from = facts.get(page_facts).copied();
             facts.truncate(page_facts);

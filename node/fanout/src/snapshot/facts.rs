@@ -2,6 +2,8 @@
 
 use super::plan::{ALL_FACTS, no_views, plan};
 use super::{Progress, Wanted};
+use async_fn_stream::try_fn_stream;
+use beam_engine::FactPages;
 use beam_remote::copy::error::BootstrapError;
 use beam_remote::copy::progress::Unfinished;
 use beam_remote::copy::receive::Bootstrap;
@@ -32,6 +34,20 @@ pub async fn copy<V: Views>(
         live.map(|(fact, ..)| *fact).collect()
     };
     copy_versions(env, views, wanted, live, report).await
+}
+
+/// As [`copy`], as one stream that also drives the copy.
+pub fn stream<V: Views>(env: &Env, views: V, wanted: Wanted) -> FactPages<'_> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let (copying, mut facts) = copy(env, views, wanted, drop).await?;
+        let passing = async {
+            while let Some(batch) = facts.next().await {
+                out.emit(batch).await;
+            }
+            Ok(())
+        };
+        futures::future::try_join(copying, passing).await.map(drop)
+    }))
 }
 
 /// As [`copy`], with a choice of facts from their versions up to the wanted one. All versions of a fact are in one slice, one after the

@@ -3,6 +3,8 @@
 //! Facts are copied from views by the same code as a new replica ([`facts`]): it uses several views at once, continues when one dies or
 //! the cluster is repartitioned, and keeps the version readable. Facts consist of ids, so their terms are looked up, some thousand at a
 //! time ([`terms`]). Each step waits for the next one, so memory is bounded.
+//!
+//! A copy reads all facts of the database. One named graph is read by its index instead ([`graph_facts`]).
 
 pub mod facts;
 mod plan;
@@ -10,10 +12,13 @@ mod terms;
 
 pub use plan::no_views;
 
-use async_fn_stream::try_fn_stream;
+use crate::lookup::{TermCache, scan};
+use crate::{Fanout, Tally};
+use async_fn_stream::{TryStreamEmitter, try_fn_stream};
+use beam_engine::FactPages;
 use beam_remote::view::Views;
-use beam_wire::env::{Env, Size};
-use beam_wire::fact::GraphPattern;
+use beam_wire::env::{Env, Size, Sizes};
+use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::{CallError, Fact, Term, TermId, Version};
 use facts::Facts;
 use futures::TryFutureExt;
@@ -22,6 +27,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 use terms::Terms;
 use tokio::sync::mpsc;
+
+/// The cache of an export: for predicates, classes, and what else is repeated.
+const TERM_CACHE_BYTES: usize = 64 << 20;
 
 /// What to export.
 #[derive(Clone, Copy, Debug)]
@@ -72,35 +80,83 @@ pub async fn read<V: Views + Clone>(
     Ok((futures::future::try_join(copying, joining).map_ok(drop), batches))
 }
 
-/// Looks up the terms of facts as they arrive. Batches shrink while their terms are too large, and grow again afterwards.
+/// Looks up the terms of facts as they arrive.
 pub fn with_terms<V: Views>(
     env: &Env,
     views: V,
     wanted: Wanted,
     mut facts: Facts,
 ) -> BoxStream<'static, Result<Batch, CallError>> {
-    let terms = Terms::new(env, views, wanted);
-    let sizes = env.sizes().clone();
+    let (env, fanout) = (env.clone(), Fanout::new(env.clone(), views, true));
     Box::pin(try_fn_stream(move |out| async move {
-        let mut at_once = sizes.get(Size::ExportFacts);
+        let cache = TermCache::new(TERM_CACHE_BYTES);
+        let mut batches = Batches::new(&env, Terms::new(&env, &fanout, &cache, wanted));
         while let Some(facts) = facts.next().await {
-            if facts.len() > sizes.get(Size::ExportFacts) {
-                sizes.note_reached(Size::ExportFacts);
-            }
-            let mut left = &facts[..];
-            while !left.is_empty() {
-                let (now, later) = left.split_at(at_once.min(left.len()));
-                let Some(found) = terms.of(now).await? else {
-                    at_once = now.len() / 2;
-                    continue;
-                };
-                if found.is_small {
-                    at_once = (at_once * 2).min(sizes.get(Size::ExportFacts));
-                }
-                left = later;
-                out.emit(Batch { facts: now.to_vec(), terms: found.terms }).await;
-            }
+            batches.emit(&facts, &out).await?;
         }
         Ok(())
     }))
+}
+
+/// The facts of the wanted graphs in pages, if that costs less than a copy: for one named graph, from views that send pages.
+pub fn graph_facts<'a, V: Views>(
+    env: &'a Env,
+    fanout: &'a Fanout<V>,
+    wanted: Wanted,
+    tally: &'a Tally,
+) -> Option<FactPages<'a>> {
+    let send_pages = || fanout.views().table().iter().all(|view| view.record.runs_queries());
+    let pattern = Pattern { subject: None, predicate: None, object: None, graph: wanted.graphs };
+    (matches!(wanted.graphs, GraphPattern::Named(_)) && send_pages())
+        .then(|| scan::pages(fanout, wanted.at, pattern, tally, move || env.now() + wanted.idle))
+}
+
+/// As [`with_terms`] for such pages, with the connections and the cache of an api node.
+pub fn pages_with_terms<'a, V: Views>(
+    env: &'a Env,
+    fanout: &'a Fanout<V>,
+    cache: &'a TermCache,
+    wanted: Wanted,
+    mut pages: FactPages<'a>,
+) -> BoxStream<'a, Result<Batch, CallError>> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let mut batches = Batches::new(env, Terms::new(env, fanout, cache, wanted));
+        while let Some(facts) = pages.try_next().await? {
+            batches.emit(&facts, &out).await?;
+        }
+        Ok(())
+    }))
+}
+
+/// Divides facts into batches. These shrink while their terms are too large, and grow again afterwards.
+struct Batches<'a, V> {
+    terms: Terms<'a, V>,
+    sizes: Sizes,
+    at_once: usize,
+}
+
+impl<'a, V: Views> Batches<'a, V> {
+    fn new(env: &Env, terms: Terms<'a, V>) -> Batches<'a, V> {
+        Batches { terms, sizes: env.sizes().clone(), at_once: env.sizes().get(Size::ExportFacts) }
+    }
+
+    async fn emit(&mut self, mut facts: &[Fact], out: &TryStreamEmitter<Batch, CallError>) -> Result<(), CallError> {
+        let usual = self.sizes.get(Size::ExportFacts);
+        if facts.len() > usual {
+            self.sizes.note_reached(Size::ExportFacts);
+        }
+        while !facts.is_empty() {
+            let (now, later) = facts.split_at(self.at_once.min(facts.len()));
+            let Some(found) = self.terms.of(now).await? else {
+                self.at_once = now.len() / 2;
+                continue;
+            };
+            if found.is_small {
+                self.at_once = (self.at_once * 2).min(usual);
+            }
+            facts = later;
+            out.emit(Batch { facts: now.to_vec(), terms: found.terms }).await;
+        }
+        Ok(())
+    }
 }

@@ -13,18 +13,16 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// Predicates, classes, and what else is repeated.
-const CACHE_BYTES: usize = 64 << 20;
 /// The pause before all views are asked again.
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// Looks up terms at one version.
-pub struct Terms<V> {
+pub struct Terms<'a, V> {
     env: Env,
     at: Version,
     idle: Duration,
-    fanout: Fanout<V>,
-    cache: TermCache,
+    fanout: &'a Fanout<V>,
+    cache: &'a TermCache,
 }
 
 /// The terms of some facts.
@@ -35,10 +33,9 @@ pub struct Found {
     pub is_small: bool,
 }
 
-impl<V: Views> Terms<V> {
-    pub fn new(env: &Env, views: V, wanted: Wanted) -> Terms<V> {
-        let fanout = Fanout::new(env.clone(), views, true);
-        Terms { env: env.clone(), at: wanted.at, idle: wanted.idle, fanout, cache: TermCache::new(CACHE_BYTES) }
+impl<'a, V: Views> Terms<'a, V> {
+    pub fn new(env: &Env, fanout: &'a Fanout<V>, cache: &'a TermCache, wanted: Wanted) -> Terms<'a, V> {
+        Terms { env: env.clone(), at: wanted.at, idle: wanted.idle, fanout, cache }
     }
 
     /// All terms of these facts; none if they are too large. Those of one fact never are.

@@ -113,6 +113,7 @@ pub async fn follow(
             }
             // It cannot catch up, so it serves what it has.
             serve_when(&status, is_full && target.is_some() && applied > LogIndex(0));
+            serve_when(&status, pace.entries_max(applier.next()) == 0 && applied > LogIndex(0));
             let has_parts = applier.verdicts().staged().stored_bytes() > 0 && !applier.is_applying();
             let may_evict = !pace.has_single_entries_from(applier.next()) || env.now() >= evict_at;
             if is_full && has_parts && may_evict && !pace.stops() {

@@ -23,6 +23,9 @@ impl ViewService {
         let ViewScan { at, space, range, pattern, from, limit } = call.request;
         self.check(space, &range, 1)?;
         self.wait_for(at, call.deadline).await?;
+        if from.is_some() {
+            self.shared.keep_readable(at.index, self.status.reply().applied);
+        }
         let service = self.clone();
         let open = move || {
             let request = Request { at: At::Exact(at), space, range, patterns: &[pattern], limit: limit.into() };

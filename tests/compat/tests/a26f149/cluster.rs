@@ -8,6 +8,7 @@ use beam_wire::topology::{Node, Topology};
 use std::cell::Cell;
 use std::ops::Deref;
 use std::os::unix::fs::symlink;
+use std::path::Path;
 use std::time::Duration;
 
 const COMMANDS: &str = include_str!("../../a26f149/commands.txt");
@@ -71,19 +72,24 @@ impl Home {
         Home(beam_testbed::Home::new(env!("CARGO_BIN_EXE_beam-today"), &nodes.topology()).unwrap())
     }
 
+    /// With the nodes of another topology, on ports that are free now.
+    pub fn of_topology(file: &Path) -> Home {
+        let topology = Topology::parse(&std::fs::read_to_string(file).unwrap(), "topology.toml").unwrap();
+        let topology = TopologyBuilder::from(topology).build_on_loopback().unwrap();
+        Home(beam_testbed::Home::new(env!("CARGO_BIN_EXE_beam-today"), &topology).unwrap())
+    }
+
     pub fn set_nodes(&self, nodes: Nodes) {
         self.set_topology(&nodes.topology()).unwrap();
     }
 
-    /// Waits until a view has folded facts into a segment.
-    pub fn wait_for_segments(&self, node: &str) {
-        let directory = self.data_of(node).join("view/segments");
-        let files = || directory.read_dir().unwrap().flatten().map(|file| file.path()).collect::<Vec<_>>();
-        eventually(format!("{node} has a segment"))
-            .within(Duration::from_secs(120))
-            .sees_blocking(files, |files| {
-                files.iter().any(|file| file.extension().is_some_and(|kind| kind == "segment"))
-            })
+    /// Waits until a view has converted the data of an earlier layout.
+    pub fn wait_until_converted(&self, node: &str) {
+        let (view, within) = (self.data_of(node).join("view"), Duration::from_secs(120));
+        let found = || ["segments/manifest", "facts"].map(|name| view.join(name).exists());
+        eventually(format!("{node} is converted"))
+            .within(within)
+            .sees_blocking(found, |found| *found == [true, false])
             .unwrap();
     }
 

@@ -9,7 +9,7 @@ use beam_testbed::output::text;
 use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
-use stored::{A26F149, CHECKSUMS, FORMAT_2, FORMAT_3, JOURNAL, SEGMENTS, Sample, TERMS};
+use stored::{A26F149, CHECKSUMS, FORMAT_2, FORMAT_3, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS, Sample};
 
 const EXAMPLES: [(&str, &str); 6] = [
     ("read_your_write", env!("CARGO_BIN_EXE_a26f149-read_your_write")),
@@ -34,7 +34,7 @@ fn stored_data_opens_and_examples_and_commands_work_on_it() {
     A26F149.unpack("beam-data.tar.zst", home.path());
     let mut cluster = home.start();
     A26F149.assert_complete(&home, "9");
-    home.wait_for_segments("view-va-1a");
+    home.wait_until_converted("view-va-1a");
     for (name, program) in EXAMPLES {
         let output = Command::new(program).current_dir(home.path()).output().unwrap();
         assert!(output.status.success(), "example {name}: {}", text(&output));
@@ -100,11 +100,10 @@ fn data_and_backups_of_format_3_open_with_the_same_content() {
 fn views_and_backups_with_segments_open_with_the_same_content() {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
     SEGMENTS.unpack("beam-data.tar.zst", home.path());
-    let segment = home.data_of("view-va-1a").join("view/segments/00000001.segment");
-    let written = || segment.metadata().unwrap().modified().unwrap();
-    let (unpacked, mut cluster) = (written(), home.start());
+    let mut cluster = home.start();
     SEGMENTS.assert_complete(&home, "latest");
-    assert_eq!(written(), unpacked, "the view was rebuilt");
+    ["view-va-1a", "view-va-2a"].into_iter().for_each(|view| home.wait_until_converted(view));
+    SEGMENTS.assert_complete(&home, "latest");
     cluster.stop().unwrap();
     assert_restores(SEGMENTS);
 }
@@ -116,8 +115,38 @@ fn checksums_in_one_row_are_those_of_the_facts() {
 
 /// The log is truncated, so no view could be rebuilt from it.
 #[test]
-fn terms_with_their_entries_open_with_the_same_content() {
-    assert_is_sound(TERMS, "20,975");
+fn views_of_layout_3_open_with_the_same_content() {
+    assert_is_sound(LAYOUT_3, "FACTS3");
+}
+
+/// The conversion begins with the start, and writes go on meanwhile.
+#[test]
+fn data_of_99f5686_has_both_versions_before_and_after_it_is_converted() {
+    let (sample, topology) = (RELEASED_99F5686, RELEASED_99F5686.file("topology.toml"));
+    if !topology.exists() {
+        assert!(std::env::var_os("CI").is_none(), "{} is missing", topology.display());
+        return println!("SKIPPED: {} is missing", topology.display());
+    }
+    let home = Home::of_topology(&topology);
+    sample.unpack("beam-data.tar.zst", home.path());
+    let assert_both = || {
+        sample.assert_rows(&home, "1.70", "all.tsv.zst");
+        sample.assert_rows(&home, "1.65", "past.tsv.zst");
+    };
+    let mut cluster = home.start();
+    home.succeeds(&["update", "INSERT DATA { GRAPH <urn:new> { <urn:s> <urn:p> 1 } }"]);
+    home.succeeds(&["update", "DROP ALL"]);
+    assert_both();
+    for view in ["va", "or", "ie"].into_iter().flat_map(|at| [1, 2].map(|part| format!("view-{at}-{part}"))) {
+        home.wait_until_converted(&view);
+    }
+    cluster.stop().unwrap();
+    let mut cluster = home.start();
+    assert_both();
+    home.run_until_success(&["verify"]).unwrap();
+    let report = home.succeeds(&["verify", "--scan"]);
+    assert!(report.contains("all replicas are identical: 0 facts"), "{report}");
+    cluster.stop().unwrap();
 }
 
 fn assert_is_sound(sample: Sample, facts: &str) {

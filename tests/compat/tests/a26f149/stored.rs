@@ -27,11 +27,14 @@ pub const SEGMENTS: Sample = Sample("segments");
 /// The same views after a load, which has written all their checksums as one row.
 pub const CHECKSUMS: Sample = Sample("checksums");
 
-/// The same views in layout 3, after another load. Its terms have their entries, in a segment and in a generation.
-pub const TERMS: Sample = Sample("terms");
+/// The same views in layout 3, with several segments, tombstones, a cleared graph and past versions.
+pub const LAYOUT_3: Sample = Sample("layout3");
+
+/// What commit 99f5686 has stored. It is beside the repository.
+pub const RELEASED_99F5686: Sample = Sample("../../../shared/compat/99f5686");
 
 impl Sample {
-    fn file(self, name: &str) -> PathBuf {
+    pub fn file(self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join(self.0).join(name)
     }
 
@@ -73,9 +76,14 @@ impl Sample {
 
     /// Every fact that was stored is found at a version, and no other.
     pub fn assert_complete(self, home: &Home, at: &str) {
+        self.assert_rows(home, at, "all.tsv.zst");
+    }
+
+    /// The facts at a version are those of a file.
+    pub fn assert_rows(self, home: &Home, at: &str, rows: &str) {
         let query = std::fs::read_to_string(A26F149.file("all.rq")).unwrap();
         let answer = home.succeeds(&["query", &query, "--format", "tsv", "--at", at]);
-        let expected = zstd::decode_all(File::open(self.file("all.tsv.zst")).unwrap()).unwrap();
+        let expected = zstd::decode_all(File::open(self.file(rows)).unwrap()).unwrap();
         let sorted = |text: &str| {
             let mut rows: Vec<String> = text.lines().map(str::to_owned).collect();
             rows.sort_unstable();
