@@ -26,7 +26,7 @@ pub fn cpu_seconds(process: &Process) -> Result<f64> {
     Ok(ticks / rustix::param::clock_ticks_per_second() as f64)
 }
 
-/// Waits until a view has folded and merged all that it will: it has hardly used the CPU for five seconds.
+/// Waits until a view has merged all that it will: it has hardly used the CPU for five seconds.
 pub async fn wait_for_rest(view: &Process) -> Result<()> {
     let mut samples = Vec::new();
     let used = async || {

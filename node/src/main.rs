@@ -1,7 +1,7 @@
 //! The binary `beam`.
 
-/// When a view flushes a memtable, look-ups wait until its memory is freed: hundreds of thousands of small allocations of other threads.
-/// The system's allocator takes up to 172 ms for that, mimalloc 30 to 50.
+/// Threads often free what others have allocated. For some hundred thousand small allocations, the system's allocator takes up to
+/// 172 ms, and mimalloc 30 to 50.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
