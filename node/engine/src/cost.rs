@@ -7,6 +7,7 @@ use super::Result;
 use super::access::TableCosts;
 use super::bits::Bits;
 use super::context::{Context, lock};
+use super::dataset::Graphs;
 use super::plan::{Action, Join, Mode, Modifier, Node, Path, Role, Slot, Step, Subquery, Triple};
 use super::provider::RowProvider;
 use super::site::Site;
@@ -15,6 +16,7 @@ use super::tuning::{
     LOCAL_KEY, LOOKAHEAD_STEPS, MAGNITUDE, OBSERVED_MIN, OPTIONAL_FANOUT_MIN, PATH_FACTOR, PATH_HOPS, PREDICATES,
     REMOTE_CALL, REMOTE_KEY, SELECTIVITY,
 };
+use beam_wire::TermId;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
 use foldhash::HashMap;
@@ -65,6 +67,23 @@ pub struct Cost {
     pub work: f64,
 }
 
+/// A triple pattern that needs statistics.
+pub struct Estimated {
+    slots: [Slot; 3],
+    /// The only graph that it reads, if that is a named one and its size matters.
+    graph: Option<TermId>,
+}
+
+impl Estimated {
+    pub fn new(slots: [Slot; 3], graphs: &Graphs) -> Estimated {
+        let graph = match graphs.listed() {
+            Some(&[only]) if only != TermId::DEFAULT_GRAPH && slots[0].var().is_some() => Some(only),
+            _ => None,
+        };
+        Estimated { slots, graph }
+    }
+}
+
 /// The statistics of a query's patterns.
 #[derive(Default)]
 pub struct Statistics(Vec<Counts>);
@@ -75,8 +94,19 @@ struct Counts {
     divisors: [f64; 3],
 }
 
+impl Counts {
+    /// In a graph of so many facts. A subject or an object is taken to have all its facts there, so it leads to as many as before.
+    fn limit_to(&mut self, facts_of_graph: f64) {
+        if facts_of_graph < self.facts {
+            let share = facts_of_graph / self.facts;
+            *self = Counts { facts: facts_of_graph, divisors: self.divisors.map(|divisor| (divisor * share).max(1.0)) };
+        }
+    }
+}
+
 impl Statistics {
-    pub async fn of(cx: &Context<'_>, triples: &[[Slot; 3]]) -> Result<Statistics> {
+    pub async fn of(cx: &Context<'_>, estimated: &[Estimated]) -> Result<Statistics> {
+        let (triples, graphs): (Vec<_>, Vec<_>) = estimated.iter().map(|triple| (triple.slots, triple.graph)).unzip();
         let term = |slot: Slot| slot.term_id(&cx.ids);
         let mut patterns = Vec::new();
         for [s, p, o] in triples.iter().copied() {
@@ -91,10 +121,12 @@ impl Statistics {
             });
         }
         let without_subject = patterns.iter().copied().filter(|pattern| pattern.subject.is_none());
-        let found = ask(cx, without_subject.take(ESTIMATED_MAX).collect()).await?;
+        let whole = |graph| Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Named(graph) };
+        let whole_graphs = graphs.iter().take(ESTIMATED_MAX).flatten().copied().map(whole);
+        let known = ask(cx, without_subject.take(ESTIMATED_MAX).chain(whole_graphs).collect()).await?;
         let estimates: Vec<Estimate> =
-            patterns.iter().map(|pattern| found.get(pattern).copied().unwrap_or_else(|| guess(pattern))).collect();
-        let mut statistics = Statistics::new(triples, &estimates);
+            patterns.iter().map(|pattern| known.get(pattern).copied().unwrap_or_else(|| guess(pattern))).collect();
+        let mut statistics = Statistics::new(&triples, &estimates);
         // The subjects of a star most likely come from its smallest pattern.
         let is_in_star = |i: &usize| patterns[*i].subject.is_none() && patterns[*i].predicate.is_some();
         let in_stars: Vec<usize> = (0..triples.len()).filter(is_in_star).take(PAIRS_MAX).collect();
@@ -111,6 +143,11 @@ impl Statistics {
             if let Some(joint) = found.get(&pair) {
                 let fanout = joint.facts.max(1) as f64 / estimates[first].subjects.max(1) as f64;
                 statistics.0[i].divisors[0] = (estimates[i].facts as f64 / fanout).max(1.0);
+            }
+        }
+        for (counts, graph) in statistics.0.iter_mut().zip(graphs) {
+            if let Some(of_graph) = graph.and_then(|graph| known.get(&whole(graph))) {
+                counts.limit_to(of_graph.facts.max(1) as f64);
             }
         }
         Ok(statistics)

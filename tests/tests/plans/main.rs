@@ -51,12 +51,13 @@ fn data() -> Vec<String> {
     (0..PEOPLE).map(person).chain(cities).collect()
 }
 
-/// The facts of each subject are in one of three named graphs, and those of every fifth in the default graph, too.
+/// The facts of each subject are in one of three named graphs, and those of every fifth in the default graph, too. The graph
+/// `:few` repeats two facts.
 fn spread(data: Vec<String>) -> String {
     let place = |(i, facts): (usize, String)| {
         format!("GRAPH :g{} {{ {facts} }} {}", i % 3, if i % 5 == 0 { &facts } else { "" })
     };
-    data.into_iter().enumerate().map(place).collect()
+    data.into_iter().enumerate().map(place).chain(["GRAPH :few { :p3 :age 3 . :p4 :age 4 }".into()]).collect()
 }
 
 struct Script([Cluster; 2]);

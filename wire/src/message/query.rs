@@ -202,7 +202,8 @@ pub struct ViewEstimate {
     pub at: Version,
     /// Of the subject space.
     pub range: Range,
-    /// Their graphs are ignored. A subject is a predicate here, and stands for all subjects that have it.
+    /// A subject is a predicate here, and stands for all subjects that have it. Only a pattern without terms may name a graph, which
+    /// older views ignore.
     pub patterns: Vec<Pattern>,
 }
 

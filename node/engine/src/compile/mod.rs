@@ -15,7 +15,7 @@ use super::Result;
 use super::batch::{KEY, Var, rows_for};
 use super::bits::Bits;
 use super::context::{Context, Cx};
-use super::cost::Statistics;
+use super::cost::{Estimated, Statistics};
 use super::ids::Id;
 use super::memory::Held;
 use super::plan::{Action, Modifier, Node, Slot, Sort, Step};
@@ -78,7 +78,7 @@ struct Compiler<'a> {
     /// The variables of the left side of an OPTIONAL, while its filters are compiled.
     beside: Bits,
     /// All triple patterns so far, for their statistics.
-    triples: Vec<[Slot; 3]>,
+    triples: Vec<Estimated>,
     operators: usize,
     /// How often the left side of a join has become a subquery.
     nested_joins: usize,
@@ -109,7 +109,7 @@ impl<'a> Compiler<'a> {
     }
 
     /// Returns the plan, and its triple patterns.
-    fn compile(mut self) -> Result<(Compiled, Vec<[Slot; 3]>)> {
+    fn compile(mut self) -> Result<(Compiled, Vec<Estimated>)> {
         let pattern = &self.query.pattern;
         let (mut root, shape, columns) = match &self.query.form {
             Form::Select => {

@@ -6,6 +6,7 @@ use crate::QueryError;
 use crate::Result;
 use crate::batch::{Batch, Var};
 use crate::bits::Bits;
+use crate::cost::Estimated;
 use crate::dataset::{Graphs, is_alias};
 use crate::ids::{Id, UNBOUND};
 use crate::plan::{Action, Mode, Modifier, Role, Slot, Triple};
@@ -143,7 +144,7 @@ impl Compiler<'_> {
             (Some(_), Some(name)) => self.cx.dataset.graph(name),
         };
         self.pay_for_graphs(&graphs)?;
-        self.triples.push(slots);
+        self.triples.push(Estimated::new(slots, &graphs));
         let has_reserved_name = name.is_some_and(|name| is_alias(&name) || name == RESERVED.settings);
         Ok(Triple { number: self.triples.len() - 1, slots, graph: self.graph, graphs, has_reserved_name })
     }

@@ -29,9 +29,13 @@ struct Known {
 }
 
 impl Statistics {
-    /// Of a pattern in all graphs. Its subject is a predicate, and stands for all subjects that have it.
+    /// Of a pattern in all graphs, or of all facts of a named graph. Its subject is a predicate, and stands for all subjects that have
+    /// it.
     pub fn estimate(&self, snapshot: &Snapshot, pattern: &Pattern) -> Result<Estimate, StorageError> {
-        let all = snapshot.progress().facts;
+        let all = match pattern.graph {
+            GraphPattern::Named(graph) if snapshot.has_graph_order() => snapshot.rows_with(Order::Gspo, &[graph])?,
+            _ => snapshot.progress().facts,
+        };
         let of_predicate = pattern.predicate.map(|predicate| self.of_predicate(snapshot, predicate)).transpose()?;
         let estimate = of_predicate.unwrap_or(Estimate { facts: all, subjects: all / 8, objects: all / 8 });
         if let (Some(first), Some(second)) = (pattern.subject, pattern.predicate) {
