@@ -116,7 +116,7 @@ fn checksums_in_one_row_are_those_of_the_facts() {
 /// The log is truncated, so no view could be rebuilt from it.
 #[test]
 fn views_of_layout_3_open_with_the_same_content() {
-    assert_is_sound(LAYOUT_3, "FACTS3");
+    assert_is_sound(LAYOUT_3, "25,427");
 }
 
 /// The conversion begins with the start, and writes go on meanwhile.

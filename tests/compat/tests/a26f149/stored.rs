@@ -27,7 +27,7 @@ pub const SEGMENTS: Sample = Sample("segments");
 /// The same views after a load, which has written all their checksums as one row.
 pub const CHECKSUMS: Sample = Sample("checksums");
 
-/// The same views in layout 3, with several segments, tombstones, a cleared graph and past versions.
+/// The same views in layout 3, with several segments, tombstones and past versions.
 pub const LAYOUT_3: Sample = Sample("layout3");
 
 /// What commit 99f5686 has stored. It is beside the repository.
