@@ -19,7 +19,7 @@ use beam_engine::{BATCH_MAX, Source};
 use beam_fanout::{Question, Tally, Topic};
 use beam_remote::log::RemoteLog;
 use beam_remote::view::Asking;
-use beam_wire::command::{Command, FactRef, Transact, Verdict};
+use beam_wire::command::{Bulk, Command, FactRef, Transact, Verdict};
 use beam_wire::env::Env;
 use beam_wire::error::Retry;
 use beam_wire::fact::{GraphPattern, Pattern};
@@ -84,9 +84,9 @@ impl Watches {
             watcher.ahead.extend(reader.places(&frame));
             for run in runs(frame) {
                 let last = run.end;
-                if run.is_bulk {
+                if let Some(bulk) = &run.bulk {
                     let version = Version { epoch: after.epoch, index: last };
-                    self.watch_bulk(&mut watcher, version).await.map_err(too_old)?;
+                    self.watch_bulk(&mut watcher, version, bulk).await.map_err(too_old)?;
                 }
                 for (version, changes) in watcher.meanwhile(self.changes(after.epoch, run)).await?.map_err(too_old)? {
                     watcher.send(version, changes).await?;
@@ -169,8 +169,8 @@ struct Run {
     /// committed.
     unread: Vec<LogIndex>,
     facts: usize,
-    /// It consists of one large transaction.
-    is_bulk: bool,
+    /// The large transaction of which alone it consists.
+    bulk: Option<Bulk>,
 }
 
 /// A transaction in the log.
@@ -183,7 +183,7 @@ struct Written {
 
 impl Run {
     fn from(first: LogIndex) -> Run {
-        Run { first, end: first, written: Vec::new(), unread: Vec::new(), facts: 0, is_bulk: false }
+        Run { first, end: first, written: Vec::new(), unread: Vec::new(), facts: 0, bulk: None }
     }
 
     /// The last entry whose verdict is needed.
@@ -200,11 +200,11 @@ fn runs(frame: Entries) -> Vec<Run> {
             Entry::Data { body, .. } => Some(Command::decode_with_ids(body)),
             Entry::Skip => None,
         };
-        if let Some(Ok((Command::Bulk(_), _))) = decoded {
-            runs.push(Run { is_bulk: true, ..Run::from(index) });
+        if let Some(Ok((Command::Bulk(bulk), _))) = decoded {
+            runs.push(Run { bulk: Some(bulk), ..Run::from(index) });
             continue;
         }
-        let is_full = |run: &Run| run.is_bulk || run.facts > RUN_FACTS || index.0 - run.first.0 >= VERDICTS_MAX;
+        let is_full = |run: &Run| run.bulk.is_some() || run.facts > RUN_FACTS || index.0 - run.first.0 >= VERDICTS_MAX;
         if runs.last().is_none_or(is_full) {
             runs.push(Run::from(index));
         }

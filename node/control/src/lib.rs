@@ -11,6 +11,7 @@
 //! | [`repartition`] | Which node gets which ranges? |
 //! | [`partitions`] | How are ranges written as partitions? |
 //! | [`verify`] | Do all replicas hold the same data? |
+//! | [`erase`] | How does deleted data leave all disks now? |
 //! | [`upgrade`] | May a new command format come into force? |
 //! | [`expiry`] | Which certificates were not renewed? |
 //! | [`telemetry`] | How do metrics and traces say all that? |
@@ -18,6 +19,7 @@
 //! It knows no role from within: it reaches them through `beam-remote`.
 
 pub mod coverage;
+pub mod erase;
 pub mod expiry;
 pub mod health;
 pub mod partitions;

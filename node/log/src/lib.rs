@@ -105,6 +105,7 @@ impl LogRole {
         let raft = matches!(kind, LogWitness | RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat);
         let proves = matches!(kind, LogFollow | LogProve | LogPlace);
         raft || proves
+            || kind == LogSeal
             || matches!(kind, LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover)
     }
 

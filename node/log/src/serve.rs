@@ -44,6 +44,11 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             let mut call: Handle<message::LogInfo> = call.open()?;
             call.reply(&info::info(&log.group, &log.readiness.store)).await
         }
+        Kind::LogSeal => {
+            let mut call: Handle<message::LogSeal> = call.open()?;
+            let failed = |why| CallError::elsewhere(beam_wire::Code::Storage, format!("cannot end the segment: {why}"));
+            call.reply(&Box::pin(log.readiness.store.seal()).await.map_err(failed)?).await
+        }
         Kind::LogStatus => {
             let mut call: Handle<message::LogStatus> = call.open()?;
             call.reply(&Box::pin(log.status().get()).await).await

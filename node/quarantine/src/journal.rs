@@ -76,8 +76,9 @@ impl Journal {
         self.write(entry, 1 + slot);
     }
 
+    /// It overwrites the text, which may be data that is erased later.
     pub fn free(&self, slot: usize) {
-        self.write(&[0; 4], 1 + slot);
+        self.write(&[0; SLOT_BYTES], 1 + slot);
     }
 
     /// From now on, the end of the process is no fault of a query.
@@ -115,6 +116,17 @@ fn boot_id() -> String {
 mod tests {
     use super::*;
     use crate::query_text;
+
+    #[test]
+    fn a_text_leaves_the_file_with_its_step() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let journal = Journal { file: file.reopen().unwrap(), has_warned: AtomicBool::new(false) };
+        let has_text = || fs::read(file.path()).unwrap().windows(6).any(|bytes| bytes == b"secret");
+        journal.fill(3, &encode(&Entry { trace: 7, query: query_text("ASK { ?s ?p 'secret' }") }));
+        assert!(has_text());
+        journal.free(3);
+        assert!(!has_text());
+    }
 
     #[test]
     fn a_journal_of_another_boot_is_ignored() {

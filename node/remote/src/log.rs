@@ -25,7 +25,7 @@ use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::Call;
 use beam_wire::message::log::{
     Apply, Change, EpochStart, LogChange, LogChangeReply, LogDiscard, LogInfo, LogInfoReply, LogProve, LogProveReply,
-    LogRecover, LogRecoverReply, LogStatus, LogStatusReply, LogTail, Place,
+    LogRecover, LogRecoverReply, LogSeal, LogStatus, LogStatusReply, LogTail, Place,
 };
 use beam_wire::quic::Peers;
 use beam_wire::quic::directory::{Directory, NodeAddress};
@@ -119,6 +119,11 @@ impl RemoteLog {
     /// Truncates the log before an index.
     pub async fn discard(&self, epoch: Epoch, before: LogIndex, deadline: Instant) -> Result<Version, CallError> {
         self.ask_any(&LogDiscard { epoch, before, forwarded: false }, deadline).await
+    }
+
+    /// Makes one log node end its segment. Returns the index at which the next one begins.
+    pub async fn seal(&self, node: &Name, deadline: Instant) -> Result<LogIndex, CallError> {
+        self.ask_one(node, &LogSeal, deadline).await
     }
 
     /// The state of one log node, in short.

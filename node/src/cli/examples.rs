@@ -50,6 +50,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("backup", "beam backup /backup/db"),
     ("verify-backup", "beam verify-backup /backup/db"),
     ("restore", "beam restore /backup/db --node log-va --data /var/lib/beam --to 123456"),
+    ("erase", "beam erase --plan\nbeam erase --yes"),
     ("verify", "beam verify\nbeam verify --scan"),
     ("log info", "beam log info"),
     ("log members", "beam log members --output json"),

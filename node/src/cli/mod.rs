@@ -13,6 +13,7 @@ mod confirm;
 mod connect;
 mod demo;
 mod dev;
+mod erase;
 mod examples;
 mod export;
 mod http;
@@ -113,6 +114,8 @@ enum Command {
     Restore(restoring::RestoreArgs),
     /// Check that all replicas hold the same data
     Verify(verify::Args),
+    /// Remove deleted data from all disks now, and give up all earlier versions
+    Erase(erase::Args),
     /// Manage the replicated log: members, leader, backups, recovery
     Log(log::Args),
     /// Manage views: list them, change the number of partitions
@@ -159,6 +162,7 @@ pub fn run() -> ExitCode {
         Command::VerifyBackup(args) => backup::verify_backup(args),
         Command::Restore(args) => backup::restore(args),
         Command::Verify(args) => verify::run(args),
+        Command::Erase(args) => erase::run(args),
         Command::Log(args) => log::run(args),
         Command::Views(args) => views::run(args),
         Command::Cert(args) => cert::run(args),

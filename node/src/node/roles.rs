@@ -180,7 +180,8 @@ impl Service for Roles {
                 return async move { call.open::<self::NodeMetrics>()?.reply(&metrics.await?).await }.boxed();
             }
             LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover | RaftPipe
-            | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve | LogPlace | LogWitness => {
+            | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve | LogPlace | LogWitness
+            | LogSeal => {
                 let running = self.running();
                 let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
                 running.log.as_ref().map(|log| log.serve(call)).or_else(refusal)
@@ -189,7 +190,7 @@ impl Service for Roles {
             ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
             | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop
             | ViewVerify | ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse | ViewPieceOf
-            | ViewProblems | ViewPlaces | ViewSave | ViewQueryWith | ViewTraverseWith => {
+            | ViewProblems | ViewPlaces | ViewSave | ViewQueryWith | ViewTraverseWith | ViewChanges | ViewErase => {
                 self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call)))
             }
             ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus

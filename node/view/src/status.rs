@@ -189,7 +189,7 @@ impl SharedStatus {
         self.set_checkpoint_wanted(true);
         let written = self.state.wait_for(|state| (!state.is_checkpoint_wanted).then_some(()));
         if env.timeout(within, written).await.is_err() {
-            tracing::info!("this view cannot write a verdict checkpoint now: the backup gets an older one");
+            tracing::info!("this view cannot write a verdict checkpoint now: it keeps an older one");
         }
     }
 

@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 use beam_backup::export::export;
 use beam_client::{Client, Position, Version};
 use beam_disk::sim::Loss;
-use beam_fanout::snapshot::Wanted;
+use beam_fanout::snapshot::{Progress, Wanted};
 use beam_node::load::load;
 use beam_rdf::batch::batches;
 use beam_rdf::quads::{QuadFormat, Quads};
@@ -64,7 +64,11 @@ impl Operator {
         let prefixes = prefixes.map(|(name, namespace)| (name.to_owned(), namespace.to_owned()));
         let quads = Quads::new(format, graphs != GraphPattern::Any, Vec::new()).with_prefixes(prefixes.into());
         let wanted = Wanted { at, graphs, idle: PATIENCE };
-        let (quads, _) = export(&self.env, self.views.clone(), wanted, quads, |_| {}).await?;
+        let (report, progress) = tokio::sync::watch::channel(Progress::default());
+        let report = move |now| _ = report.send_replace(now);
+        let (quads, written) = export(&self.env, self.views.clone(), wanted, quads, report).await?;
+        let read = progress.borrow().read;
+        ensure!(graphs == GraphPattern::Any || read == written, "{read} facts were read for a graph of {written}");
         Ok(String::from_utf8(quads.finish()?)?)
     }
 }

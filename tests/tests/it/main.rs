@@ -7,6 +7,7 @@ mod bulk;
 mod certificates;
 mod containment;
 mod cuts;
+mod erase;
 mod export;
 mod exposure;
 mod fallback;

@@ -132,6 +132,16 @@ async fn churn(client: &Client) -> Result<()> {
     client.update("INSERT { GRAPH <urn:copy> { ?s a ?o, 1, 2, 3, 4, 5, 6, 7, 8 } } WHERE { ?s <urn:link> ?o FILTER(?s = <urn:2>) }").await?;
     let copied = client.query_all("SELECT * { GRAPH <urn:copy> { ?s ?p ?o } }", Position::Latest).await?;
     ensure!(copied.rows.len() == 31 + 8, "the graph has {} facts", copied.rows.len());
+    let mut filling = client.bulk().await?;
+    let iri = |text: &str| Term::Iri(text.to_owned());
+    for part in 0..3 {
+        for number in 0..8 {
+            let fact = [iri(&format!("urn:part:{part}")), iri("urn:has"), iri(&format!("urn:{number}"))];
+            filling.insert(fact, Some(iri("urn:copy"))).await?;
+        }
+        filling.flush().await?;
+    }
+    filling.commit().await?;
     let mut clearing = client.bulk().await?;
     clearing.clear_graph(Some(&Term::Iri("urn:copy".into())));
     clearing.commit().await?;

@@ -198,7 +198,10 @@ fn only_rdf_and_the_engine_use_oxigraph_crates() {
 
 #[test]
 fn only_the_reader_of_earlier_layouts_uses_fjall() {
-    assert_none("only the reader of earlier layouts uses fjall", violations(&product(), &["fjall::"], &["node/view/src/storage/released/"]));
+    assert_none(
+        "only the reader of earlier layouts uses fjall",
+        violations(&product(), &["fjall::"], &["node/view/src/storage/released/"]),
+    );
 }
 
 #[test]

@@ -48,7 +48,7 @@ sizes! {
     /// Segments with fewer rows are merged at once, however much is written: that takes a few milliseconds.
     SmallSegmentRows = 64 << 10, tiny 96;
     /// The bytes of a verdict checkpoint, with the parts of large transactions, that a view keeps in memory.
-    CheckpointMemoryBytes = 16 << 20, tiny 4 << 10;
+    CheckpointMemoryBytes = 16 << 20, tiny 512;
     /// The facts of a large transaction that are applied in one batch, as those of a load are.
     BulkFacts = 100_000, tiny 4;
     /// The changes of checksums that are kept, 56 bytes each. They cover some seconds while files are loaded, and hours otherwise.

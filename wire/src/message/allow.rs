@@ -48,6 +48,10 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         ViewHold | ViewDrop => (&[], Some(ClientRole::Admin)),
         // For backups.
         ViewSave => (&[], Some(ClientRole::Admin)),
+        // For the change feed.
+        ViewChanges => (&[Api], Some(ClientRole::Admin)),
+        // Erasing is irreversible.
+        ViewErase | LogSeal => (&[], Some(ClientRole::Admin)),
         // Api nodes copy facts for updates and watchers of any size.
         ViewCopy => (&[View, Api], Some(ClientRole::Admin)),
         // Views copy from replicas and compare checksums with them. Operators do so for backups and checks.
@@ -159,6 +163,9 @@ mod tests {
         ApiVersion     - - -  r w a
         ViewQueryWith  - - A  - - a
         ViewTraverseWith - - A - - a
+        ViewChanges    - - A  - - a
+        ViewErase      - - -  - - a
+        LogSeal        - - -  - - a
     ";
 
     fn identity(uri: &str) -> Identity {

@@ -132,3 +132,10 @@ impl Call for LogDiscard {
     /// The index of the entry that records the truncation.
     type Reply = Version;
 }
+
+/// Makes a log node end its newest segment, and overwrite its journal. Returns the index at which the next segment begins: a
+/// truncation there removes every earlier entry from the node's disk.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogSeal;
+
+call!(LogSeal -> LogIndex);

@@ -132,6 +132,9 @@ kinds! {
     ApiVersion = 134,
     ViewQueryWith = 135,
     ViewTraverseWith = 136,
+    ViewChanges = 137,
+    ViewErase = 138,
+    LogSeal = 139,
 }
 
 impl Kind {

@@ -4,14 +4,18 @@
 //! verdicts and counts, and the status of a view. `view/{copy,image}.rs` have the bootstrap of a new replica, `view/instances.rs` the
 //! views of a node, `view/problems.rs` why they have stopped applying, and `view/verify.rs` the comparison of replicas.
 
+mod changes;
 mod copy;
+mod erase;
 mod image;
 mod instances;
 mod places;
 mod problems;
 mod verify;
 
+pub use changes::*;
 pub use copy::*;
+pub use erase::*;
 pub use image::*;
 pub use instances::*;
 pub use places::*;

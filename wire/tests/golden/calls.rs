@@ -511,6 +511,23 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", ViewProblemsReply { problems: vec![(2, ViewProblem::DiskFull)] });
             names::<ViewProblems>(kind)
         }
+        Kind::ViewChanges => {
+            let [subject, predicate, object, graph] = [1, 2, 3, 4].map(|byte| TermId([byte; 17]));
+            let (from, graph) = (Some(fact::Fact { subject, predicate, object, graph }), Some(graph));
+            samples
+                .add("one", ViewChanges { at: version(), range: Range::ALL, inserted: true, graph, from, limit: 300 });
+            names::<ViewChanges>(kind)
+        }
+        Kind::ViewErase => {
+            samples.add("one", ViewErase { oldest: version(), until: LogIndex(5000) });
+            samples.add("one", Erased { needs_log_after: LogIndex(5000), has_pins: true, has_parts: false });
+            names::<ViewErase>(kind)
+        }
+        Kind::LogSeal => {
+            samples.add("one", LogSeal);
+            samples.add("one", LogIndex(5000));
+            names::<LogSeal>(kind)
+        }
         Kind::ViewSave => {
             samples.add("one", ViewSave);
             names::<ViewSave>(kind)

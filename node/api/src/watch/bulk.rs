@@ -1,47 +1,63 @@
 //! The changes of a large transaction, or of one that clears graphs.
 //!
-//! They may be any number, so they are never in memory all at once. Views know which facts an entry has deleted and inserted: their versions
-//! are copied as a stream, once for the deletes and once for the inserts, and only those of the entry are sent. That reads all facts of the
-//! database, which is rare enough.
+//! They may be any number, so they are never in memory all at once. Views know which facts an entry has deleted and inserted, and list
+//! them page by page. While views of an older version run, all their facts are copied instead, once for the deletes and once for the
+//! inserts.
 
 use super::{STEP_TIMEOUT, Watcher, Watches};
 use crate::transact::verdict;
 use beam_fanout::snapshot::facts::{FactVersion, copy_versions};
-use beam_fanout::snapshot::{Batch, Wanted, with_terms};
-use beam_wire::command::Verdict;
+use beam_fanout::snapshot::{Batch, Wanted, changed_facts, pages_with_terms, with_terms};
+use beam_wire::command::{Bulk, Verdict};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::FactChange;
 use beam_wire::{CallError, Code, Fact, LogIndex, TermId, Version};
+use futures::stream::BoxStream;
 use futures::{FutureExt, TryStreamExt};
+use std::collections::BTreeSet;
 
 impl Watches {
     /// Sends what the transaction at a version has changed, if it was committed.
-    pub(super) async fn watch_bulk(&self, watcher: &mut Watcher<'_>, at: Version) -> Result<(), CallError> {
+    pub(super) async fn watch_bulk(
+        &self,
+        watcher: &mut Watcher<'_>,
+        at: Version,
+        bulk: &Bulk,
+    ) -> Result<(), CallError> {
         let deadline = self.env.now() + STEP_TIMEOUT;
         if watcher.meanwhile(verdict(&self.sources.fanout, at, deadline)).await?? != Verdict::Committed {
             return Ok(());
         }
-        let has_deleted = self.send_changed(watcher, at, false).await?;
-        let has_inserted = self.send_changed(watcher, at, true).await?;
+        let has_deleted = self.send_changed(watcher, at, false, graphs_of_deletes(bulk)).await?;
+        let has_inserted = self.send_changed(watcher, at, true, None).await?;
         if has_deleted || has_inserted { watcher.send(at, Vec::new()).await } else { Ok(()) }
     }
 
     /// Sends all facts that an entry has inserted, or deleted. Returns whether there were any.
-    async fn send_changed(&self, watcher: &mut Watcher<'_>, at: Version, inserted: bool) -> Result<bool, CallError> {
-        let views = self.sources.fanout.views();
-        let wanted = Wanted { at, graphs: GraphPattern::Any, idle: STEP_TIMEOUT };
+    async fn send_changed(
+        &self,
+        watcher: &mut Watcher<'_>,
+        at: Version,
+        inserted: bool,
+        graphs: Option<Vec<TermId>>,
+    ) -> Result<bool, CallError> {
+        let (fanout, wanted) = (&self.sources.fanout, Wanted { at, graphs: GraphPattern::Any, idle: STEP_TIMEOUT });
+        match changed_facts(&self.env, fanout, wanted, inserted, graphs) {
+            Some(pages) => {
+                let batches = pages_with_terms(&self.env, fanout, &self.sources.terms, wanted, pages);
+                send_batches(watcher, at, inserted, batches).await
+            }
+            None => self.send_copied(watcher, wanted, inserted).await,
+        }
+    }
+
+    /// The same from a copy of all facts.
+    async fn send_copied(&self, watcher: &mut Watcher<'_>, wanted: Wanted, inserted: bool) -> Result<bool, CallError> {
+        let (views, at) = (self.sources.fanout.views(), wanted.at);
         let select = move |versions: &[FactVersion]| changed(versions, at.index, inserted);
         let beginning = copy_versions(&self.env, views.clone(), wanted, select, drop);
         let (copying, facts) = watcher.meanwhile(beginning).await??;
-        let mut batches = with_terms(&self.env, views.clone(), wanted, facts);
-        let sending = async {
-            let mut has_sent = false;
-            while let Some(batch) = watcher.meanwhile(batches.try_next()).await?? {
-                has_sent = true;
-                watcher.send_part(at, changes_of(batch, inserted)).await?;
-            }
-            Ok::<_, CallError>(has_sent)
-        };
+        let sending = send_batches(watcher, at, inserted, with_terms(&self.env, views.clone(), wanted, facts));
         // A copy that fails ends the batches. Its error waits for that, so that it does not interrupt a reply.
         let (oldest, has_sent) = futures::try_join!(copying.map(Ok), sending)?;
         if oldest? >= at.index {
@@ -50,6 +66,29 @@ impl Watches {
         }
         Ok(has_sent)
     }
+}
+
+/// The named graphs in which alone a transaction can have deleted facts, if its last entry shows them.
+fn graphs_of_deletes(bulk: &Bulk) -> Option<Vec<TermId>> {
+    let named = |graphs: &GraphPattern| if let GraphPattern::Named(graph) = graphs { Some(*graph) } else { None };
+    let only_clears = bulk.parts.is_empty() && bulk.transact.deletes.is_empty();
+    let graphs: BTreeSet<TermId> = bulk.clears.iter().map(named).collect::<Option<_>>()?;
+    only_clears.then(|| graphs.into_iter().collect())
+}
+
+/// Returns whether there was a batch.
+async fn send_batches(
+    watcher: &mut Watcher<'_>,
+    at: Version,
+    inserted: bool,
+    mut batches: BoxStream<'_, Result<Batch, CallError>>,
+) -> Result<bool, CallError> {
+    let mut has_sent = false;
+    while let Some(batch) = watcher.meanwhile(batches.try_next()).await?? {
+        has_sent = true;
+        watcher.send_part(at, changes_of(batch, inserted)).await?;
+    }
+    Ok(has_sent)
 }
 
 /// Each change gets its terms only when it is sent: thousands of facts may share one long term.

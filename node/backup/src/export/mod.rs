@@ -17,7 +17,7 @@
 //!
 //! [`stopped`] exports from the directories of views instead.
 //!
-//! It never changes anything, and needs no log node. One graph takes as long as the whole database: there is no index by graph.
+//! It never changes anything, and needs no log node.
 
 pub mod output;
 pub mod stopped;

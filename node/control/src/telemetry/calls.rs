@@ -40,6 +40,7 @@ fn name(kind: Kind) -> Option<&'static str> {
         | Kind::ViewPiece
         | Kind::ViewPieceOf
         | Kind::ViewScan
+        | Kind::ViewChanges
         | Kind::ViewTraverse
         | Kind::ViewTraverseWith => "lookup",
         Kind::ViewTerms => "terms",

@@ -86,7 +86,7 @@ fn rechecked(mut first: Report, second: &Report) -> Report {
 }
 
 /// Waits until every view that DNS names has reported its state, or time is up. Returns the views that have not.
-async fn await_status(env: &Env, views: &RemoteViews) -> Vec<(Name, CallError)> {
+pub(crate) async fn await_status(env: &Env, views: &RemoteViews) -> Vec<(Name, CallError)> {
     let until = env.now() + STATUS_TIMEOUT;
     loop {
         let changed = views.changed();

@@ -7,7 +7,7 @@
 //! their checksums at that index. A view that has copied terms whose entries its source did not know may hold some of later entries,
 //! until it has applied those itself. So differences are checked again a second later, and count only if they remain.
 
-mod ask;
+pub(crate) mod ask;
 pub mod compare;
 mod text;
 

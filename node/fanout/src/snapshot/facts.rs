@@ -95,6 +95,13 @@ pub struct Facts {
 }
 
 impl Facts {
+    /// One batch that is already there.
+    pub(super) fn of(facts: Vec<Fact>) -> Facts {
+        let (sender, batches) = mpsc::unbounded_channel();
+        sender.send(facts).expect("the receiver exists");
+        Facts { batches, room: Arc::new(Semaphore::new(0)), taken: false }
+    }
+
     /// The next batch; none after the last one, or when the copy has failed. The previous batch is done with.
     pub async fn next(&mut self) -> Option<Vec<Fact>> {
         if std::mem::take(&mut self.taken) {

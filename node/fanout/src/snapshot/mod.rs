@@ -6,10 +6,12 @@
 //!
 //! A copy reads all facts of the database. One named graph is read by its index instead ([`graph_facts`]).
 
+mod changes;
 pub mod facts;
 mod plan;
 mod terms;
 
+pub use changes::changed_facts;
 pub use plan::no_views;
 
 use crate::lookup::{TermCache, scan};
@@ -21,8 +23,8 @@ use beam_wire::env::{Env, Size, Sizes};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::{CallError, Fact, Term, TermId, Version};
 use facts::Facts;
-use futures::TryFutureExt;
 use futures::stream::{BoxStream, TryStreamExt};
+use futures::{FutureExt, TryFutureExt};
 use std::collections::HashMap;
 use std::time::Duration;
 use terms::Terms;
@@ -30,6 +32,9 @@ use tokio::sync::mpsc;
 
 /// The cache of an export: for predicates, classes, and what else is repeated.
 const TERM_CACHE_BYTES: usize = 64 << 20;
+
+/// The export of a larger graph is a copy, since only a copy keeps its version readable for as long as the output takes.
+const SMALL_GRAPH_FACTS: usize = 250_000;
 
 /// What to export.
 #[derive(Clone, Copy, Debug)]
@@ -66,7 +71,16 @@ pub async fn read<V: Views + Clone>(
     wanted: Wanted,
     report: impl Fn(Progress) + Send + Sync + 'static,
 ) -> Result<(impl Future<Output = Result<(), CallError>>, mpsc::Receiver<Batch>), CallError> {
-    let (copying, facts) = facts::copy(env, views.clone(), wanted, report).await?;
+    let (copying, facts) = match small_graph(env, &views, wanted).await? {
+        Some(facts) => {
+            report(Progress { read: facts.len() as u64, all: None });
+            (futures::future::ok(()).left_future(), Facts::of(facts))
+        }
+        None => {
+            let (copying, facts) = facts::copy(env, views.clone(), wanted, report).await?;
+            (copying.map_ok(drop).right_future(), facts)
+        }
+    };
     let mut joined = with_terms(env, views, wanted, facts);
     // One batch waits while another is written, and the terms of the next are looked up.
     let (sender, batches) = mpsc::channel(1);
@@ -78,6 +92,24 @@ pub async fn read<V: Views + Clone>(
         Ok(())
     };
     Ok((futures::future::try_join(copying, joining).map_ok(drop), batches))
+}
+
+/// All wanted facts, if they are those of one named graph, and few.
+async fn small_graph<V: Views + Clone>(env: &Env, views: &V, wanted: Wanted) -> Result<Option<Vec<Fact>>, CallError> {
+    if !matches!(wanted.graphs, GraphPattern::Named(_)) {
+        return Ok(None);
+    }
+    plan::plan(env, views, wanted).await?;
+    let (fanout, tally) = (Fanout::new(env.clone(), views.clone(), true), Tally::default());
+    let Some(mut pages) = graph_facts(env, &fanout, wanted, &tally) else { return Ok(None) };
+    let mut facts = Vec::new();
+    while let Some(page) = pages.try_next().await? {
+        facts.extend(page);
+        if facts.len() > SMALL_GRAPH_FACTS {
+            return Ok(None);
+        }
+    }
+    Ok(Some(facts))
 }
 
 /// Looks up the terms of facts as they arrive.

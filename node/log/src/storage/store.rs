@@ -293,6 +293,17 @@ impl LogStore {
         self.send(&state, Request::new(Change::SaveMachine(machine), Report::None))
     }
 
+    /// Ends the last segment, and overwrites the journal. Returns the index at which the next segment begins.
+    pub(crate) async fn seal(&self) -> io::Result<beam_wire::LogIndex> {
+        let mut next = 0;
+        self.change(|state| {
+            next = state.last.map_or(0, |last| last.index + 1);
+            Change::Seal
+        })
+        .await?;
+        Ok(beam_wire::LogIndex(next))
+    }
+
     /// Makes all earlier changes durable.
     pub(crate) async fn save(&self) -> io::Result<()> {
         self.change(|_| Change::Save).await

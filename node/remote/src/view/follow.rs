@@ -6,11 +6,11 @@ use beam_wire::message::Call;
 use beam_wire::message::contain::NodeRequest;
 use beam_wire::message::node::NodeKinds;
 use beam_wire::message::query::ViewNext;
-use beam_wire::message::view::{ViewInstances, ViewInstancesReply, ViewStatus, ViewStatusReply};
+use beam_wire::message::view::{ViewChanges, ViewInstances, ViewInstancesReply, ViewStatus, ViewStatusReply};
 use beam_wire::quic::{CallOptions, Lane, NodeAddress, Peer};
 use beam_wire::resilience::Backoff;
-use beam_wire::{CallError, Code, Name, Role};
-use futures::future::try_join3;
+use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Range, Role, Version};
+use futures::future::try_join4;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
@@ -90,12 +90,16 @@ async fn listen_to<C: Call>(
         let names_queries = knows(&peer, NodeRequest { trace: 0 }, deadline);
         // And that one came with the union.
         let knows_union = knows(&peer, NodeKinds, deadline);
-        let (runs_queries, names_queries, knows_union) = try_join3(runs_queries, names_queries, knows_union).await?;
+        let at = Version { epoch: Epoch(0), index: LogIndex(0) };
+        let nothing = ViewChanges { at, range: Range::ALL, inserted: true, graph: None, from: None, limit: 0 };
+        let (runs_queries, names_queries, knows_union, lists_changes) =
+            try_join4(runs_queries, names_queries, knows_union, knows(&peer, nothing, deadline)).await?;
         // The node may have restarted with other data.
         record.set_log(None);
         record.set_runs_queries(runs_queries);
         record.set_names_queries(names_queries);
         record.set_knows_union(knows_union);
+        record.set_lists_changes(lists_changes);
     }
     let mut round_trip = Duration::MAX;
     loop {

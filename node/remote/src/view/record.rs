@@ -44,6 +44,7 @@ pub struct Record {
     runs_queries: AtomicBool,
     names_queries: AtomicBool,
     knows_union: AtomicBool,
+    lists_changes: AtomicBool,
     log: Mutex<Option<LogIdentity>>,
     in_flight: AtomicU32,
     round_trip_us: AtomicU32,
@@ -58,6 +59,7 @@ impl Record {
             runs_queries: AtomicBool::new(true),
             names_queries: AtomicBool::new(false),
             knows_union: AtomicBool::new(false),
+            lists_changes: AtomicBool::new(false),
             log: Mutex::default(),
             in_flight: AtomicU32::new(0),
             round_trip_us: AtomicU32::new(0),
@@ -90,6 +92,15 @@ impl Record {
 
     pub(super) fn set_knows_union(&self, knows: bool) {
         self.knows_union.store(knows, Ordering::Relaxed);
+    }
+
+    /// Whether this node lists the changes of one entry. An older version can only send all its facts.
+    pub fn lists_changes(&self) -> bool {
+        self.lists_changes.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_lists_changes(&self, lists: bool) {
+        self.lists_changes.store(lists, Ordering::Relaxed);
     }
 
     /// The log that its views follow, if that was asked since the node started.

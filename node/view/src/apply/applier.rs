@@ -311,6 +311,7 @@ impl Applier {
             self.progress.rules = self.verdicts.rules().cloned();
             self.raise_oldest();
         }
+        self.progress.oldest = self.progress.oldest.max(self.shared.given_up_before().min(self.progress.applied));
         let Progress { applied, oldest, .. } = self.progress;
         debug_assert!(oldest <= applied, "the oldest readable version {oldest} is not applied");
         debug_assert!(!checkpoint || self.verdicts.judged() <= applied, "a restart would skip entries after {applied}");

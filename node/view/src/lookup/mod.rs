@@ -9,6 +9,7 @@
 //!
 //! [`Snapshot`]: crate::storage::Snapshot
 
+mod changes;
 mod facts;
 mod plan;
 mod row_cache;
@@ -16,6 +17,7 @@ mod shared;
 mod terms;
 mod version;
 
+pub use changes::ChangeLookup;
 pub use facts::{Lookup, Request, Slice};
 pub use shared::SharedState;
 pub use terms::{TermLookup, read_term};

@@ -6,6 +6,7 @@ use crate::verdicts::WriteHistory;
 use crate::verdicts::outcomes::Outcomes;
 use beam_wire::LogIndex;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock};
 
 /// The state in memory that the applier shares with readers. Each part has its own lock, and nothing takes two of them
@@ -17,6 +18,8 @@ pub struct SharedState {
     checksums: Mutex<Checksums>,
     /// Versions that other nodes copy, each with the index that was applied when it was last requested.
     copied_versions: Mutex<BTreeMap<LogIndex, LogIndex>>,
+    /// The oldest index that an operator wants to be readable.
+    given_up_before: AtomicU64,
 }
 
 const POISONED: &str = "no holder of this lock panics";
@@ -30,6 +33,7 @@ impl SharedState {
             row_cache: RowCache::new(),
             checksums: Mutex::new(checksums),
             copied_versions: Mutex::default(),
+            given_up_before: AtomicU64::new(0),
         }
     }
 
@@ -64,6 +68,16 @@ impl SharedState {
         let mut copied = self.copied_versions.lock().expect(POISONED);
         copied.retain(|_, requested_at| is_current(*requested_at));
         copied.keys().next().copied()
+    }
+
+    /// Asks the applier to make all versions before an applied one unreadable, even if they are being copied.
+    pub fn give_up_before(&self, oldest: LogIndex) {
+        self.given_up_before.fetch_max(oldest.0, Ordering::Relaxed);
+    }
+
+    /// The newest index that [`SharedState::give_up_before`] was called with.
+    pub fn given_up_before(&self) -> LogIndex {
+        LogIndex(self.given_up_before.load(Ordering::Relaxed))
     }
 
     /// Recent results of look-ups.

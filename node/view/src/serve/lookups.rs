@@ -2,14 +2,16 @@
 
 use super::inline;
 use super::service::{ViewService, not_held};
-use crate::lookup::{At, Lookup, LookupError, Request, Slice, TermLookup};
+use crate::lookup::{At, ChangeLookup, Lookup, LookupError, Request, Slice, TermLookup};
 use crate::refusal::Refusal;
 use beam_wire::fact::Pattern;
 use beam_wire::message::Call;
 use beam_wire::message::query::ViewScan;
-use beam_wire::message::view::{Counts, KEYS_MAX, LookupChunk, TermsChunk, ViewCount, ViewLookup, ViewTerms};
+use beam_wire::message::view::{
+    Counts, KEYS_MAX, LookupChunk, TermsChunk, ViewChanges, ViewCount, ViewLookup, ViewTerms,
+};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Range, Space};
+use beam_wire::{CallError, LogIndex, Range, Space};
 
 impl ViewService {
     pub(super) async fn lookup(self, mut call: Handle<ViewLookup>) -> Result<(), CallError> {
@@ -32,6 +34,17 @@ impl ViewService {
             Ok(Lookup::open(&service.store, &service.shared, &request)?.page_from(from))
         };
         self.send_facts(&mut call, Slices::of(false, open, Lookup::slice)).await
+    }
+
+    pub(super) async fn changes(self, mut call: Handle<ViewChanges>) -> Result<(), CallError> {
+        let (request, store) = (call.request.clone(), self.store.clone());
+        self.check(Space::Subject, &request.range, 1)?;
+        self.wait_for(request.at, call.deadline).await?;
+        if request.from.is_some() {
+            self.shared.keep_readable(LogIndex(request.at.index.0.saturating_sub(1)), self.status.reply().applied);
+        }
+        self.send_facts(&mut call, Slices::of(false, move || ChangeLookup::open(&store, request), ChangeLookup::slice))
+            .await
     }
 
     async fn send_facts<C: Call<Reply = LookupChunk>>(

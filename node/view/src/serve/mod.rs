@@ -14,6 +14,7 @@ mod traversals;
 mod verdicts;
 
 use super::lifecycle::instance::Instance;
+use super::maintenance::erase::erase_all;
 use super::refusal::Refusal;
 use super::status::{SharedStatus, WATCH_EVERY, WATCH_PAUSE};
 use super::storage::HeldRanges;
@@ -25,8 +26,8 @@ use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::options::{ViewQueryWith, ViewTraverseWith};
 use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
 use beam_wire::message::view::{
-    Served, ViewBlock, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewPlace, ViewPlaces,
-    ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
+    Served, ViewBlock, ViewChanges, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewPlace,
+    ViewPlaces, ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, LogIndex, Range, Space, Version};
@@ -54,6 +55,7 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             call.reply(&rules.ok_or(Refusal::NoData)?).await
         }
         Kind::ViewPlaces => Box::pin(report_places(instances, call.open()?)).await,
+        Kind::ViewErase => Box::pin(erase_all(instances, call.open()?)).await,
         Kind::ViewCopy => {
             let call: Handle<ViewCopy> = call.open()?;
             let ViewCopy { at, space, range, .. } = call.request;
@@ -168,6 +170,14 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
             let service =
                 best(instances, call.request.at, |held| held.covers(call.request.space, &call.request.range))?;
             service.counted(Box::pin(service.clone().scan_page(call))).await
+        }
+        Kind::ViewChanges => {
+            let call: Handle<ViewChanges> = call.open()?;
+            if call.request.limit == 0 {
+                return Ok(());
+            }
+            let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
+            service.counted(Box::pin(service.clone().changes(call))).await
         }
         Kind::ViewEstimate => {
             let call: Handle<ViewEstimate> = call.open()?;

@@ -145,6 +145,13 @@ impl Checkpoint {
     }
 }
 
+impl Store {
+    /// Rewrites the files that have pieces which no longer count.
+    pub fn drop_unused_pieces(&self) -> Result<()> {
+        self.change(|state| state.checkpoint.write(self, true)).map(drop)
+    }
+}
+
 impl Snapshot {
     /// One piece of the newest verdict checkpoint.
     pub fn checkpoint_piece(&self, key: &[u8]) -> Result<Option<Bytes>> {

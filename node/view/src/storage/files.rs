@@ -13,7 +13,7 @@ use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A long file is synced after this many blocks, so that other syncs on the disk never wait for all of it.
@@ -162,6 +162,11 @@ impl Files {
         let open = lock(&self.open);
         let is_unknown = |name: &String| number_of(name).is_some() && open.iter().all(|file| file.record.name != *name);
         self.disk.list()?.into_iter().filter(is_unknown).try_for_each(|name| self.disk.remove(&name))
+    }
+
+    /// All that are open.
+    pub fn all(&self) -> Vec<Weak<StoredFile>> {
+        lock(&self.open).iter().map(Arc::downgrade).collect()
     }
 
     /// The size of all open files.

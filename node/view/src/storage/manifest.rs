@@ -21,8 +21,8 @@ use beam_wire::{LogIndex, SetHash, TermId, codec};
 use redb::StorageBackend;
 use serde::{Deserialize, Serialize};
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
 use xxhash_rust::xxh3::xxh3_64;
 
 const NAME: &str = "manifest";
@@ -202,6 +202,18 @@ impl Store {
     /// Whether nothing can be saved until the store is opened again: a sync has failed, so written data may be lost.
     pub fn is_broken(&self) -> bool {
         self.is_broken.load(Ordering::Relaxed)
+    }
+
+    /// The files that are on the disk now, for [`Store::has_unused`].
+    pub fn existing_files(&self) -> Vec<Weak<StoredFile>> {
+        self.files.all()
+    }
+
+    /// Whether one of some files is still on the disk, although the current state does not have it.
+    pub fn has_unused(&self, files: &[Weak<StoredFile>]) -> bool {
+        let state = self.state();
+        let is_unused = |file: &Weak<StoredFile>| state.files().all(|used| Arc::as_ptr(used) != file.as_ptr());
+        files.iter().any(|file| file.strong_count() > 0 && is_unused(file)) || lock(&self.released).is_some()
     }
 
     /// Removes the files that were replaced, and that nothing reads any more.

@@ -45,6 +45,11 @@ impl Snapshot {
         &self.state.progress
     }
 
+    /// Merges drop the versions that were deleted at or before this index.
+    pub fn expired_until(&self) -> LogIndex {
+        self.state.expired_until()
+    }
+
     /// The checksum of each range; none after a copy, until they are computed.
     pub fn checksums(&self) -> Option<&[Checksum]> {
         self.state.checksums.as_deref()

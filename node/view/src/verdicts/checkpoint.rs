@@ -136,6 +136,11 @@ pub fn remove_later_parts(store: &Store, judged: LogIndex) -> Result<(), Storage
     batch.commit()
 }
 
+/// Whether the checkpoint of a snapshot has parts of large transactions.
+pub fn has_parts(snapshot: &Snapshot) -> bool {
+    snapshot.checkpoint_keys().any(|key| key.starts_with(PART))
+}
+
 /// Stores the body of a part, or its stub.
 pub fn write_part(batch: &mut Batch<'_>, index: LogIndex, body: &[u8]) {
     batch.put_checkpoint_piece(&part_key(index), body);

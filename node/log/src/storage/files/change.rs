@@ -24,6 +24,8 @@ pub enum Change {
     RemoveFrom(u64),
     /// Removes the entries up to an index, in whole segments: the log was truncated.
     RemoveUpTo(LogId),
+    /// Ends the last segment with the last entry, and overwrites the journal.
+    Seal,
     /// Saves, and closes all files.
     Close,
     /// A reader has found this file to be damaged: the log can no longer be used.

@@ -205,6 +205,18 @@ impl LogFiles {
         Ok(0)
     }
 
+    /// Leaves all entries in segments that are complete, and nowhere else. A truncation after them then removes them from the disk.
+    pub fn seal(&mut self) -> Result<(), StoreError> {
+        self.write_journal_and(&[])?;
+        self.journal.clear()?;
+        let Some(next) = self.last.map(|last| last + 1) else { return Ok(()) };
+        // Opening begins a new segment if the last one is full.
+        if self.open_last(next)? > 0 {
+            self.roll(next)?;
+        }
+        Ok(())
+    }
+
     /// Removes the entries from an index on. The shorter list becomes durable first, then files are removed, then the
     /// last one is truncated: after a crash, files that are not listed are removed, and listed ones are complete.
     pub fn remove_from(&mut self, index: u64) -> Result<(), StoreError> {

@@ -282,6 +282,7 @@ impl WriteQueue {
             Change::Save => self.files.save(|_| ()),
             Change::RemoveFrom(index) => self.files.remove_from(*index),
             Change::RemoveUpTo(upto) => self.files.remove_up_to(*upto),
+            Change::Seal => self.files.seal(),
             Change::Close => {
                 self.files.close_segments()?;
                 self.closed = true;

@@ -1,0 +1,126 @@
+//! Removes what was deleted from the disks of all views and log nodes.
+//!
+//! 1. Each log node ends its segment, so that all entries so far are in files of their own.
+//! 2. Each view gives up its earlier versions, rewrites its files without them, and saves a state that needs none of these entries.
+//! 3. The log is truncated after them.
+//!
+//! Every node must take part, or the data would stay on its disk. Each step can be repeated, so after a failure all is simply done again.
+
+use crate::verify::ask::await_status;
+use beam_remote::log::RemoteLog;
+use beam_remote::view::{Asking, RemoteViews, View, Views};
+use beam_wire::env::Env;
+use beam_wire::message::view::{Erased, ViewErase};
+use beam_wire::{CallError, Code, LogIndex, Name, Version};
+use futures::StreamExt;
+use futures::future::try_join_all;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a log node may take for one step.
+const LOG_WITHIN: Duration = Duration::from_secs(60);
+/// How often a log node is asked whether it has caught up.
+const PAUSE: Duration = Duration::from_millis(200);
+
+/// What was erased.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Erasure {
+    /// What was deleted up to this version is gone. It is now the oldest that can be read.
+    pub oldest: Version,
+    /// The first entry that the log still has.
+    pub log_begins: LogIndex,
+    /// The nodes with views.
+    pub views: Vec<Name>,
+    /// The log nodes.
+    pub logs: Vec<Name>,
+    /// Views of several partitions keep terms that the facts of others may have.
+    pub has_pins: bool,
+    /// Views have parts of large transactions that are not committed.
+    pub has_parts: bool,
+}
+
+/// Erases all that was deleted so far. The deadline is for the views, which may have to rewrite all their files.
+pub async fn erase(env: &Env, log: &RemoteLog, views: &RemoteViews, deadline: Instant) -> Result<Erasure, CallError> {
+    if let Some((node, why)) = await_status(env, views).await.into_iter().next() {
+        return Err(failed_at(&node, why));
+    }
+    let table = views.table();
+    if let Some(view) = table.iter().find(|view| !view.status.state.answers()) {
+        return Err(failed_at(&view.node, CallError::later(Code::Unavailable, 1000, "its view does not serve")));
+    }
+    let nodes: BTreeMap<&Name, &View> = table.iter().map(|view| (&view.node, view)).collect();
+    if nodes.is_empty() {
+        return Err(CallError::elsewhere(Code::Unavailable, "nothing was erased: DNS names no view"));
+    }
+    let oldest = log.tail(false, env.now() + LOG_WITHIN).await?;
+    let logs: Vec<Name> = log.nodes().iter().map(|address| address.node.clone()).collect();
+    let sealed =
+        try_join_all(logs.iter().map(|node| seal_after(env, log, node, |_, last| last >= oldest.index))).await?;
+    let log_begins = sealed.into_iter().fold(oldest.index.next(), Ord::max);
+
+    let request = ViewErase { oldest, until: LogIndex(log_begins.0 - 1) };
+    let erased = try_join_all(nodes.values().map(|view| erase_view(views, view, request.clone(), deadline))).await?;
+
+    // The log keeps its last entry. A truncation is an entry itself, so the first one makes the second possible.
+    for before in [oldest.index, log_begins] {
+        log.discard(oldest.epoch, before, env.now() + LOG_WITHIN).await?;
+    }
+    // A node makes its changes in order. So once it has sealed again, the truncated segments are gone.
+    try_join_all(logs.iter().map(|node| seal_after(env, log, node, |first, _| first >= log_begins))).await?;
+    Ok(Erasure {
+        oldest,
+        log_begins,
+        views: nodes.into_keys().cloned().collect(),
+        logs,
+        has_pins: erased.iter().any(|view| view.has_pins),
+        has_parts: erased.iter().any(|view| view.has_parts),
+    })
+}
+
+/// Ends the segment of a log node as soon as its first and its last entry show that it `is_ready`.
+async fn seal_after(
+    env: &Env,
+    log: &RemoteLog,
+    node: &Name,
+    is_ready: impl Fn(LogIndex, LogIndex) -> bool,
+) -> Result<LogIndex, CallError> {
+    let deadline = env.now() + LOG_WITHIN;
+    let sealing = async {
+        loop {
+            let info = log.info(node, deadline).await?;
+            if is_ready(info.first, info.committed.unwrap_or_default()) {
+                return log.seal(node, deadline).await;
+            }
+            if env.now() + PAUSE >= deadline {
+                return Err(CallError::elsewhere(Code::Unavailable, "it does not follow the log"));
+            }
+            env.sleep(PAUSE).await;
+        }
+    };
+    sealing.await.map_err(|why| failed_at(node, why))
+}
+
+async fn erase_view(
+    views: &RemoteViews,
+    view: &View,
+    request: ViewErase,
+    deadline: Instant,
+) -> Result<Erased, CallError> {
+    let (until, silent) = (request.until, || CallError::elsewhere(Code::Internal, "it did not reply"));
+    let reply = views.call(view, Asking::Copy, request, deadline).next().await.unwrap_or_else(|| Err(silent()));
+    let erased = reply.map_err(|why| failed_at(&view.node, why))?;
+    if erased.needs_log_after < until {
+        let why = "it needs earlier entries of the log for a large transaction that is not committed yet";
+        return Err(failed_at(&view.node, CallError::later(Code::Unavailable, 1000, why)));
+    }
+    Ok(erased)
+}
+
+fn failed_at(node: &Name, why: CallError) -> CallError {
+    let remedy = match why.code {
+        Code::UnknownKind => "Upgrade that node",
+        _ => "Wait until `beam status` shows that node as healthy, or remove it",
+    };
+    CallError { message: format!("erasing is not complete: {node}: {}. {remedy}, and erase again", why.message), ..why }
+}
