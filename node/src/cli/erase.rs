@@ -34,7 +34,7 @@ pub struct Args {
 pub fn run(args: Args) -> Result<()> {
     if args.plan {
         match args.output {
-            Output::Json => println!("{:#}", json!({ "consequence": CONSEQUENCE })),
+            Output::Json => println!("{:#}", json!({ "version": 1, "consequence": CONSEQUENCE })),
             Output::Table => println!("{CONSEQUENCE}."),
         }
         return Ok(());
@@ -52,10 +52,10 @@ pub fn run(args: Args) -> Result<()> {
     match args.output {
         Output::Json => {
             let (oldest, remains) = (oldest.to_string(), remains(&erasure));
-            println!(
-                "{:#}",
-                json!({ "oldest": oldest, "log_begins": log_begins.0, "views": views, "logs": logs, "remains": remains })
-            );
+            let document = json!({
+                "version": 1, "oldest": oldest, "log_begins": log_begins.0, "views": views, "logs": logs, "remains": remains,
+            });
+            println!("{document:#}");
         }
         Output::Table => {
             let (views, logs) = (count(views.len() as u64, "view node"), count(logs.len() as u64, "log node"));
