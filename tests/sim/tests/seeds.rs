@@ -113,15 +113,15 @@ fn long_seeds_that_have_found_faults_pass() {
     assert_no_violation(LONG_REGRESSIONS);
 }
 
-/// Event 2 cuts the power of log nodes, and event 0 is a truncation.
+/// Events 1 and 3 cut the power of log nodes.
 #[test]
 fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
-    let (code, text) = simulate("--seeds 1084 --plant JournalNotSynced --only 0,1,2");
+    let (code, text) = simulate("--seeds 159 --plant JournalNotSynced --only 1,2,3");
     assert_eq!(code, 1, "{text}");
-    assert!(text.contains("VIOLATION of Durability") && text.contains("Timeline in seconds"), "{text}");
+    assert!(text.contains("VIOLATION of Errors") && text.contains("Timeline in seconds"), "{text}");
     let command = text.lines().last().unwrap();
-    let needed = command.split_once("--seeds 1084 --plant JournalNotSynced --only ").expect(command).1;
-    assert!(needed.starts_with("2 ") || needed.starts_with("1,2 "), "{command}");
+    let needed = command.split_once("--seeds 159 --plant JournalNotSynced --only ").expect(command).1;
+    assert!(needed.starts_with("1,3 "), "{command}");
 }
 
 #[test]

@@ -10,7 +10,8 @@ use beam_wire::env::Sizes;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::Call;
-use beam_wire::message::view::{CopiedFact, CopyChunk, KeyInterval, TermsChunk, ViewCopy, ViewTerms};
+use beam_wire::message::query::ViewScan;
+use beam_wire::message::view::{CopiedFact, CopyChunk, KeyInterval, LookupChunk, TermsChunk, ViewCopy, ViewTerms};
 use beam_wire::{Code, Epoch, LogIndex, Name, Range, Space};
 use beam_wire::{Fact, Term, TermId, Version};
 use bytes::Bytes;
@@ -88,6 +89,14 @@ impl Fakes {
         chunks
     }
 
+    fn scan(&self, ViewScan { range, pattern, from, limit, .. }: &ViewScan) -> LookupChunk {
+        let from_first = self.facts.values().skip_while(|fact| {
+            from.is_some_and(|from| Key::live(Order::Spog, fact).as_ref() < Key::live(Order::Spog, &from).as_ref())
+        });
+        let found = from_first.filter(|fact| pattern.matches(fact) && range.contains(fact.subject.point()));
+        LookupChunk { facts: found.take(*limit as usize).map(|fact| (0, *fact)).collect() }
+    }
+
     fn find_terms(&self, ids: &[TermId]) -> Vec<TermsChunk> {
         let found: Vec<_> = (0..).zip(ids).filter_map(|(n, id)| Some((n, self.terms.get(id)?.clone()))).collect();
         found.chunks(3).map(|terms| TermsChunk { terms: terms.to_vec() }).collect()
@@ -118,7 +127,7 @@ impl Views for Fakes {
         let replies: Vec<Box<dyn Any + Send>> = match (request.downcast_ref(), request.downcast_ref::<ViewTerms>()) {
             (Some(copy), _) => self.copy(copy).into_iter().map(|chunk| Box::new(chunk) as _).collect(),
             (_, Some(terms)) => self.find_terms(&terms.ids).into_iter().map(|chunk| Box::new(chunk) as _).collect(),
-            _ => panic!("an export does not call {:?}", C::KIND),
+            _ => vec![Box::new(self.scan(request.downcast_ref().expect("an export makes no other call")))],
         };
         let (chance, one_in) = (self.chance.clone(), self.fails_one_in);
         let replies = stream::iter(replies).map(move |reply| {
