@@ -119,6 +119,12 @@ impl Checked {
         done.every_ms(25).sees(fewest, |fewest| fewest.is_none_or(|made| made >= calls) || is_failed()).await.map(drop)
     }
 
+    /// Forgets the calls so far that have failed because two views ended while they ran them. Such a call is not sent to a third.
+    pub fn excuse_suspects(&self) {
+        let is_suspect = |failure: &str| failure.contains("stopped responding while they ran this request");
+        self.record.failed.lock().expect("not poisoned").retain(|failure| !is_suspect(failure));
+    }
+
     /// Waits for running calls, then checks every answer. No call may have failed.
     pub async fn stop(self) -> Result<Outcome> {
         self.record.stop.store(true, Relaxed);

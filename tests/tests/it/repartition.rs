@@ -216,6 +216,8 @@ fn by_command(seed: u64) -> Result<Outcome> {
         check_partitions(&nodes.survey().await, 5)?;
         let home = cluster.topology.datacenters[0].clone();
         all_agree(&nodes, &home, 16).await.context("in five")?;
+        // Several views were killed at once.
+        traffic.excuse_suspects();
         traffic.wait_for_reads(CALLS).await?;
         let to_five = traffic.take_gap();
 
