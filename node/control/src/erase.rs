@@ -53,7 +53,8 @@ pub async fn erase(env: &Env, log: &RemoteLog, views: &RemoteViews, deadline: In
     if nodes.is_empty() {
         return Err(CallError::elsewhere(Code::Unavailable, "nothing was erased: DNS names no view"));
     }
-    let oldest = log.tail(false, env.now() + LOG_WITHIN).await?;
+    // The nearest log node may not know yet of a delete that was just acknowledged.
+    let oldest = log.tail(true, env.now() + LOG_WITHIN).await?;
     let logs: Vec<Name> = log.nodes().iter().map(|address| address.node.clone()).collect();
     let sealed =
         try_join_all(logs.iter().map(|node| seal_after(env, log, node, |_, last| last >= oldest.index))).await?;
