@@ -38,9 +38,32 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
         let mut form = String::with_capacity(2 * text.len());
         form.push_str(field);
         form.extend(utf8_percent_encode(text, NON_ALPHANUMERIC));
-        let headers = " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/x-www-form-urlencoded\r\nAccept: ";
-        let length = form.len().to_string();
-        let request = ["POST ", self.path, headers, accepted, "\r\nContent-Length: ", &length, "\r\n\r\n", &form];
+        self.send("POST", self.path, "application/x-www-form-urlencoded", accepted, &form).await
+    }
+
+    /// Sends any request, and returns the body of a successful response.
+    pub async fn send(
+        &mut self,
+        method: &str,
+        path: &str,
+        media_type: &str,
+        accepted: &str,
+        body: &str,
+    ) -> Result<Bytes> {
+        let (host, length) = (" HTTP/1.1\r\nHost: localhost\r\nContent-Type: ", body.len().to_string());
+        let request = [
+            method,
+            " ",
+            path,
+            host,
+            media_type,
+            "\r\nAccept: ",
+            accepted,
+            "\r\nContent-Length: ",
+            &length,
+            "\r\n\r\n",
+            body,
+        ];
         self.socket.write_all(request.concat().as_bytes()).await?;
         let (status, length) = self.parse(head).await?;
         let body = match length {
@@ -48,7 +71,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> HttpClient<S> {
             None if status == 204 => BytesMut::new(),
             None => self.chunks().await?,
         };
-        ensure!(matches!(status, 200 | 204), "status {status}: {}", String::from_utf8_lossy(&body));
+        ensure!(matches!(status, 200 | 201 | 204), "status {status}: {}", String::from_utf8_lossy(&body));
         Ok(body.freeze())
     }
 

@@ -2,7 +2,7 @@
 //! api node.
 
 use crate::peers::Server;
-use crate::usage::{now, wait_for_rest};
+use crate::usage::{allocated_bytes, now, wait_for_rest};
 use crate::{logs, operator};
 use anyhow::Result;
 use beam_client::FACTS_PER_TRANSACTION;
@@ -12,6 +12,8 @@ use beam_rdf::batch::batches;
 use beam_rdf::read::open;
 use beam_testbed::{Processes, TopologyBuilder};
 use beam_wire::Role;
+use beam_wire::topology::Node;
+use futures::future::try_join_all;
 use std::path::Path;
 use std::time::Duration;
 
@@ -26,24 +28,46 @@ pub struct Beam {
 }
 
 impl Beam {
-    /// Adds the views to a topology of log nodes.
-    pub async fn start(file: &Path, partitions: u32, mut topology: TopologyBuilder) -> Result<Beam> {
+    /// Adds the views to a topology of log nodes, and loads a file.
+    pub async fn start(file: &Path, partitions: u32, topology: TopologyBuilder) -> Result<Beam> {
+        let (mut beam, began) = (Beam::empty(partitions, topology).await?, now());
+        beam.load(file).await?;
+        beam.load_seconds = began.elapsed().as_secs_f64();
+        beam.rest().await?;
+        Ok(beam)
+    }
+
+    /// The same without facts.
+    pub async fn empty(partitions: u32, mut topology: TopologyBuilder) -> Result<Beam> {
         for i in 1..=partitions {
             let roles: &[Role] = if i == 1 { &[Role::View, Role::Api] } else { &[Role::View] };
             topology = topology.node(&format!("data-{i}"), "a", roles).partition(i, partitions);
         }
         let nodes = logs::start(topology).await?;
         let client = operator::client(&nodes, PATIENCE).await?;
-        let applied = async || client.query_all("ASK { ?s <urn:none> ?o }", Position::Latest).await;
-        applied().await?;
-        let began = now();
-        load(&client, batches(open(file, None, 1)?, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
-        applied().await?;
-        let load_seconds = began.elapsed().as_secs_f64();
-        let views =
-            nodes.topology.nodes_with(Role::View).map(async |view| wait_for_rest(nodes.process(&view.name)?).await);
-        futures::future::try_join_all(views).await?;
-        Ok(Beam { client, load_seconds, nodes })
+        let beam = Beam { client, load_seconds: 0.0, nodes };
+        beam.applied().await?;
+        Ok(beam)
+    }
+
+    /// Loads a file in many transactions, and waits until they are applied.
+    pub async fn load(&self, file: &Path) -> Result<()> {
+        load(&self.client, batches(open(file, None, 1)?, FACTS_PER_TRANSACTION), LOADS_IN_FLIGHT, |_| ()).await?;
+        self.applied().await
+    }
+
+    /// Waits until all that was written can be read.
+    pub async fn applied(&self) -> Result<()> {
+        Ok(self.client.query_all("ASK { ?s <urn:none> ?o }", Position::Latest).await.map(drop)?)
+    }
+
+    /// Waits until the views have merged all that they will. Returns the size of their files then.
+    pub async fn rest(&self) -> Result<u64> {
+        let rested = async |view: &Node| {
+            wait_for_rest(self.nodes.process(&view.name)?).await?;
+            allocated_bytes(&self.nodes.home.data_of(view.name.as_str()).join("view"))
+        };
+        Ok(try_join_all(self.nodes.topology.nodes_with(Role::View).map(rested)).await?.into_iter().sum())
     }
 
     pub fn start_gateway(&self) -> Result<Server> {

@@ -18,9 +18,11 @@ mod entries;
 mod etcd;
 mod facts;
 mod figures;
+mod graphs;
 mod hedge;
 mod http;
 mod http_client;
+mod large;
 mod loaded;
 mod logs;
 mod operator;
@@ -32,7 +34,9 @@ mod repartition;
 mod restart;
 mod segments;
 mod shared_scan;
+mod traffic;
 mod turns;
+mod upgrade;
 mod usage;
 mod wan;
 mod way;
@@ -72,6 +76,12 @@ enum Bench {
     Repartition(repartition::Args),
     /// Copy, delete and clear millions of facts in one update each, while queries go on
     Bulk(bulk::Args),
+    /// Write a file as one transaction, then replace, delete and drop it, compared with loading it
+    Large(large::Args),
+    /// Read, list, replace and drop small graphs among many, compared with single facts
+    Graphs(graphs::Args),
+    /// Query and write while a cluster of an earlier release is upgraded node by node
+    Upgrade(upgrade::Args),
     /// Commit, read and fail over with datacenters far apart, compared with the round trips between them
     Wan(wan::Args),
     /// Query over HTTP: small queries a second and MB/s of a large result, compared with the SDK and with oxigraph
@@ -83,9 +93,11 @@ enum Bench {
 }
 
 fn main() -> ExitCode {
-    // Benchmarks start nodes and gateways as child processes of this program.
+    // Benchmarks start nodes, gateways and `beam log` as child processes of this program.
     if std::env::args().nth(1).is_some_and(|first| {
-        first == "node" || first == "http" && std::env::args().nth(2).is_some_and(|second| second == "--listen")
+        first == "node"
+            || first == "log"
+            || first == "http" && std::env::args().nth(2).is_some_and(|second| second == "--listen")
     }) {
         return beam_node::cli::run();
     }
@@ -110,6 +122,9 @@ fn bench() -> anyhow::Result<()> {
         Bench::Overload(args) => overload::run(args)?,
         Bench::Repartition(args) => repartition::run(args)?,
         Bench::Bulk(args) => bulk::run(args)?,
+        Bench::Large(args) => large::run(args)?,
+        Bench::Graphs(args) => graphs::run(args)?,
+        Bench::Upgrade(args) => upgrade::run(args)?,
         Bench::Http(args) => http::run(args)?,
         Bench::Segments(args) => segments::run(args)?,
         Bench::Query(args) => query::run(args)?,

@@ -57,6 +57,11 @@ impl Segment {
         Ok(count as u64)
     }
 
+    /// Where the page begins in which a row would be. All earlier rows are lower. It reads nothing.
+    pub fn position_before(&self, table: Table, row: [u32; 4]) -> u64 {
+        (self.pages(table, &row).start * PAGE_ROWS) as u64
+    }
+
     /// The pages that may have rows with a prefix.
     fn pages(&self, table: Table, prefix: &[u32]) -> Range<usize> {
         let bound = |rest| join(std::array::from_fn(|i| prefix.get(i).copied().unwrap_or(rest)));
@@ -94,14 +99,19 @@ impl Blocks {
             return Ok(Some(&self.block));
         }
         let index = self.segment.table(self.table);
+        let inserted = self.segment.inserted_in(self.table);
+        let lifetimes_of_pages = if inserted.is_some() { &[] } else { &index.lifetimes_of_pages[..] };
         for number in self.pages.by_ref() {
-            if index.lifetimes_of_pages.get(number).is_some_and(|page| !page.overlap(&self.wanted)) {
+            if lifetimes_of_pages.get(number).is_some_and(|page| !page.overlap(&self.wanted)) {
                 continue;
             }
             let rows = (index.rows as usize - number * PAGE_ROWS).min(PAGE_ROWS);
             let page = PageOfTable { table: self.table, number, rows };
             let decode = |content: &[u8]| self.block.decode(content, page, &self.prefix);
             self.reader.read(&*self.segment.file, &index.section, number, decode)?;
+            if let Some(inserted) = inserted {
+                self.block.inserted.fill(inserted);
+            }
             if self.block.len() > 0 {
                 return Ok(Some(&self.block));
             }
@@ -153,6 +163,6 @@ impl Blocks {
 
     /// Skips the pages before the one in which a row would be.
     pub fn skip_to(&mut self, row: [u32; 4]) {
-        self.pages.start = self.pages.start.max(self.segment.pages(self.table, &row).start);
+        self.skip_to_position(self.segment.position_before(self.table, row));
     }
 }

@@ -29,6 +29,8 @@ pub struct Segment {
     pub(crate) file: Box<dyn ReadAt>,
     pub(crate) index: Index,
     pub(crate) account: Account,
+    /// See [`Segment::set_inserted`].
+    inserted: OnceLock<u64>,
     /// Resident pages.
     pub(crate) dictionary: Box<[OnceLock<DictionaryPage>]>,
     pub(crate) filter: Box<[OnceLock<FilterPage>]>,
@@ -51,7 +53,7 @@ impl Segment {
         // An offset and a first key for each page.
         let listed = 25 * dictionary.len() + 12 * index.texts.section.pages() + tables;
         let account = Account::open(memory, (listed + size_of_val(&*dictionary) + size_of_val(&*filter)) as u64);
-        Ok(Arc::new(Segment { file, index, account, dictionary, filter }))
+        Ok(Arc::new(Segment { file, index, account, inserted: OnceLock::new(), dictionary, filter }))
     }
 
     /// The size of its file.
@@ -93,7 +95,27 @@ impl Segment {
 
     /// When the rows of a table were inserted and deleted.
     pub fn lifetimes(&self, table: Table) -> Lifetimes {
-        self.table(table).lifetimes
+        let stored = self.table(table).lifetimes;
+        match self.inserted_in(table) {
+            Some(index) if stored != Lifetimes::NONE => Lifetimes { inserted: [index; 2], ..stored },
+            _ => stored,
+        }
+    }
+
+    /// Makes all live rows count as inserted at an index, whatever the file says. So a segment can be written before that index is
+    /// known. It must be called before anything is cached of the rows, and only the first call counts.
+    pub fn set_inserted(&self, index: u64) {
+        self.inserted.get_or_init(|| index);
+    }
+
+    /// The index of [`Segment::set_inserted`].
+    pub fn inserted(&self) -> Option<u64> {
+        self.inserted.get().copied()
+    }
+
+    #[inline]
+    pub(crate) fn inserted_in(&self, table: Table) -> Option<u64> {
+        self.inserted().filter(|_| matches!(table, Table::Live(_)))
     }
 
     #[inline]

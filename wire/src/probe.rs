@@ -62,6 +62,8 @@ listed! {
         LentTermDropped,
         /// A view drops a predicate or a graph that only the facts of other partitions have.
         PinForgotten,
+        /// A draft is adopted although another transaction has written its facts meanwhile.
+        StaleDraftAdopted,
         /// A manifest is not synced before it replaces the last one.
         ManifestNotSynced,
         /// A segment is not synced before the manifest names it.
@@ -114,6 +116,8 @@ listed! {
         MergeOverlapped,
         /// A merge has dropped versions that the history had passed.
         PastDropped,
+        /// A view has committed a large transaction by adopting its draft.
+        DraftAdopted,
         /// A view has merged segments.
         SegmentsMerged,
         /// A view has found its data damaged.

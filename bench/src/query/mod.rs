@@ -4,6 +4,7 @@
 
 mod content;
 mod sample;
+mod strained;
 mod union;
 mod variants;
 
@@ -49,6 +50,9 @@ pub struct Args {
     /// Instead of other servers, measure the union of this many named graphs, which have the same facts
     #[arg(long, value_name = "GRAPHS", value_parser = clap::value_parser!(u32).range(1..))]
     union: Option<u32>,
+    /// Instead of other servers, measure an eighth of the cache, and the time after 200 small updates
+    #[arg(long, conflicts_with = "union")]
+    strained: bool,
     /// The cache of all views together. The default is what Virtuoso gets
     #[arg(long, default_value_t = 2656)]
     cache_mib: u32,
@@ -85,6 +89,10 @@ pub fn run(args: Args) -> Result<Figures> {
             runtime.block_on(union::compare(&args, &dataset, graphs, &queries, &lookups, &mut figures))?;
             continue;
         }
+        if args.strained {
+            runtime.block_on(strained::compare(&args, &dataset, &queries, &mut figures))?;
+            continue;
+        }
         let mut baselines = Vec::new();
         for peer in args.programs.start(&dataset) {
             let peer = peer?;
@@ -116,9 +124,13 @@ pub fn run(args: Args) -> Result<Figures> {
 }
 
 async fn start(args: &Args, file: &Path, partitions: u32) -> Result<Beam> {
+    start_with_cache(args, file, partitions, args.cache_mib).await
+}
+
+async fn start_with_cache(args: &Args, file: &Path, partitions: u32, cache_mib: u32) -> Result<Beam> {
     let topology = three_logs().with(|topology| {
         topology.query.memory_mib = Some(args.memory_mib);
-        topology.view.cache_mib = Some(args.cache_mib / partitions.max(1));
+        topology.view.cache_mib = Some(cache_mib / partitions.max(1));
     });
     Beam::start(file, partitions, topology).await
 }

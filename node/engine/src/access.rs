@@ -29,6 +29,8 @@ pub enum Access {
     Fragment,
     /// Not at all: a view knows the number of its facts.
     Counter,
+    /// From the boundaries of the graphs in the order by graph, without the facts between them.
+    GraphIndex,
     /// From a sorted index: one range for each key, or a single range without keys.
     IndexScan,
 }
@@ -42,6 +44,7 @@ impl Access {
             Access::HashTable => "hash table",
             Access::Fragment => "fragment",
             Access::Counter => "counter",
+            Access::GraphIndex => "graph index",
             Access::IndexScan => "index scan",
         }
     }
@@ -62,6 +65,8 @@ pub fn choose_access(situation: &Situation) -> Access {
         Access::Fragment
     } else if site.is_local() && situation.is_only_counted && is_whole_predicate {
         Access::Counter
+    } else if site.is_local() && situation.is_counted_by_graph && situation.slots == [Given::Free; 3] {
+        Access::GraphIndex
     } else {
         Access::IndexScan
     }
@@ -97,6 +102,8 @@ pub struct Situation {
     pub is_start: bool,
     /// Only the number of its facts is needed.
     pub is_only_counted: bool,
+    /// Only its graphs are needed, with the numbers of their facts.
+    pub is_counted_by_graph: bool,
     /// A traversal has fetched the facts of all rows.
     pub is_prefetched: bool,
     /// None if there can be no adjacency lists for it.
@@ -161,6 +168,8 @@ impl Situation {
         };
         let vars = triple.vars();
         let is_start = rows == 1 && bound.is_empty();
+        let may_count = is_start && needed.contains(WEIGHT) && !triple.repeats_variable();
+        let needs_triples = triple.slots.iter().filter_map(|slot| slot.var()).any(|var| needed.contains(var));
         Situation {
             site: cx.site,
             batch_rows: cx.full_rows(),
@@ -169,7 +178,8 @@ impl Situation {
             rows,
             has_keys: bound.meets(&vars),
             is_start,
-            is_only_counted: is_start && needed.contains(WEIGHT) && !needed.meets(&vars) && !triple.repeats_variable(),
+            is_only_counted: may_count && !needed.meets(&vars),
+            is_counted_by_graph: may_count && !needs_triples && triple.has_graph_variable(),
             largest_scan: cx.kept.largest_scan() as f64,
             ..Situation::default()
         }
@@ -241,6 +251,8 @@ mod tests {
             (Situation { is_only_counted: true, ..start }, Counter),
             (Situation { is_only_counted: true, slots: [Free, Constant, Constant], ..start }, IndexScan),
             (Situation { is_only_counted: true, site: api.site, ..start }, Fragment),
+            (Situation { is_counted_by_graph: true, ..start }, IndexScan),
+            (Situation { is_counted_by_graph: true, slots: [Free; 3], ..start }, GraphIndex),
             (Situation { adjacency: keys(7, 0), ..view }, IndexScan),
             (Situation { adjacency: keys(8, 0), table: Built, ..view }, Adjacency),
             (Situation { adjacency: keys(399, 200), ..view }, IndexScan),

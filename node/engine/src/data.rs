@@ -46,6 +46,11 @@ pub trait Data: Send + Sync {
         None
     }
 
+    /// Those of these graphs that have facts, if it finds them without reading the facts. Items are as in [`Data::facts`].
+    fn graph_sizes<'a>(&'a self, _ids: &'a Ids<'a>, _graphs: &'a Graphs) -> Option<BoxStream<'a, Result<GraphSizes>>> {
+        None
+    }
+
     /// Adds the terms that it has, until `found` is full. `wanted` ascends.
     fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>>;
 
@@ -75,6 +80,15 @@ pub struct Indexed {
     pub changed: Vec<TermId>,
     /// Only facts with these subjects count; none for all.
     pub subjects: Option<std::ops::Range<Id>>,
+}
+
+/// Graphs with numbers of their facts. If a graph comes several times, its numbers add up.
+#[derive(Default)]
+pub struct GraphSizes {
+    /// The graphs.
+    pub graphs: Vec<Id>,
+    /// A number for each of them, at least 1.
+    pub facts: Vec<u64>,
 }
 
 /// Which facts are read.

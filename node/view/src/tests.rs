@@ -21,8 +21,10 @@ use std::path::Path;
 mod bulk;
 mod contain;
 mod crash;
+mod drafts;
 mod evict;
 mod faults;
+mod graphs;
 mod instance;
 pub(super) mod model;
 mod segments;
@@ -65,6 +67,13 @@ pub(super) fn apply_options(checkpoint_indexes: u64, history: u64) -> ApplyOptio
 
 pub(super) fn run(entries: &[Entry], next: LogIndex, until: u64) -> Run {
     Run { first: next, entries: entries[next.0 as usize - 1..until as usize].to_vec() }
+}
+
+/// A transaction that follows the last entry, and reads and writes nothing.
+fn attempt(model: &Model) -> Attempt {
+    let last = model.entries.len() as u64;
+    let id = TransactionId { born: LogIndex(last), random: last.into() };
+    Attempt { id, read_index: last, reads: vec![], epoch: 1, deletes: vec![], inserts: vec![] }
 }
 
 fn look_up(store: &Store, applier: &Applier, request: &Request<'_>) -> Vec<Vec<Fact>> {
@@ -114,8 +123,9 @@ pub(super) fn while_merging<T>(store: &Store, chance: &mut StdRng, change: impl 
     changed
 }
 
-/// Subtracts all cleared graphs from counters and checksums.
+/// Completes counters and checksums.
 pub(super) fn settle(applier: &mut Applier) {
+    applier.shared().set_checksums_wanted(true);
     while applier.is_unsettled() {
         applier.settle().unwrap();
     }
@@ -142,6 +152,11 @@ pub(super) fn compare(
             let set: BTreeSet<Fact> = found.iter().copied().collect();
             assert_eq!(set.len(), found.len(), "a fact was found twice");
             assert_eq!(set, model.look_up(index, pattern, served.space, &range), "{pattern:?} at {index}");
+        }
+        if served.space == Space::Subject && store.snapshot().has_graph_order() {
+            let named = Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::AnyNamed };
+            let expected = graphs::sizes_of(model.look_up(index, &named, Space::Subject, &served.range));
+            assert_eq!(graphs::counted(store, index, None).0, expected, "at {index}");
         }
     }
 }
@@ -191,7 +206,7 @@ pub(super) fn check_checksums(model: &Model, store: &Store, applier: &Applier) {
     }
     let none = applier.applied().judged < applied || !applier.applied().progress.unsettled.is_empty();
     assert!(compared > 0 || none, "no version has checksums");
-    if !applier.applied().progress.unsettled.clears.is_empty() {
+    if applier.applied().progress.unsettled.first().is_some() {
         return;
     }
     let (computed, counts) = compute_checksums(store, ranges, drop).unwrap();
@@ -213,63 +228,69 @@ pub(super) fn scan(store: &Store, applier: &Applier) -> Result<Option<String>, S
     Ok(scan.difference(checksums.newest()))
 }
 
+/// Applies a log in random runs with restarts, to all data (partition 0) or to one of two partitions, and compares the view with the
+/// model at every version. Returns the number of drafts that were adopted.
+fn agrees_with(model: &Model, seed: u64, partition: u32, every: u64) -> usize {
+    let history = if seed.is_multiple_of(2) { u64::MAX } else { seed % 20 };
+    let open = |directory: &Path, serves: &[Served], every| open_with(directory, serves, every, history);
+    let (length, mut adopted) = (model.entries.len(), BTreeSet::new());
+    let mut chance = StdRng::seed_from_u64(seed ^ 1);
+    let directory = tempfile::tempdir().unwrap();
+    let serves = all(if partition == 0 { Range::ALL } else { Range::partition(partition - 1, 2) });
+    let (mut store, mut applier) = open(directory.path(), &serves, every);
+    while applier.applied().progress.applied.0 < length as u64 {
+        let next = applier.next();
+        let until = (next.0 + chance.random_range(0..12)).min(length as u64);
+        while_merging(&store, &mut chance, || applier.begin(&run(&model.entries, next, until)).unwrap());
+        loop {
+            adopted.extend(store.progress().unsettled.unhashed);
+            if chance.random_bool(0.2) {
+                // Also in the middle of a large transaction.
+                drop((store, applier));
+                (store, applier) = open(directory.path(), &serves, every);
+                check_checksums(model, &store, &applier);
+            }
+            let applied = applier.applied().progress.applied.0;
+            if let Some(genesis) = model.genesis_at().filter(|genesis| *genesis <= applied) {
+                let index = chance.random_range(genesis.max(store.progress().oldest.0)..=applied);
+                compare(model, &store, &applier, &serves, index, &mut chance);
+            }
+            if !while_merging(&store, &mut chance, || applier.advance().unwrap()) {
+                break;
+            }
+        }
+        for _ in 0..chance.random_range(0..4) {
+            applier.settle().unwrap();
+        }
+    }
+    check_checksums(model, &store, &applier);
+    settle(&mut applier);
+    check_checksums(model, &store, &applier);
+    if let Some(genesis) = model.genesis_at() {
+        let oldest = genesis.max(store.progress().oldest.0);
+        for index in oldest..=length as u64 {
+            compare(model, &store, &applier, &serves, index, &mut chance);
+        }
+        // It has every term of every fact that can be read, in whatever partition.
+        store.merge_all(true).unwrap();
+        let snapshot = store.snapshot();
+        let held = HeldRanges::new(&serves);
+        for id in model.versions[oldest as usize..].iter().flatten().flat_map(|fact| Order::Spog.arrange(fact)) {
+            if held.contains(Space::Term, id.point()) && !id.is_inline() && id != TermId::DEFAULT_GRAPH {
+                let term = read_term(&snapshot, &id).unwrap();
+                assert_eq!(term.map(|term| TermId::of(&term)), Some(id));
+            }
+        }
+    }
+    adopted.len()
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
 
-    /// Random logs, applied in random runs with restarts: look-ups find what the model has, at every version and for
-    /// every partition.
     #[test]
     fn look_ups_agree_with_the_model(seed: u64, length in 1usize..120, partition in 0u32..3, every in 1u64..40) {
-        let history = if seed.is_multiple_of(2) { u64::MAX } else { seed % 20 };
-        let open = |directory: &Path, serves: &[Served], every| open_with(directory, serves, every, history);
-        let model = Model::random_with_bulks(seed, length);
-        let mut chance = StdRng::seed_from_u64(seed ^ 1);
-        let directory = tempfile::tempdir().unwrap();
-        let serves = all(if partition == 0 { Range::ALL } else { Range::partition(partition - 1, 2) });
-        let (mut store, mut applier) = open(directory.path(), &serves, every);
-        while applier.applied().progress.applied.0 < length as u64 {
-            let next = applier.next();
-            let until = (next.0 + chance.random_range(0..12)).min(length as u64);
-            while_merging(&store, &mut chance, || applier.begin(&run(&model.entries, next, until)).unwrap());
-            loop {
-                if chance.random_bool(0.2) {
-                    // Also in the middle of a large transaction.
-                    drop((store, applier));
-                    (store, applier) = open(directory.path(), &serves, every);
-                    check_checksums(&model, &store, &applier);
-                }
-                let applied = applier.applied().progress.applied.0;
-                if let Some(genesis) = model.genesis_at().filter(|genesis| *genesis <= applied) {
-                    let index = chance.random_range(genesis.max(store.progress().oldest.0)..=applied);
-                    compare(&model, &store, &applier, &serves, index, &mut chance);
-                }
-                if !while_merging(&store, &mut chance, || applier.advance().unwrap()) {
-                    break;
-                }
-            }
-            for _ in 0..chance.random_range(0..4) {
-                applier.settle().unwrap();
-            }
-        }
-        check_checksums(&model, &store, &applier);
-        settle(&mut applier);
-        check_checksums(&model, &store, &applier);
-        if let Some(genesis) = model.genesis_at() {
-            let oldest = genesis.max(store.progress().oldest.0);
-            for index in oldest..=length as u64 {
-                compare(&model, &store, &applier, &serves, index, &mut chance);
-            }
-            // It has every term of every fact that can be read, in whatever partition.
-            store.merge_all(true).unwrap();
-            let snapshot = store.snapshot();
-            let held = HeldRanges::new(&serves);
-            for id in model.versions[oldest as usize..].iter().flatten().flat_map(|fact| Order::Spog.arrange(fact)) {
-                if held.contains(Space::Term, id.point()) && !id.is_inline() && id != TermId::DEFAULT_GRAPH {
-                    let term = read_term(&snapshot, &id).unwrap();
-                    prop_assert_eq!(term.map(|term| TermId::of(&term)), Some(id));
-                }
-            }
-        }
+        agrees_with(&Model::random_with_bulks(seed, length), seed, partition, every);
     }
 
     /// Verdicts depend on the log alone: views with different ranges, restarts and runs agree with each other and with

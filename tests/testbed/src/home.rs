@@ -32,6 +32,11 @@ impl Home {
         Ok(std::fs::write(self.path().join("topology.toml"), to_toml(topology)?)?)
     }
 
+    /// Replaces the program of later commands.
+    pub fn set_program(&mut self, program: impl Into<PathBuf>) {
+        self.program = program.into();
+    }
+
     /// The directory.
     pub fn path(&self) -> &Path {
         self.directory.path()
@@ -59,7 +64,8 @@ impl Home {
         command
     }
 
-    fn command_of(&self, program: impl AsRef<OsStr>, arguments: &[&str]) -> Command {
+    /// Another program with these arguments.
+    pub fn command_of(&self, program: impl AsRef<OsStr>, arguments: &[&str]) -> Command {
         let mut command = Command::new(program);
         command.args(arguments).current_dir(self.path()).stdin(Stdio::null());
         command.env("XDG_STATE_HOME", self.path().join("state"));

@@ -68,6 +68,11 @@ impl Processes {
         self.running.get(name).with_context(|| format!("{name} is not running"))
     }
 
+    /// Hands a process over to the caller, so that its name is free.
+    pub fn take(&mut self, name: &Name) -> Result<Process> {
+        self.running.remove(name).with_context(|| format!("{name} is not running"))
+    }
+
     /// Kills a process with SIGKILL, if it runs.
     pub fn kill(&mut self, name: &Name) -> Result<()> {
         if let Some(mut process) = self.running.remove(name) {

@@ -9,8 +9,10 @@ use crate::ids::{LogIndex, TransactionId};
 use crate::message::log::BODY_BYTES_MAX;
 use crate::term::{Term, TermError, TermId};
 use bytes::Bytes;
+use foldhash::HashMap;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
+use std::hash::BuildHasher;
 
 /// The maximum number of entries with parts of one transaction.
 pub const PARTS_MAX: usize = 1 << 16;
@@ -74,7 +76,10 @@ pub struct Bulk {
 /// Collects facts for the parts of a large transaction.
 #[derive(Clone, Debug, Default)]
 pub struct PartBuilder {
+    /// The iteration order of both maps has no effect.
     numbers: HashMap<TermId, u32>,
+    /// The numbers of terms by a quick hash of their text. Computing an id takes ten times as long.
+    by_text: HashMap<u64, u32>,
     terms: Vec<(TermId, Option<Term>)>,
     deletes: BTreeSet<[u32; 4]>,
     inserts: BTreeSet<[u32; 4]>,
@@ -102,6 +107,9 @@ impl PartBuilder {
                 let text = term(id).filter(|_| !id.is_inline());
                 self.bytes += text.map_or(id.0.len(), super::Builder::bytes_of_term);
                 self.terms.push((*id, text.cloned()));
+                if let Some(text) = text {
+                    self.by_text.insert(self.by_text.hasher().hash_one(text), next);
+                }
                 next
             })
         };
@@ -119,8 +127,8 @@ impl PartBuilder {
         fact[0].can_be_subject()?;
         fact[1].can_be_predicate()?;
         graph.map_or(Ok(()), Term::can_be_graph)?;
-        let [subject, predicate, object] = fact.each_ref().map(TermId::of);
-        let graph_id = graph.map_or(TermId::DEFAULT_GRAPH, TermId::of);
+        let [subject, predicate, object] = fact.each_ref().map(|term| self.id_of(term));
+        let graph_id = graph.map_or(TermId::DEFAULT_GRAPH, |graph| self.id_of(graph));
         let terms = || {
             [(subject, &fact[0]), (predicate, &fact[1]), (object, &fact[2])]
                 .into_iter()
@@ -132,6 +140,14 @@ impl PartBuilder {
             terms().find(|(of, _)| of == id).map(|(_, term)| term)
         });
         Ok(())
+    }
+
+    fn id_of(&self, term: &Term) -> TermId {
+        let number = self.by_text.get(&self.by_text.hasher().hash_one(term));
+        match number.map(|number| &self.terms[*number as usize]) {
+            Some((id, Some(text))) if text == term => *id,
+            _ => TermId::of(term),
+        }
     }
 
     /// An upper bound for the encoded size, in bytes before compression.

@@ -7,10 +7,10 @@
 use super::nested::join_with;
 use crate::Result;
 use crate::access::{Access, Situation, TableState, choose_access};
-use crate::batch::{Batch, Rows, WEIGHT, coalesce, later};
+use crate::batch::{Batch, Rows, Var, WEIGHT, coalesce, later};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
-use crate::data::{Facts, Read};
+use crate::data::{Facts, GraphSizes, Read};
 use crate::dataset::Graphs;
 use crate::fragment::Star;
 use crate::kept::{HashTable, Index, Origin, TableKey};
@@ -19,6 +19,7 @@ use crate::table::Table;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use foldhash::HashSet;
+use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -72,7 +73,7 @@ impl Triple {
                         }
                     }
                     _ if batch.is_unit() => break self.matches(cx, batch, &needed & &key.vars.with(WEIGHT))?,
-                    Access::Fragment | Access::Counter | Access::IndexScan => {
+                    Access::Fragment | Access::Counter | Access::GraphIndex | Access::IndexScan => {
                         let input = Table::new(batch, &key.on);
                         let (access, matches) = self.matches(cx, input.keys(), key.vars.clone())?;
                         cx.kept.spend(key, situation.table_costs());
@@ -98,6 +99,12 @@ impl Triple {
             && let Some(count) = cx.data.count(&cx.ids, self.slots[1].term_id(&cx.ids)?, &self.graphs, self.is_merged())
         {
             return Ok((access, later(async move { Ok(super::weights(Batch::of(1), &[count.await?]).into_rows(cx)) })));
+        }
+        if access == Access::GraphIndex
+            && let Some(graph) = self.graph.and_then(Slot::var)
+            && let Some(sizes) = cx.data.graph_sizes(&cx.ids, &self.graphs)
+        {
+            return Ok((access, weighted_graphs(cx, sizes, graph, vars)));
         }
         Ok((Access::IndexScan, self.scan(cx, self.read(cx, &keys)?, vars)))
     }
@@ -161,6 +168,21 @@ impl Triple {
         let given = self.slots.map(|slot| slot.is_given(&batch.vars()));
         Ok(Read { given, keys, by_object: false, graphs, is_merged: self.is_merged() })
     }
+}
+
+/// A row for each graph, which counts as often as the graph has facts.
+fn weighted_graphs<'a>(cx: Cx<'a>, mut sizes: BoxStream<'a, Result<GraphSizes>>, graph: Var, vars: Bits) -> Rows<'a> {
+    Box::pin(try_fn_stream(move |out| async move {
+        while let Some(GraphSizes { graphs, facts }) = sizes.try_next().await? {
+            cx.work(graphs.len().max(ITEM_FACTS_MIN)).await;
+            let batch = super::weights(Batch::of(graphs.len()).with(graph, graphs), &facts).keep(&vars);
+            let mut rows = batch.into_rows(cx);
+            while let Some(batch) = rows.try_next().await? {
+                out.emit(batch).await;
+            }
+        }
+        Ok(())
+    }))
 }
 
 /// The facts whose triples are new. These are kept as terms, because a long scan releases its ids on the way.

@@ -2,10 +2,12 @@
 //! batches ([`bulk`](super::bulk)).
 
 use super::bulk::BulkApply;
+use super::drafts::Drafts;
 use super::facts::FactWriter;
 use super::pace::Pace;
 use super::settle::Sweep;
 use super::terms::TermWriter;
+use super::writes::Transactions;
 use crate::disk_space::Reserve;
 use crate::integrity::load_checksums;
 use crate::lookup::SharedState;
@@ -131,15 +133,17 @@ pub struct Applier {
     pub(super) progress: Progress,
     /// The large transaction that is being applied: the last entry that was judged.
     pub(super) bulk: Option<BulkApply>,
-    /// The pass over the facts of cleared graphs.
+    /// The large transactions that are written before their commit.
+    pub(super) drafts: Drafts,
+    /// The pass that completes counters and checksums.
     pub(super) sweep: Option<Sweep>,
     /// The index of the newest verdict checkpoint.
     checkpoint: LogIndex,
     /// Bytes of entries since that checkpoint.
     unsaved_bytes: u64,
     pace: Pace,
-    /// The disk space of staged parts.
-    parts_share: Share,
+    /// The disk space of staged parts, and of their drafts.
+    pub(super) parts_share: Share,
     terms: TermWriter,
     pub(super) ranges: ChecksumRanges,
     /// What the current run changes in the checksums.
@@ -179,6 +183,7 @@ impl Applier {
             verdicts,
             progress,
             bulk: None,
+            drafts: Drafts::default(),
             sweep: None,
             checkpoint: judged,
             unsaved_bytes: 0,
@@ -240,25 +245,30 @@ impl Applier {
 
     fn apply_entries(&mut self, first: LogIndex, entries: &[Entry]) -> Result<(), ApplyError> {
         self.verdicts.check_format()?;
-        let Found { transactions, parts, bulk } = self.judge(first, entries)?;
+        let is_new = first > self.progress.applied;
+        let Found { transactions, part, bulk } = self.judge(first, entries)?;
         let judged = self.verdicts.judged();
         // A large transaction is the only entry of its chunk, and is not applied yet.
         let last = if bulk.is_some() { LogIndex(first.0 - 1) } else { judged };
         let due = bulk.is_none() && self.is_checkpoint_due();
-        if last > self.progress.applied || due || !parts.is_empty() {
+        if last > self.progress.applied || due || part.is_some() {
             let store = self.store.clone();
             let mut batch = store.batch();
-            for (index, id, body) in &parts {
-                self.write_part(&mut batch, *index, *id, body)?;
+            if let Some(part) = &part {
+                self.write_part(&mut batch, judged, part.id, &part.body)?;
             }
             self.write(&mut batch, &[], &transactions)?;
             self.commit(batch, last, due)?;
         } else {
             self.update_checksums();
         }
+        if let Some(FoundPart { id, body, written: Some(written) }) = part.filter(|_| is_new) {
+            self.draft(id, &body, written)?;
+        }
         if let Some(bulk) = bulk {
             self.begin_bulk(judged, bulk);
         }
+        self.drafts.retain(|id| self.verdicts.staged().has(id));
         self.share_history();
         Ok(())
     }
@@ -275,7 +285,13 @@ impl Applier {
         if self.store.part(index)?.as_ref() == Some(body) {
             return Ok(());
         }
-        if self.parts_share.grow(body.len() as u64) {
+        let mut has_room = self.parts_share.grow(body.len() as u64);
+        if !has_room {
+            self.drafts = Drafts::default();
+            self.parts_share.set(self.verdicts.staged().stored_bytes() - body.len() as u64);
+            has_room = self.parts_share.grow(body.len() as u64);
+        }
+        if has_room {
             checkpoint::write_part(batch, index, body);
         } else if let Some(stub) = self.verdicts.evict_part(index, id) {
             checkpoint::write_part(batch, index, &stub);
@@ -288,13 +304,16 @@ impl Applier {
         &mut self,
         batch: &mut Batch<'_>,
         clears: &[Clear],
-        transactions: &[(LogIndex, Box<WrittenFacts>)],
+        transactions: &Transactions,
     ) -> Result<(), ApplyError> {
         let snapshot = &self.store.snapshot();
         clears.iter().for_each(|clear| batch.clear(*clear));
-        let facts = FactWriter { snapshot, ranges: &self.ranges, clears, batch, checksums: &mut self.changes };
+        let unhashed = self.progress.unsettled.unhashed.last().copied();
+        let facts =
+            FactWriter { snapshot, ranges: &self.ranges, clears, batch, checksums: &mut self.changes, unhashed };
         facts.write(transactions, &mut self.progress)?;
-        Ok(self.terms.write(batch, snapshot, transactions)?)
+        self.terms.write(batch, snapshot, transactions)?;
+        Ok(())
     }
 
     /// Commits a batch, after which all entries up to `last` are applied. With `checkpoint`, it also has the state of
@@ -319,7 +338,7 @@ impl Applier {
         self.update_checksums();
         batch.put_checksums(self.shared.checksums().newest());
         batch.commit()?;
-        self.parts_share.set(self.verdicts.staged().stored_bytes());
+        self.parts_share.set(self.verdicts.staged().stored_bytes() + self.drafts.bytes());
         if checkpoint {
             // The log is truncated up to a checkpoint as soon as its entry is durable, and this entry may be so already.
             if !has_advanced {
@@ -396,9 +415,9 @@ impl Applier {
                     }
                     Outcome::Judged(Verdict::Committed)
                 }
-                Judged::Staged(id) => {
+                Judged::Staged(id, written) => {
                     if let Entry::Data { body, .. } = entry {
-                        found.parts.push((index, id, body.clone()));
+                        found.part = Some(FoundPart { id, body: body.clone(), written });
                     }
                     Outcome::Judged(Verdict::Committed)
                 }
@@ -460,10 +479,18 @@ impl Applier {
 struct Found {
     /// The transactions to apply.
     transactions: Vec<(LogIndex, Box<WrittenFacts>)>,
-    /// The bodies of entries with parts of large transactions.
-    parts: Vec<(LogIndex, TransactionId, Bytes)>,
+    /// The part of a large transaction, which is the only one of its entries.
+    part: Option<FoundPart>,
     /// The large transaction to apply.
     bulk: Option<Box<CommittedBulk>>,
+}
+
+/// An entry with a part of a large transaction, or with a piece of one.
+struct FoundPart {
+    id: TransactionId,
+    body: Bytes,
+    /// None for a piece.
+    written: Option<Box<WrittenFacts>>,
 }
 
 /// Whether an entry belongs to a large transaction. It is judged alone, so that all parts before it are stored.

@@ -1,18 +1,21 @@
-//! Applies large transactions, a few parts in each batch.
+//! Applies large transactions after their commit.
+//!
+//! The first batch clears graphs, and adopts what was [drafted](super::drafts). Usually that is nearly all. Deletes and the other
+//! inserts follow, a few parts in each batch.
 //!
 //! Until the last batch, readers still read the version before: they ignore facts that were inserted since, and still
 //! find those that were deleted. After a restart, the transaction is applied again from its beginning,
 //! which changes nothing that is done already.
 
 use super::applier::{Applied, Applier, ApplyError};
+use super::facts::{CountChanges, write_counts};
+use super::preparation::{BATCH_PARTS_MAX, Preparation, Prepared};
 use crate::storage::{Clear, StorageError};
 use crate::verdicts::{CommittedBulk, Joined, WrittenFacts, read_part};
 use beam_wire::LogIndex;
 use beam_wire::env::Size;
+use beam_wire::probe::{Branch, reached};
 use std::collections::VecDeque;
-
-/// Parts with few facts may have long terms.
-const BATCH_PARTS_MAX: usize = 16;
 
 /// A large transaction that is being applied.
 pub(super) struct BulkApply {
@@ -20,6 +23,8 @@ pub(super) struct BulkApply {
     transaction: CommittedBulk,
     /// Whether its facts are written. A restarted view may have done that, and only needs the history of writes.
     writes: bool,
+    /// Until the first batch.
+    preparation: Option<Preparation>,
     steps: VecDeque<Step>,
 }
 
@@ -48,7 +53,7 @@ impl BulkApply {
                 deletes.chain(all().map(|part| Step { deletes: false, note: false, ..step(part) })).collect()
             }
         };
-        BulkApply { at, transaction, writes, steps }
+        BulkApply { at, transaction, writes, preparation: None, steps }
     }
 }
 
@@ -61,12 +66,20 @@ impl Applier {
     pub(super) fn begin_bulk(&mut self, at: LogIndex, transaction: Box<CommittedBulk>) {
         assert!(self.bulk.is_none(), "entry {at} begins before the large transaction before it is applied");
         let writes = at > self.progress.applied;
-        self.bulk = Some(BulkApply::new(at, *transaction, writes));
+        let preparation = self.drafts.take(&transaction.id).filter(|_| writes && self.is_first_batch(at));
+        self.bulk = Some(BulkApply { preparation, ..BulkApply::new(at, *transaction, writes) });
     }
 
     /// Applies the next parts of a large transaction. Returns whether there was one.
     pub fn advance(&mut self) -> Result<bool, ApplyError> {
         let Some(mut bulk) = self.bulk.take() else { return Ok(false) };
+        if let Some(preparation) = bulk.preparation.take()
+            && let Some(prepared) = preparation.finish(&bulk.transaction)?
+        {
+            self.adopt(&mut bulk, prepared)?;
+            self.bulk = Some(bulk);
+            return Ok(true);
+        }
         let (at, mut parts, mut facts) = (bulk.at, Vec::new(), 0);
         // A batch has parts of one pass only: a fact that it deleted and inserted would not change.
         let pass = bulk.steps.front().map(|step| step.inserts);
@@ -81,12 +94,7 @@ impl Applier {
         }
         let done = bulk.steps.is_empty();
         if bulk.writes {
-            // The first batch has the clears, also if the transaction is applied for the second time.
-            let is_first = self.progress.unsettled.applying != Some(at);
-            let clears =
-                bulk.transaction.clears.iter().filter(|_| is_first).map(|graphs| Clear { graphs: *graphs, at });
-            let clears: Vec<Clear> = clears.collect();
-            self.progress.unsettled.clears.extend(&clears);
+            let clears = self.begin_clears(&bulk);
             self.progress.unsettled.applying = (!done).then_some(at);
             let store = self.store.clone();
             let mut batch = store.batch();
@@ -102,6 +110,43 @@ impl Applier {
         }
         self.share_history();
         Ok(true)
+    }
+
+    /// Whether the store has nothing of the transaction at an index. That is not so if it is applied for the second time.
+    fn is_first_batch(&self, at: LogIndex) -> bool {
+        self.progress.unsettled.applying != Some(at)
+    }
+
+    /// The clears of the next batch: those of the transaction, if it is the first one.
+    fn begin_clears(&mut self, BulkApply { at, transaction, .. }: &BulkApply) -> Vec<Clear> {
+        let graphs = transaction.clears.iter().filter(|_| self.is_first_batch(*at));
+        let clears: Vec<Clear> = graphs.map(|graphs| Clear { graphs: *graphs, at: *at }).collect();
+        self.progress.unsettled.clears.extend(&clears);
+        clears
+    }
+
+    /// Commits the first batch, with the drafts, and drops the steps that these replace.
+    fn adopt(&mut self, bulk: &mut BulkApply, Prepared { facts, parts, slots }: Prepared) -> Result<(), ApplyError> {
+        reached(Branch::DraftAdopted);
+        let (at, store) = (bulk.at, self.store.clone());
+        let (mut batch, mut counts) = (store.batch(), CountChanges::new());
+        self.begin_clears(bulk).into_iter().for_each(|clear| batch.clear(clear));
+        for facts in facts {
+            batch.adopt(facts.draft, at);
+            facts.counts.into_iter().for_each(|(counter, count)| *counts.entry(counter).or_default() += count);
+        }
+        write_counts(&mut batch, &store.snapshot(), &counts, &mut self.progress)?;
+        self.progress.unsettled.applying = Some(at);
+        self.progress.unsettled.unhashed.push(at);
+        let before = self.verdicts.hash();
+        self.verdicts.note_slots(at, &slots);
+        self.changes.verdicts(at, self.ranges.verdicts(), before, self.verdicts.hash());
+        bulk.steps.retain_mut(|step| {
+            let is_drafted = step.part.is_some_and(|part| parts.contains(&bulk.transaction.parts[part][0]));
+            step.note &= !is_drafted;
+            !(is_drafted && step.inserts)
+        });
+        self.commit(batch, self.progress.applied, false)
     }
 
     /// Reads the facts that a step writes.

@@ -9,8 +9,8 @@
 //! 4. commits the result in one batch, together with the progress, the checksums and, when one is due, a verdict
 //!    checkpoint.
 //!
-//! A large transaction takes several batches, before it becomes readable as a whole ([`bulk`]). Graphs are cleared at once,
-//! and counters and checksums follow ([`settle`]).
+//! The inserts of a large transaction are written while its parts arrive ([`drafts`]), and become readable together after its commit
+//! ([`bulk`]). Graphs are cleared at once. Counters and checksums follow both in the background ([`settle`]).
 //!
 //! Applying reads no clock and asks no other node. An invalid entry gets a verdict, the same on every view; an error
 //! stops only this view, before the entry that causes it ([`Pace`]). After a kill, a view continues after the last
@@ -18,10 +18,13 @@
 
 mod applier;
 mod bulk;
+mod drafts;
 mod facts;
 mod pace;
+mod preparation;
 mod settle;
 mod terms;
+mod writes;
 
 pub use applier::{Applied, Applier, ApplyError, ApplyOptions, CHECKPOINT_INDEXES, HISTORY, Run, is_bulk};
 pub use pace::Pace;

@@ -1,12 +1,12 @@
-//! Subtracts the facts of cleared graphs from counters and checksums.
+//! Completes counters and checksums after changes that take effect at once, whatever their size.
 //!
-//! Clearing a graph takes effect at once, whatever its size. This pass then reads the facts that it has deleted, a few at a time
-//! between other work. It writes nothing until its end, so after a restart it simply begins again.
+//! Such a change leaves a [`Debt`]. A pass then reads the facts that it has changed, a few at a time between other work. The pass writes
+//! nothing until its end, so after a restart it simply begins again.
 
 use super::applier::{Applied, Applier, ApplyError};
-use super::facts::{CountChanges, write_counts};
+use super::facts::{CountChanges, counter_of, write_counts};
 use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact};
-use crate::storage::{Clear, Cursor, FactVersion, HeldRanges, Selection, Snapshot, Step, StorageError};
+use crate::storage::{Clear, Cursor, FactVersion, Selection, Snapshot, Step, StorageError};
 use beam_segments::{Lifetimes, Order};
 use beam_wire::command::CLEARS_MAX;
 use beam_wire::env::Size;
@@ -16,12 +16,26 @@ use std::collections::BTreeSet;
 
 /// With more clears than this, entries wait for the pass: each state has a copy of the list.
 const CLEARS_UNSETTLED_MAX: usize = 16 * CLEARS_MAX;
+/// So many clears share one pass over the object space.
+const OBJECT_CLEARS_TOGETHER: usize = 1024;
+/// Skipping a page takes as long as hashing so many facts.
+const SKIPPED_PAGE_ROWS: usize = 8;
 
-/// One pass over the facts that some clears have deleted.
+/// What a pass settles.
+enum Debt {
+    /// The facts of these clears are subtracted from the counters, and from the checksums of the subject space. A view that has all
+    /// subjects finds those of the object space among them.
+    Clears(Vec<Clear>),
+    /// Any other view must scan the object space, which has no order by graph. Only checksums depend on that, so it is put off.
+    ObjectClears(Vec<Clear>),
+    /// The facts that this entry has inserted are added to the checksums. Their hashes include its index, which no draft knows.
+    Unhashed(LogIndex),
+}
+
+/// One pass over the facts of a debt.
 pub(super) struct Sweep {
     snapshot: Snapshot,
-    /// Oldest first.
-    clears: Vec<Clear>,
+    debt: Debt,
     /// What is still to be read, and the spaces in which its facts count.
     selections: Vec<(Selection, &'static [Space])>,
     cursors: Vec<Cursor>,
@@ -32,33 +46,36 @@ pub(super) struct Sweep {
 }
 
 impl Sweep {
-    /// For all clears that a snapshot has not settled; none if there are none.
-    fn new(snapshot: Snapshot, held: &HeldRanges, ranges: &ChecksumRanges) -> Option<Sweep> {
-        let clears = snapshot.progress().unsettled.clears.clone();
-        let deleted = Lifetimes::deleted_between(LogIndex(clears.first()?.at.0 - 1), clears.last()?.at);
-        let has_all_subjects = held.covers(Space::Subject, &Range::ALL);
+    fn new(snapshot: Snapshot, debt: Debt, has_all_subjects: bool, ranges: &ChecksumRanges) -> Sweep {
         let spaces: &[Space] = if has_all_subjects { &[Space::Subject, Space::Object] } else { &[Space::Subject] };
-        let named = |clear: &Clear| if let GraphPattern::Named(graph) = clear.graphs { Some(graph) } else { None };
-        let graphs: Option<BTreeSet<TermId>> = clears.iter().map(named).collect();
-        let of_graph = |graph| (Selection::of(Order::Gspo, deleted).with_prefix(&[graph]), spaces);
-        let mut selections = match graphs.filter(|_| snapshot.has_graph_order()) {
-            Some(graphs) => graphs.into_iter().map(of_graph).collect(),
-            None => vec![(Selection::of(Order::Spog, deleted), spaces)],
+        let by_subject = |lifetimes| (Selection::of(Order::Spog, lifetimes), spaces);
+        let by_object = |lifetimes| (Selection::of(Order::Opsg, lifetimes), &[Space::Object][..]);
+        let selections = match &debt {
+            Debt::Clears(clears) => match named_graphs(clears).filter(|_| snapshot.has_graph_order()) {
+                Some(graphs) => {
+                    let of_graph = |graph| Selection::of(Order::Gspo, deleted_by(clears)).with_prefix(&[graph]);
+                    graphs.into_iter().map(|graph| (of_graph(graph), spaces)).collect()
+                }
+                None => vec![by_subject(deleted_by(clears))],
+            },
+            Debt::ObjectClears(clears) => vec![by_object(deleted_by(clears))],
+            Debt::Unhashed(at) => {
+                let inserted = Lifetimes { inserted: [at.0; 2], ..Lifetimes::ALL };
+                [by_subject(inserted)].into_iter().chain((!has_all_subjects).then(|| by_object(inserted))).collect()
+            }
         };
-        if !has_all_subjects {
-            selections.push((Selection::of(Order::Opsg, deleted), &[Space::Object]));
-        }
         let (cursors, counts) = Default::default();
-        Some(Sweep { snapshot, clears, selections, cursors, spaces, checksums: ranges.empty(), counts })
+        Sweep { snapshot, debt, selections, cursors, spaces, checksums: ranges.empty(), counts }
     }
 
     /// Reads some rows. Returns whether that were the last.
     fn read_some(&mut self, ranges: &ChecksumRanges) -> Result<bool, StorageError> {
-        let sizes = self.snapshot.sizes().clone();
-        for _ in (0..).take_while(|steps| !sizes.is_reached(Size::SettleRows, *steps)) {
+        let (sizes, mut rows) = (self.snapshot.sizes().clone(), 0);
+        while !sizes.is_reached(Size::SettleRows, rows) {
+            rows += 1;
             match self.cursors.last_mut().map(Cursor::step).transpose()? {
                 Some(Step::Found(version)) => self.add(version, ranges),
-                Some(Step::Skipped) => {}
+                Some(Step::Skipped) => rows += SKIPPED_PAGE_ROWS,
                 Some(Step::End) => drop(self.cursors.pop()),
                 None => {
                     let Some((selection, spaces)) = self.selections.pop() else { return Ok(true) };
@@ -69,52 +86,111 @@ impl Sweep {
         Ok(false)
     }
 
-    /// Counts a version if a clear has deleted it. An entry's clears come first, so it deletes no fact of their graphs singly.
-    fn add(&mut self, (fact, inserted, deleted): FactVersion, ranges: &ChecksumRanges) {
-        let first = self.clears.partition_point(|clear| Some(clear.at) < deleted);
-        let mut of_entry = self.clears[first..].iter().take_while(|clear| Some(clear.at) == deleted);
-        if !of_entry.any(|clear| clear.deletes(&fact.graph, inserted)) {
-            return;
+    fn add(&mut self, version: FactVersion, ranges: &ChecksumRanges) {
+        let (fact, inserted, _) = version;
+        match &self.debt {
+            Debt::Clears(clears) | Debt::ObjectClears(clears) if !is_cleared(clears, version) => return,
+            Debt::Clears(_) => *self.counts.entry(counter_of(&fact)).or_default() -= 1,
+            Debt::ObjectClears(_) | Debt::Unhashed(_) => {}
         }
         let hash = hash_fact(&fact, inserted);
         for range in self.spaces.iter().filter_map(|space| ranges.find(*space, fact.point(*space))) {
             self.checksums[range].add(hash);
         }
-        if self.spaces.contains(&Space::Subject) {
-            *self.counts.entry((fact.predicate, fact.graph != TermId::DEFAULT_GRAPH)).or_default() -= 1;
-        }
     }
 }
 
+/// The graphs of some clears; none unless all of them have names.
+fn named_graphs(clears: &[Clear]) -> Option<BTreeSet<TermId>> {
+    clears.iter().map(|clear| if let GraphPattern::Named(graph) = clear.graphs { Some(graph) } else { None }).collect()
+}
+
+/// The versions that were deleted from the first to the last of at least one clear.
+fn deleted_by(clears: &[Clear]) -> Lifetimes {
+    Lifetimes::deleted_between(LogIndex(clears[0].at.0 - 1), clears[clears.len() - 1].at)
+}
+
+/// Whether one of some clears has deleted a version. An entry's clears come first, so it deletes no fact of their graphs singly.
+fn is_cleared(clears: &[Clear], (fact, inserted, deleted): FactVersion) -> bool {
+    let first = clears.partition_point(|clear| Some(clear.at) < deleted);
+    let mut of_entry = clears[first..].iter().take_while(|clear| Some(clear.at) == deleted);
+    of_entry.any(|clear| clear.deletes(&fact.graph, inserted))
+}
+
 impl Applier {
-    /// Whether counters and checksums may still have facts of cleared graphs.
+    /// Whether [`Applier::settle`] has work to do now.
     pub fn is_unsettled(&self) -> bool {
-        !self.progress.unsettled.clears.is_empty()
+        let unsettled = &self.progress.unsettled;
+        self.sweep.is_some() || !unsettled.clears.is_empty() || self.unhashed().is_some() || self.are_objects_due()
     }
 
     /// Whether clears must be settled before more entries are applied.
     pub fn must_settle(&self) -> bool {
-        self.progress.unsettled.clears.len() > CLEARS_UNSETTLED_MAX
+        self.progress.unsettled.clears.len() + self.progress.unsettled.object_clears.len() > CLEARS_UNSETTLED_MAX
     }
 
     /// Goes on with the pass. Does nothing while a large transaction is being applied.
     pub fn settle(&mut self) -> Result<Applied, ApplyError> {
-        if self.bulk.is_none() && self.sweep.is_none() {
-            self.sweep = Sweep::new(self.store.snapshot(), self.store.held(), &self.ranges);
+        if self.bulk.is_none()
+            && let Some(mut sweep) = self.sweep.take().or_else(|| self.begin_sweep())
+        {
+            match sweep.read_some(&self.ranges)? {
+                true => self.finish_sweep(sweep)?,
+                false => self.sweep = Some(sweep),
+            }
         }
-        let Some(mut sweep) = self.sweep.take_if(|_| self.bulk.is_none()) else { return Ok(self.applied()) };
-        if !sweep.read_some(&self.ranges)? {
-            self.sweep = Some(sweep);
-            return Ok(self.applied());
-        }
-        let store = self.store.clone();
-        let mut batch = store.batch();
-        write_counts(&mut batch, &store.snapshot(), &sweep.counts, &mut self.progress)?;
-        for (range, removed) in sweep.checksums.into_iter().enumerate().filter(|(_, removed)| removed.count > 0) {
-            self.changes.remove(self.progress.applied, range, removed);
-        }
-        self.progress.unsettled.clears.drain(..sweep.clears.len());
-        self.commit(batch, self.progress.applied, false)?;
         Ok(self.applied())
+    }
+
+    /// The oldest entry whose facts can be hashed. After a restart, the last one may not have all of them yet.
+    fn unhashed(&self) -> Option<LogIndex> {
+        self.progress.unsettled.unhashed.first().copied().filter(|at| *at <= self.progress.applied)
+    }
+
+    /// Whether the pass over the object space can wait no longer. Until it has run, merges keep the facts that it must read.
+    fn are_objects_due(&self) -> bool {
+        let clears = &self.progress.unsettled.object_clears;
+        let Some(first) = clears.first() else { return false };
+        first.at <= self.progress.oldest || clears.len() >= OBJECT_CLEARS_TOGETHER || self.shared.are_checksums_wanted()
+    }
+
+    fn has_all_subjects(&self) -> bool {
+        self.store.held().covers(Space::Subject, &Range::ALL)
+    }
+
+    fn begin_sweep(&self) -> Option<Sweep> {
+        let unsettled = &self.progress.unsettled;
+        let debt = match self.unhashed() {
+            _ if self.are_objects_due() => Debt::ObjectClears(unsettled.object_clears.clone()),
+            Some(at) if unsettled.clears.first().is_none_or(|clear| at < clear.at) => Debt::Unhashed(at),
+            _ if unsettled.clears.is_empty() => return None,
+            _ => Debt::Clears(unsettled.clears.clone()),
+        };
+        Some(Sweep::new(self.store.snapshot(), debt, self.has_all_subjects(), &self.ranges))
+    }
+
+    fn finish_sweep(&mut self, Sweep { debt, checksums, counts, .. }: Sweep) -> Result<(), ApplyError> {
+        let (store, applied, has_all_subjects) = (self.store.clone(), self.progress.applied, self.has_all_subjects());
+        let mut batch = store.batch();
+        write_counts(&mut batch, &store.snapshot(), &counts, &mut self.progress)?;
+        for (range, facts) in checksums.into_iter().enumerate().filter(|(_, facts)| facts.count > 0) {
+            match debt {
+                Debt::Clears(_) | Debt::ObjectClears(_) => self.changes.remove(applied, range, facts),
+                Debt::Unhashed(_) => self.changes.add_all(applied, range, facts),
+            }
+        }
+        let unsettled = &mut self.progress.unsettled;
+        match debt {
+            Debt::Clears(clears) => {
+                unsettled.clears.drain(..clears.len());
+                unsettled.object_clears.extend(clears.into_iter().filter(|_| !has_all_subjects));
+            }
+            Debt::ObjectClears(clears) => drop(unsettled.object_clears.drain(..clears.len())),
+            Debt::Unhashed(at) => unsettled.unhashed.retain(|unhashed| *unhashed != at),
+        }
+        if unsettled.is_empty() {
+            self.shared.set_checksums_wanted(false);
+        }
+        self.commit(batch, applied, false)
     }
 }

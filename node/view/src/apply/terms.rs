@@ -1,9 +1,10 @@
 //! Adds the terms of a batch's new facts to it, and those that facts of other partitions need.
 
+use super::writes::Transactions;
 use crate::storage::{Batch, HeldRanges, Snapshot, StorageError};
 use crate::verdicts::WrittenFacts;
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{LogIndex, Space, TermId, codec};
+use beam_wire::{Space, TermId, codec};
 use bytes::BytesMut;
 
 /// Ids in the cache of pinned terms.
@@ -21,14 +22,15 @@ impl TermWriter {
         TermWriter { held, pinned: vec![TermId::DEFAULT_GRAPH; PINNED_MAX] }
     }
 
-    /// Adds the terms that the view holds. The batch has the facts of the transactions already.
+    /// Adds the terms that the view holds. The batch has the facts of the transactions already. Returns false if a transaction
+    /// names a term by an id that the snapshot lacks.
     pub fn write(
         &mut self,
         batch: &mut Batch<'_>,
         snapshot: &Snapshot,
-        transactions: &[(LogIndex, Box<WrittenFacts>)],
-    ) -> Result<(), StorageError> {
-        let mut encoded = BytesMut::new();
+        transactions: &Transactions,
+    ) -> Result<bool, StorageError> {
+        let (mut encoded, mut has_all) = (BytesMut::new(), true);
         for (_, transaction) in transactions {
             let pins = self.pins_of(transaction);
             for (position, (id, point)) in transaction.ids.iter().zip(&transaction.points).enumerate() {
@@ -47,7 +49,10 @@ impl TermWriter {
                         // The transaction has read it. If its writer was wrong about that, the id stays without a term.
                         None => match snapshot.term(id)? {
                             Some(text) => encoded.extend_from_slice(&text),
-                            None => continue,
+                            None => {
+                                has_all = false;
+                                continue;
+                            }
                         },
                     }
                     batch.put_term(id, &encoded);
@@ -57,7 +62,7 @@ impl TermWriter {
                 }
             }
         }
-        Ok(())
+        Ok(has_all)
     }
 
     /// For each term of a transaction, whether the view must pin it. Empty if the view never pins.

@@ -5,7 +5,7 @@
 
 use super::scan::compute_checksums;
 use crate::storage::checksums::{Checksum, ChecksumRanges};
-use crate::storage::{StorageError, Store};
+use crate::storage::{StorageError, Store, Unsettled};
 use beam_wire::LogIndex;
 
 /// Whether the checksums are stored, or the store is empty.
@@ -27,8 +27,8 @@ pub fn load_checksums(
     let (checksums, counts) = compute_checksums(store, ranges, on_read)?;
     let (mut progress, mut batch) = (store.progress(), store.batch());
     progress.facts = counts.values().sum();
-    // The facts of cleared graphs were not counted.
-    progress.unsettled.clears.clear();
+    // Exactly the live facts were read, so nothing is left to add or to subtract.
+    progress.unsettled = Unsettled { applying: progress.unsettled.applying, ..Unsettled::default() };
     for ((predicate, named), count) in &counts {
         batch.put_count(predicate, *named, *count);
     }

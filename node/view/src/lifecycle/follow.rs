@@ -2,7 +2,7 @@
 //!
 //! While one run is applied, on a thread that may block, entries for the next one are collected. So a view at the end
 //! of the log applies entry by entry, and one that is behind applies many at once, at a fraction of the cost per entry.
-//! A large transaction is applied part by part, and entries after it wait. Cleared graphs are settled in between.
+//! Entries wait while a large transaction before them is applied. Counters and checksums are settled in between.
 //! About once a second, another thread saves what is applied.
 
 use super::crashes::Crashes;
@@ -58,7 +58,7 @@ enum Work {
     Apply(Run),
     /// Apply the next part of a large transaction.
     Advance,
-    /// Go on settling cleared graphs.
+    /// Go on settling counters and checksums.
     Settle,
     Checkpoint,
 }

@@ -123,7 +123,10 @@ impl Lookup {
     /// facts.
     pub fn count(store: &Store, shared: &SharedState, request: &Request<'_>) -> Result<Lookup, LookupError> {
         let mut lookup = Lookup::open(store, shared, request)?;
-        if lookup.space == Space::Subject && lookup.range.is_none() && lookup.snapshot.progress().unsettled.is_empty() {
+        if lookup.space == Space::Subject
+            && lookup.range.is_none()
+            && lookup.snapshot.progress().unsettled.are_counted()
+        {
             lookup.plans.retain(|plan| {
                 let count = plan.count(&lookup.snapshot);
                 lookup.counted.extend(count.map(|count| (plan.number, count.min(request.limit))));

@@ -6,7 +6,7 @@ use crate::verdicts::WriteHistory;
 use crate::verdicts::outcomes::Outcomes;
 use beam_wire::LogIndex;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock};
 
 /// The state in memory that the applier shares with readers. Each part has its own lock, and nothing takes two of them
@@ -20,6 +20,7 @@ pub struct SharedState {
     copied_versions: Mutex<BTreeMap<LogIndex, LogIndex>>,
     /// The oldest index that an operator wants to be readable.
     given_up_before: AtomicU64,
+    are_checksums_wanted: AtomicBool,
 }
 
 const POISONED: &str = "no holder of this lock panics";
@@ -34,6 +35,7 @@ impl SharedState {
             checksums: Mutex::new(checksums),
             copied_versions: Mutex::default(),
             given_up_before: AtomicU64::new(0),
+            are_checksums_wanted: AtomicBool::new(false),
         }
     }
 
@@ -55,6 +57,16 @@ impl SharedState {
     /// The checksums. They may be one run of entries ahead of what can be read.
     pub fn checksums(&self) -> MutexGuard<'_, Checksums> {
         self.checksums.lock().expect(POISONED)
+    }
+
+    /// Tells the applier whether someone waits until the checksums are settled.
+    pub fn set_checksums_wanted(&self, are_wanted: bool) {
+        self.are_checksums_wanted.store(are_wanted, Ordering::Relaxed);
+    }
+
+    /// See [`SharedState::set_checksums_wanted`].
+    pub fn are_checksums_wanted(&self) -> bool {
+        self.are_checksums_wanted.load(Ordering::Relaxed)
     }
 
     /// Keeps a version readable while another node copies it: until a whole history has been applied after `applied`.

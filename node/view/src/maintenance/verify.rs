@@ -49,6 +49,7 @@ impl ViewService {
     /// Waits until the rows of facts are of one index. Only then they have checksums.
     async fn settled(&self, deadline: Option<Instant>) -> Result<(), CallError> {
         while !self.shared.checksums().is_settled() {
+            self.shared.set_checksums_wanted(true);
             if deadline.is_some_and(|deadline| self.env.now() >= deadline) {
                 let message = "this view is still writing a large transaction or clearing a graph: verify again later";
                 return Err(CallError::elsewhere(Code::Ahead, message));

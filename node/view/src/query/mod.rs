@@ -7,6 +7,7 @@ mod counts;
 mod facts;
 mod graphs;
 mod indexed;
+mod list;
 mod setting;
 mod statistics;
 
@@ -18,7 +19,7 @@ use crate::lookup::{LookupError, check_version, facts_at};
 use crate::serve::service::ViewService;
 use crate::storage::{Layer, Selection, Snapshot, StorageError};
 use beam_engine::QueryError;
-use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, Facts, Graphs, Id, Ids, Indexed, Read};
+use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, Facts, GraphSizes, Graphs, Id, Ids, Indexed, Read};
 use beam_segments::{Order, Segment};
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
@@ -70,7 +71,7 @@ impl ViewData {
     /// Whether the counters of the snapshot are those of the version.
     fn is_newest(&self) -> bool {
         let progress = self.snapshot.progress();
-        progress.applied == self.at.index && progress.unsettled.is_empty()
+        progress.applied == self.at.index && progress.unsettled.are_counted()
     }
 
     /// Whether the facts of the access path with a hash are certainly the same at another index that the view has applied.
@@ -177,6 +178,10 @@ impl Data for ViewData {
         is_merged: bool,
     ) -> Option<BoxFuture<'a, Result<u64>>> {
         counts::count(self, ids, predicate, graphs, is_merged)
+    }
+
+    fn graph_sizes<'a>(&'a self, ids: &'a Ids<'a>, graphs: &'a Graphs) -> Option<BoxStream<'a, Result<GraphSizes>>> {
+        list::sizes(self, ids, graphs)
     }
 
     fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>> {

@@ -3,6 +3,8 @@
 use super::Result;
 use super::checkpoint::pack;
 use super::checksums::Checksum;
+use super::draft::Draft;
+use super::layer::Layer;
 use super::progress::{Clear, Progress};
 use super::store::Store;
 use super::tombstones::Deletion;
@@ -21,6 +23,8 @@ pub struct Batch<'a> {
     deletions: Vec<Deletion>,
     /// The new layer.
     builder: Builder,
+    /// The layers of drafts.
+    adopted: Vec<Layer>,
     counters: Vec<((TermId, bool), u64)>,
     checksums: Option<Arc<[Checksum]>>,
     pieces: Vec<(Bytes, Option<Packed>)>,
@@ -30,8 +34,8 @@ pub struct Batch<'a> {
 impl Store {
     /// An empty batch.
     pub fn batch(&self) -> Batch<'_> {
-        let (clears, deletions, builder, counters, pieces) = Default::default();
-        Batch { store: self, clears, deletions, builder, counters, checksums: None, pieces, progress: None }
+        let (clears, deletions, builder, adopted, counters, pieces) = Default::default();
+        Batch { store: self, clears, deletions, builder, adopted, counters, checksums: None, pieces, progress: None }
     }
 }
 
@@ -54,6 +58,14 @@ impl Batch<'_> {
     /// Adds a version that the store does not have, in some orders. Its terms must follow: [`Batch::lacks_term`].
     pub fn put_version(&mut self, orders: &[Order], (fact, inserted, deleted): &FactVersion) {
         self.builder.add_fact(fact, orders, inserted.0, deleted.map_or(NEVER, |deleted| deleted.0));
+    }
+
+    /// Adds the facts of a draft, as inserted at an index. None of them may be live after the clears of this batch.
+    pub fn adopt(&mut self, draft: Draft, inserted: LogIndex) {
+        for layer in draft.into_layers() {
+            layer.segment().set_inserted(inserted.0);
+            self.adopted.push(layer);
+        }
     }
 
     /// Keeps a term for ever, whether or not the view has a fact with it. The term must follow.
@@ -96,14 +108,21 @@ impl Batch<'_> {
         self.pieces.push((Bytes::copy_from_slice(key), None));
     }
 
+    /// Adds its versions and terms to a draft instead of the store. It must have no other writes.
+    pub fn commit_to(self, draft: &Draft) -> Result<()> {
+        draft.add(self.builder)
+    }
+
     /// Makes all writes readable at once. A crash loses them until [`Store::persist`] has returned.
     pub fn commit(self) -> Result<()> {
-        let (store, rows) = (self.store, self.builder.rows());
+        let store = self.store;
+        let rows =
+            self.builder.rows() + self.adopted.iter().map(|layer| layer.segment().rows() as usize).sum::<usize>();
         let layer = store.write_layer(self.builder, false)?;
         store.change(|state| {
             self.clears.into_iter().try_for_each(|clear| state.clear(clear))?;
             state.delete(store, &self.deletions)?;
-            state.layers.extend(layer);
+            state.layers.extend(layer.into_iter().chain(self.adopted));
             for (key, count) in self.counters {
                 if count == 0 {
                     state.counters.remove_cow(&key)

@@ -120,7 +120,9 @@ impl Checkpoint {
             let (used, all) = (size_of(&mut numbers.into_iter()), size_of(&mut (0..file.content.keys().len())));
             let is_wasteful = (all - used) * UNUSED_ONE_IN >= all || is_thorough && used < all;
             let is_small = used <= bytes && used < FILE_BYTES_MIN;
-            if used == 0 || (is_wasteful || is_small) && 2 * (bytes + used) < free_bytes {
+            // A thorough pass must fail on a full disk, and not leave a file as it is.
+            let has_room = 2 * (bytes + used) < free_bytes || is_thorough && used < all;
+            if used == 0 || (is_wasteful || is_small) && has_room {
                 bytes += used;
                 rewritten.push(file.clone());
             } else {

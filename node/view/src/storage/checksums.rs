@@ -163,6 +163,11 @@ impl ChecksumChanges {
         self.0.push(Change { index, range: range as u32, count: 1, hash });
     }
 
+    /// An entry adds some facts.
+    pub fn add_all(&mut self, index: LogIndex, range: usize, facts: Checksum) {
+        self.0.push(Change { index, range: range as u32, count: facts.count as i64, hash: facts.hash });
+    }
+
     /// An entry removes some facts.
     pub fn remove(&mut self, index: LogIndex, range: usize, facts: Checksum) {
         let mut negated = SetHash::default();

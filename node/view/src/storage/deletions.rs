@@ -187,7 +187,8 @@ impl Deletions {
         Ok(())
     }
 
-    fn cleared_at(&self, graph: u64) -> Option<LogIndex> {
+    /// When a graph was cleared, given its local id.
+    pub(super) fn cleared_at(&self, graph: u64) -> Option<LogIndex> {
         match Some(graph) == self.default_graph {
             true => self.clears.default,
             false => self.clears.named.get(&(graph as u32)).copied().or(self.clears.all_named),

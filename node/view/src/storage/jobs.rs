@@ -39,6 +39,8 @@ pub struct Job {
 enum Work {
     /// Merge these layers into one with this number.
     Layers(Vec<Layer>, u64),
+    /// Merge these layers of the draft with this number.
+    Draft(Vec<Layer>, u64),
     Tombstones(Vec<Held<Tombstones>>),
     /// Convert the data of an earlier layout.
     Released,
@@ -60,6 +62,8 @@ pub struct Written {
 
 enum Output {
     Layers(Merged),
+    /// None if the draft is gone.
+    Draft(Option<Layer>),
     Tombstones(Held<Tombstones>),
     Released(Converted),
 }
@@ -94,10 +98,17 @@ impl Store {
             let due = candidates.small(small).or_else(|| candidates.similar()).or_else(|| candidates.worn());
             due.or_else(|| resting.then(at_rest)?)
         };
-        match self.conversion_job()? {
-            None => self.tombstone_job()?.map_or_else(|| self.layer_job(|_, _| true, choose), |job| Ok(Some(job))),
-            job => Ok(job),
+        if let Some(job) = self.conversion_job()? {
+            return Ok(Some(job));
         }
+        if let Some(job) = self.tombstone_job()? {
+            return Ok(Some(job));
+        }
+        if let Some(job) = self.layer_job(|_, _| true, choose)? {
+            return Ok(Some(job));
+        }
+        let drafts: Vec<u64> = lock(&self.drafts).keys().copied().collect();
+        drafts.into_iter().find_map(|draft| self.draft_job(draft).transpose()).transpose()
     }
 
     /// A merge that only writes the largest layer again, to measure what merging costs others.
@@ -210,6 +221,19 @@ impl Store {
         Ok(Some(Job { work: Work::Layers(inputs, self.new_layer_number()), state, store: self.clone() }))
     }
 
+    pub(super) fn draft_job(&self, draft: u64) -> Result<Option<Job>> {
+        let mut busy = lock(&self.busy);
+        let Some(mut state) = lock(&self.drafts).get(&draft).cloned() else { return Ok(None) };
+        state.layers.retain(|layer| !busy.layers.contains(&layer.number));
+        let Some(chosen) = self.candidates(&state, &state.layers).similar() else { return Ok(None) };
+        let inputs = state.layers[chosen].to_vec();
+        if !self.has_room_for(inputs.iter().map(|input| input.segment().bytes()).sum())? {
+            return Ok(None);
+        }
+        busy.layers.extend(inputs.iter().map(|input| input.number));
+        Ok(Some(Job { work: Work::Draft(inputs, draft), state: Arc::default(), store: self.clone() }))
+    }
+
     fn tombstone_job(&self) -> Result<Option<Job>> {
         let mut busy = lock(&self.busy);
         let state = self.state();
@@ -259,6 +283,13 @@ impl Job {
                 }
                 Output::Layers(merged)
             }
+            Work::Draft(inputs, draft) => {
+                let is_gone = || !lock(&store.drafts).contains_key(draft);
+                match state.merge(store, inputs, store.new_layer_number(), Some(&|| is_gone() || is_cancelled())) {
+                    _ if is_gone() => Output::Draft(None),
+                    merged => Output::Draft(merged?),
+                }
+            }
             Work::Tombstones(inputs) => {
                 Output::Tombstones(state.merge_tombstones(store, inputs, Some(is_cancelled))?)
             }
@@ -272,7 +303,9 @@ impl Drop for Job {
     fn drop(&mut self) {
         let mut busy = lock(&self.store.busy);
         match &self.work {
-            Work::Layers(inputs, _) => busy.layers.retain(|number| inputs.iter().all(|input| input.number != *number)),
+            Work::Layers(inputs, _) | Work::Draft(inputs, _) => {
+                busy.layers.retain(|number| inputs.iter().all(|input| input.number != *number));
+            }
             Work::Tombstones(_) => busy.tombstones = false,
             Work::Released => busy.released = false,
         }
@@ -283,18 +316,26 @@ impl Written {
     /// Puts the new files in the place of what they were made from.
     pub fn switch(self) -> Result<()> {
         let Written { output, job } = self;
-        let switched = job.store.change(|state| match (output, &job.work) {
+        let store = &job.store;
+        match (output, &job.work) {
             (Output::Layers(merged), _) => {
                 reached(Branch::SegmentsMerged);
-                merged.switch(&job.store, state)
+                store.change(|state| merged.switch(store, state))?;
+            }
+            (Output::Draft(merged), Work::Draft(inputs, draft)) => {
+                if let Some(state) = lock(&store.drafts).get_mut(draft) {
+                    state.replace_layers(inputs, merged);
+                }
             }
             (Output::Tombstones(merged), Work::Tombstones(inputs)) => {
-                state.replace_tombstones(inputs, merged);
-                Ok(())
+                store.change(|state| {
+                    state.replace_tombstones(inputs, merged);
+                    Ok(())
+                })?;
             }
-            (Output::Tombstones(_), _) => unreachable!("only that work has this output"),
-            (Output::Released(converted), _) => converted.switch(&job.store, state),
-        });
-        switched.map(drop)
+            (Output::Draft(_) | Output::Tombstones(_), _) => unreachable!("only that work has this output"),
+            (Output::Released(converted), _) => drop(store.change(|state| converted.switch(store, state))?),
+        }
+        Ok(())
     }
 }

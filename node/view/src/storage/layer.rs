@@ -23,6 +23,10 @@ pub struct Layer {
 }
 
 impl Layer {
+    pub(super) fn new(number: u64, segment: Held<Segment>) -> Layer {
+        Layer { number, segment, clears: Clears::default(), lends: false }
+    }
+
     /// Its content.
     pub fn segment(&self) -> &Arc<Segment> {
         &self.segment.content
@@ -60,6 +64,6 @@ impl Store {
         let size = builder.rows() + builder.term_bytes() / TERM_BYTES_PER_ROW as usize;
         let is_large = self.sizes().is_reached(Size::DirectRows, size);
         let segment = self.files.hold(is_large.then_some(&|| false), |out| builder.write(out))?;
-        Ok(Some(Layer { number: self.new_layer_number(), segment, clears: Clears::default(), lends }))
+        Ok(Some(Layer { lends, ..Layer::new(self.new_layer_number(), segment) }))
     }
 }

@@ -48,6 +48,8 @@ pub(super) struct Outline {
 struct LayerOutline {
     number: u64,
     lends: bool,
+    /// For a layer that was a draft: the index at which its facts were inserted.
+    inserted: Option<u64>,
     default_cleared: Option<LogIndex>,
     all_named_cleared: Option<LogIndex>,
     named_cleared: Vec<(u32, LogIndex)>,
@@ -57,9 +59,10 @@ struct LayerOutline {
 impl Outline {
     /// Of a state that has nothing in memory.
     pub fn of(state: &State) -> Outline {
-        let layer = |Layer { number, clears, lends, .. }: &Layer| LayerOutline {
+        let layer = |Layer { number, segment, clears, lends }: &Layer| LayerOutline {
             number: *number,
             lends: *lends,
+            inserted: segment.content.inserted(),
             default_cleared: clears.default,
             all_named_cleared: clears.all_named,
             named_cleared: clears.named.into_iter().map(|(local, at)| (*local, *at)).collect(),
@@ -107,7 +110,10 @@ impl Outline {
             let span = indexes.clone().min().zip(indexes.max()).map(<[LogIndex; 2]>::from);
             let named = layer.named_cleared.into_iter().collect();
             let clears = Clears { default, all_named, named, span, facts: layer.cleared_facts };
-            let segment = files.content_of(next_file()?)?;
+            let segment = files.content_of::<Segment>(next_file()?)?;
+            if let Some(index) = layer.inserted {
+                segment.content.set_inserted(index);
+            }
             state.layers.push(Layer { number: layer.number, segment, clears, lends: layer.lends });
         }
         for _ in 0..self.tombstone_files {
@@ -209,10 +215,12 @@ impl Store {
         self.files.all()
     }
 
-    /// Whether one of some files is still on the disk, although the current state does not have it.
+    /// Whether one of some files is still on the disk, although neither the current state nor a draft has it.
     pub fn has_unused(&self, files: &[Weak<StoredFile>]) -> bool {
         let state = self.state();
-        let is_unused = |file: &Weak<StoredFile>| state.files().all(|used| Arc::as_ptr(used) != file.as_ptr());
+        let mut used: Vec<_> = state.files().map(Arc::as_ptr).collect();
+        used.extend(lock(&self.drafts).values().flat_map(State::files).map(Arc::as_ptr));
+        let is_unused = |file: &Weak<StoredFile>| !used.contains(&file.as_ptr());
         files.iter().any(|file| file.strong_count() > 0 && is_unused(file)) || lock(&self.released).is_some()
     }
 

@@ -1,7 +1,7 @@
 //! Merges layers into one, and carries over what is deleted in them meanwhile.
 
 use super::Result;
-use super::deletions::{Clears, Deletions};
+use super::deletions::Deletions;
 use super::files::Cancelled;
 use super::layer::Layer;
 use super::state::State;
@@ -45,12 +45,8 @@ impl State {
         let segments: Vec<_> = inputs.iter().map(|input| input.segment().clone()).collect();
         let write =
             |out: &mut dyn std::io::Write| beam_segments::merge(&segments, &around, sweeps.then_some(until), out);
-        let layer = Layer {
-            number,
-            segment: store.files.hold(on_disk, write)?,
-            clears: Clears::default(),
-            lends: around.lends.get(),
-        };
+        let segment = store.files.hold(on_disk, write)?;
+        let layer = Layer { lends: around.lends.get(), ..Layer::new(number, segment) };
         if has_expired && sweeps {
             reached(Branch::PastDropped);
         }

@@ -20,7 +20,8 @@
 //! too old     dropped by a later merge, with the terms that only it had            (jobs)
 //! ```
 //!
-//! Small layers are in memory until the state is saved. [`versions`] reads all layers at once.
+//! Small layers are in memory until the state is saved. [`versions`] reads all layers at once. The layers of a large
+//! transaction are written before it is committed, as a [`draft`].
 //!
 //! # Terms
 //!
@@ -42,8 +43,10 @@ pub(crate) mod checksums;
 mod copy;
 mod deletions;
 mod download;
+mod draft;
 mod error;
 mod files;
+mod graph_counts;
 mod held;
 mod image;
 mod jobs;
@@ -69,8 +72,10 @@ pub use borrow::BorrowedStore;
 pub use checkpoint::{CheckpointPieces, SLOTS, slots_key};
 pub use deletions::Deletions;
 pub use download::Download;
+pub use draft::Draft;
 pub use error::{OpenError, StorageError};
 pub use files::StoredFile;
+pub use graph_counts::GraphCounts;
 pub use held::HeldRanges;
 pub use image::Image;
 pub use jobs::{Job, PruneStep, Pruning, Written};

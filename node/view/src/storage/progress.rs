@@ -34,6 +34,10 @@ pub struct Unsettled {
     pub clears: Vec<Clear>,
     /// The entry whose transaction is being written in several batches. No reader can read it yet.
     pub applying: Option<LogIndex>,
+    /// The clears whose facts are only in the checksums of the object space any more, oldest first.
+    pub object_clears: Vec<Clear>,
+    /// The entries that have adopted a draft, oldest first. None of the facts that they have inserted is in the checksums yet.
+    pub unhashed: Vec<LogIndex>,
 }
 
 /// Graphs that an entry has cleared.
@@ -48,7 +52,18 @@ pub struct Clear {
 impl Unsettled {
     /// Whether rows, counters and checksums are all of the last applied entry.
     pub fn is_empty(&self) -> bool {
+        self.are_counted() && self.object_clears.is_empty() && self.unhashed.is_empty()
+    }
+
+    /// Whether rows and counters are.
+    pub fn are_counted(&self) -> bool {
         self.clears.is_empty() && self.applying.is_none()
+    }
+
+    /// The first entry whose changes must still be read for counters or checksums.
+    pub fn first(&self) -> Option<LogIndex> {
+        let clears = self.clears.first().into_iter().chain(self.object_clears.first());
+        clears.map(|clear| clear.at).chain(self.unhashed.first().copied()).min()
     }
 }
 

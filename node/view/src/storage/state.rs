@@ -82,10 +82,10 @@ impl State {
         self.layers.iter_mut().try_for_each(|layer| layer.clear(clear))
     }
 
-    /// Versions that were deleted at or before this index are not needed any more. Those of a clear are, until they are settled.
+    /// Versions that were deleted at or before this index are not needed any more. Those of an unsettled entry are.
     pub fn expired_until(&self) -> LogIndex {
         let Progress { oldest, unsettled, .. } = &self.progress;
-        unsettled.clears.first().map_or(*oldest, |clear| LogIndex(clear.at.0 - 1).min(*oldest))
+        unsettled.first().map_or(*oldest, |first| LogIndex(first.0 - 1).min(*oldest))
     }
 
     /// Sorts layers and tombstones, and drops the files of tombstones whose layers are gone.

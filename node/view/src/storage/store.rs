@@ -12,7 +12,7 @@ use super::state::{Notes, State};
 use crate::disk_space::Reserve;
 use beam_disk::budget::Budget;
 use beam_wire::env::{Size, Sizes};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -38,6 +38,8 @@ pub struct OpenStore {
     pub(super) saving: Mutex<()>,
     pub(super) is_broken: AtomicBool,
     pub(super) busy: Mutex<Busy>,
+    /// The layers of each [`Draft`](super::Draft).
+    pub(super) drafts: Mutex<BTreeMap<u64, State>>,
     next_layer: AtomicU64,
     /// Rows and deletions since [`Store::has_rested`] was last called.
     pub(super) written_rows: AtomicU64,
@@ -78,6 +80,7 @@ impl Store {
             saving: Mutex::default(),
             is_broken: AtomicBool::new(false),
             busy: Mutex::default(),
+            drafts: Mutex::default(),
             next_layer: AtomicU64::new(0),
             written_rows: AtomicU64::new(0),
             loaded_rows: AtomicU64::new(0),

@@ -50,12 +50,17 @@ impl Selection {
 impl Snapshot {
     /// The selected versions, by their terms. Those of one fact are neighbours, the oldest first.
     pub fn versions(&self, selection: &Selection) -> Result<Versions> {
-        Versions::of(self.cursors_beside(None, selection)?)
+        Versions::of(self.cursors(selection)?)
     }
 
     /// The same without the live table of one layer, which the caller reads by itself.
     pub fn versions_beside(&self, layer: Option<&Layer>, selection: &Selection) -> Result<Versions> {
-        Versions::of(self.cursors_beside(layer, selection)?)
+        Versions::of(self.cursors_of(|own| layer.is_none_or(|layer| layer.number != own.number), selection)?)
+    }
+
+    /// The same without any live table.
+    pub(super) fn past_versions(&self, selection: &Selection) -> Result<Versions> {
+        Versions::of(self.cursors_of(|_| false, selection)?)
     }
 
     /// False if [`Snapshot::versions_beside`] certainly finds none with such lifetimes.
@@ -90,15 +95,14 @@ impl Snapshot {
 
     /// A cursor for each table that may have selected versions: for readers that need no order, and must be able to pause.
     pub fn cursors(&self, selection: &Selection) -> Result<Vec<Cursor>> {
-        self.cursors_beside(None, selection)
+        self.cursors_of(|_| true, selection)
     }
 
-    fn cursors_beside(&self, beside: Option<&Layer>, selection: &Selection) -> Result<Vec<Cursor>> {
+    fn cursors_of(&self, reads_live: impl Fn(&Layer) -> bool, selection: &Selection) -> Result<Vec<Cursor>> {
         let (mut cursors, Selection { order, lifetimes, .. }) = (Vec::new(), *selection);
         for layer in &self.state.layers {
             let has_past = layer.segment().lifetimes(Table::Past(order)).overlap(&lifetimes);
-            let is_read = beside.is_none_or(|beside| beside.number != layer.number);
-            let has_live = is_read && layer.segment().rows_in(Table::Live(order)) > 0;
+            let has_live = reads_live(layer) && layer.segment().rows_in(Table::Live(order)) > 0;
             let Some(ids) = (has_live || has_past).then(|| Start::of(layer, selection)).transpose()?.flatten() else {
                 continue;
             };

@@ -20,10 +20,10 @@ pub struct Staged {
 
 impl Model {
     /// Adds a part of a transaction with random facts, sometimes in two pieces. Returns the indexes of its entries.
-    pub fn stage(&mut self, id: TransactionId, chance: &mut StdRng) -> Vec<LogIndex> {
+    pub fn stage(&mut self, id: TransactionId, may_delete: bool, chance: &mut StdRng) -> Vec<LogIndex> {
         let (mut builder, mut texts) = (PartBuilder::new(), BTreeMap::new());
         let (mut deletes, mut inserts) = (BTreeSet::new(), BTreeSet::new());
-        for insert in [false, true] {
+        for insert in [false, true].into_iter().filter(|insert| *insert || may_delete) {
             for _ in 0..chance.random_range(0..5) {
                 let quad = quad(chance);
                 let terms = quad.0.iter().chain(&quad.1);

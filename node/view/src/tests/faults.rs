@@ -12,8 +12,9 @@ fn a_flipped_bit_in_any_file_is_found_and_never_causes_a_wrong_answer() {
     for until in (6..=60).step_by(6) {
         applier.apply(&run(&model.entries, applier.next(), until)).unwrap();
     }
+    drop(applier);
     store.remove_unused().unwrap();
-    drop((store, applier));
+    drop(store);
 
     let files = std::fs::read_dir(directory.path().join("segments")).unwrap().map(|entry| entry.unwrap().path());
     let files: Vec<_> = files.filter(|file| !file.ends_with("lock")).collect();

@@ -178,7 +178,7 @@ impl Model {
                     let born = LogIndex((index + 1).saturating_sub(chance.random_range(1..8)));
                     let new = TransactionId { born, random: chance.random() };
                     let id = parts.last().map_or(new, |(id, _)| if chance.random_bool(0.6) { *id } else { new });
-                    parts.push((id, model.stage(id, &mut chance)));
+                    parts.push((id, model.stage(id, true, &mut chance)));
                 }
                 _ => {
                     let near = |chance: &mut StdRng| (index + 1).saturating_sub(chance.random_range(1..14));
@@ -310,6 +310,11 @@ impl Model {
     pub fn look_up(&self, index: u64, pattern: &Pattern, space: Space, range: &Range) -> BTreeSet<Fact> {
         let facts = self.versions[index as usize].iter();
         facts.filter(|fact| pattern.matches(fact) && range.contains(fact.point(space))).copied().collect()
+    }
+
+    /// Whether an entry has cleared a graph.
+    pub fn has_cleared(&self) -> bool {
+        self.writes.iter().any(|(_, slots)| slots.is_none())
     }
 
     /// The index of the genesis.

@@ -7,12 +7,6 @@ use beam_wire::{Term, codec};
 
 const HISTORY: u64 = 4;
 
-fn attempt(model: &Model) -> Attempt {
-    let last = model.entries.len() as u64;
-    let id = TransactionId { born: LogIndex(last), random: last.into() };
-    Attempt { id, read_index: last, reads: vec![], epoch: 1, deletes: vec![], inserts: vec![] }
-}
-
 /// Odd objects are long literals.
 fn quad(i: u64) -> ([Term; 3], Option<Term>) {
     ([model::term('s', i), model::term('p', i), model::term('o', 2 * i + 1)], Some(model::term('g', i)))

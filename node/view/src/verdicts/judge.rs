@@ -9,7 +9,7 @@
 //! from views begins with a [blank state](super::checkpoint::write_blank).
 
 use super::parts::{Completeness, StagedPart, StagedParts, StoredParts};
-use super::write_history::{SLOTS_PER_CHUNK, WriteHistory, hash_clear, hash_slot};
+use super::write_history::{SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot};
 use crate::storage::{Rules, StorageError};
 use beam_wire::command::{
     AccessPath, Bulk, Command, CommandError, FORMAT, FactRef, Genesis, JOINED_BYTES_MAX, LIMITS_FORMAT, NewEpoch, Part,
@@ -58,8 +58,8 @@ pub enum Judged {
     EpochBegan(NewEpoch),
     /// The transaction is committed, and must be applied.
     Committed(Box<WrittenFacts>),
-    /// A part of a large transaction. Its body must be stored, or evicted.
-    Staged(TransactionId),
+    /// A part of a large transaction. Its body must be stored, or evicted. What it would write is known unless it is a piece.
+    Staged(TransactionId, Option<Box<WrittenFacts>>),
     /// The large transaction is committed, and must be applied. The writes of its parts are not in the history yet.
     Bulk(Box<CommittedBulk>),
 }
@@ -88,6 +88,21 @@ impl WrittenFacts {
     /// What a part writes, given the ids of its term table.
     pub fn of_part(part: Part, ids: Vec<TermId>) -> WrittenFacts {
         WrittenFacts::new(part.terms, ids, part.deletes, part.inserts)
+    }
+
+    /// Calls `each` with the hashes of the access paths of its facts, so many at a time that their slots fit the processor's cache.
+    pub fn for_access_paths(&self, mut each: impl FnMut(&[u64])) {
+        let default_graph = TermId::DEFAULT_GRAPH.point();
+        let point = |term: u32| self.points[term as usize];
+        let mut hashes = Vec::new();
+        for facts in self.deletes.chunks(128).chain(self.inserts.chunks(128)) {
+            hashes.clear();
+            for FactRef { subject, predicate, object, graph } in facts {
+                let graph = graph.map_or(default_graph, point);
+                hashes.extend(AccessPath::classes([point(*subject), point(*predicate), point(*object), graph]));
+            }
+            each(&hashes);
+        }
     }
 }
 
@@ -333,7 +348,11 @@ impl VerdictState {
                     None => {
                         self.hash += part.hash();
                         self.staged.add(index, id, part);
-                        Ok(Judged::Staged(id))
+                        let written = match command {
+                            Command::Part(part) => Some(Box::new(WrittenFacts::of_part(part, ids))),
+                            _ => None,
+                        };
+                        Ok(Judged::Staged(id, written))
                     }
                 }
             }
@@ -404,27 +423,24 @@ impl VerdictState {
 
     /// Notes the writes of a committed transaction, or of one of its parts.
     pub fn note_writes(&mut self, index: LogIndex, written: &WrittenFacts) {
-        let default_graph = TermId::DEFAULT_GRAPH.point();
-        let (point, mut hashes) = (|i: u32| written.points[i as usize], Vec::new());
-        for facts in written.deletes.chunks(128).chain(written.inserts.chunks(128)) {
-            for fact in facts {
-                let graph = fact.graph.map_or(default_graph, point);
-                hashes.extend(AccessPath::classes([
-                    point(fact.subject),
-                    point(fact.predicate),
-                    point(fact.object),
-                    graph,
-                ]));
-            }
-            self.history.prefetch(&hashes);
-            for hash in hashes.drain(..) {
-                let (slot, before) = self.history.write(hash, index);
-                if before != index {
-                    self.dirty[slot / SLOTS_PER_CHUNK] = true;
-                    self.hash -= hash_slot(slot, before);
-                    self.hash += hash_slot(slot, index);
-                }
-            }
+        written.for_access_paths(|hashes| {
+            self.history.prefetch(hashes);
+            hashes.iter().for_each(|hash| self.note_write(index, *hash));
+        });
+    }
+
+    /// The same for writes that were collected before.
+    pub fn note_slots(&mut self, index: LogIndex, slots: &SlotSet) {
+        slots.iter().for_each(|slot| self.note_write(index, slot));
+    }
+
+    #[inline]
+    fn note_write(&mut self, index: LogIndex, hash: u64) {
+        let (slot, before) = self.history.write(hash, index);
+        if before != index {
+            self.dirty[slot / SLOTS_PER_CHUNK] = true;
+            self.hash -= hash_slot(slot, before);
+            self.hash += hash_slot(slot, index);
         }
     }
 

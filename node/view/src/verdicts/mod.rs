@@ -35,7 +35,7 @@ mod write_history;
 
 pub(crate) use judge::{CommittedBulk, JudgeError, Judged, UnknownFormat, VerdictState, WrittenFacts};
 pub(crate) use parts::{Joined, StoredParts, read_part};
-pub(crate) use write_history::WriteHistory;
+pub(crate) use write_history::{SlotSet, WriteHistory};
 
 #[cfg(test)]
 mod tests;

@@ -154,6 +154,11 @@ impl StagedParts {
         hash
     }
 
+    /// Whether a transaction has parts.
+    pub fn has(&self, id: &TransactionId) -> bool {
+        self.parts.range((*id, LogIndex(0))..=(*id, LogIndex(u64::MAX))).next().is_some()
+    }
+
     /// The oldest id that has parts.
     pub fn oldest(&self) -> Option<TransactionId> {
         self.parts.first_key_value().map(|((id, _), _)| *id)

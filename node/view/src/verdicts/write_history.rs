@@ -89,6 +89,34 @@ impl WriteHistory {
     }
 }
 
+/// Some slots of a history, with one bit for each.
+pub struct SlotSet {
+    words: Vec<u64>,
+    /// The bits of a hash that choose its slot.
+    mask: u64,
+}
+
+impl SlotSet {
+    /// None of the slots of a history.
+    pub fn new(history: &WriteHistory) -> SlotSet {
+        SlotSet { words: vec![0; history.len().div_ceil(64)], mask: history.len() as u64 - 1 }
+    }
+
+    /// Adds the slot of a hash.
+    pub fn insert(&mut self, hash: u64) {
+        let slot = hash & self.mask;
+        self.words[slot as usize / 64] |= 1 << (slot % 64);
+    }
+
+    /// Its slots, ascending. The number of a slot is also a hash of that slot.
+    pub(super) fn iter(&self) -> impl Iterator<Item = u64> {
+        (0u64..).zip(&self.words).flat_map(|(number, word)| {
+            let without_lowest = std::iter::successors(Some(*word), |rest| Some(rest & rest.wrapping_sub(1)));
+            without_lowest.take_while(|rest| *rest != 0).map(move |rest| 64 * number + u64::from(rest.trailing_zeros()))
+        })
+    }
+}
+
 /// The hash of a slot. Slots that were never written do not count.
 pub(super) fn hash_slot(slot: usize, index: LogIndex) -> SetHash {
     if index == LogIndex(0) { SetHash::default() } else { SetHash::of_pair(slot as u64, index.0) }

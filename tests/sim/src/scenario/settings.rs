@@ -39,7 +39,8 @@ impl Settings {
         Settings {
             sizes: sizes
                 .fold(Sizes::tiny(), |sizes, size| sizes.with(*size, draw(*size)))
-                .with(Size::DirectRows, chance.scaled(16..=300) as usize),
+                .with(Size::DirectRows, chance.scaled(16..=300) as usize)
+                .with(Size::BulkFacts, chance.scaled(4..=100) as usize),
             work: Work { usual: chance.ms(1..=20), aside: chance.ms(20..=2000) },
             log_disk: SimDiskOptions {
                 sync: chance.ms(1..=8),

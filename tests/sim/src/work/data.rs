@@ -31,12 +31,13 @@ pub enum Query {
     /// All that a thing leads to in a graph.
     Reachable(Term, Term),
     Marks,
+    GraphSizes,
     Everything,
 }
 
 impl Query {
     pub fn draw(chance: &Chance) -> Query {
-        match chance.below(10) {
+        match chance.below(11) {
             0 | 1 => Query::Register(chance.below(REGISTERS)),
             2 => Query::Registers,
             3 | 4 => Query::Subject(thing(chance)),
@@ -44,6 +45,7 @@ impl Query {
             6 => Query::Graph(graph(chance)),
             7 => Query::Join(graph(chance)),
             8 => Query::Reachable(graph(chance), thing(chance)),
+            9 => Query::GraphSizes,
             _ => Query::Marks,
         }
     }
@@ -62,6 +64,7 @@ impl Query {
                 format!("SELECT ?o {{ GRAPH {} {{ {} <urn:link>+ ?o }} }}", text(graph), text(from))
             }
             Query::Marks => "SELECT (COUNT(*) AS ?n) { ?s <urn:is> ?o }".into(),
+            Query::GraphSizes => "SELECT ?g (COUNT(*) AS ?n) { GRAPH ?g { ?s ?p ?o } } GROUP BY ?g".into(),
             Query::Everything => "SELECT ?g ?s ?p ?o { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }".into(),
         }
     }
@@ -99,6 +102,11 @@ impl Query {
                 reached.into_iter().map(|thing| row(&[thing])).collect()
             }
             Query::Marks => vec![row(&[&integer(all().filter(|(_, _, p, _)| **p == is).count() as u64)])],
+            Query::GraphSizes => {
+                let graphs: BTreeSet<&Term> = all().filter_map(|(g, ..)| g).collect();
+                let size = |graph| integer(all().filter(|(g, ..)| *g == Some(graph)).count() as u64);
+                graphs.into_iter().map(|graph| row(&[graph, &size(graph)])).collect()
+            }
             Query::Everything => all().map(|(g, s, p, o)| [vec![g.cloned()], row(&[s, p, o])].concat()).collect(),
         };
         rows.sort();
@@ -127,6 +135,19 @@ impl Change {
             clear: (may_clear && chance.one_in(3)).then(|| graph(chance)),
             deletes: some(),
             inserts: some(),
+        }
+    }
+
+    /// For a large transaction. Every other one deletes no single facts, so that views can adopt what they have drafted of it.
+    pub fn draw_large(chance: &Chance) -> Change {
+        match Change::draw_facts(chance, 150, true) {
+            Change::Facts { clear, mut inserts, .. } if chance.one_in(2) => {
+                if clear.is_some() {
+                    inserts.iter_mut().for_each(|(_, graph)| graph.clone_from(&clear));
+                }
+                Change::Facts { clear, deletes: Vec::new(), inserts }
+            }
+            change => change,
         }
     }
 

@@ -168,7 +168,7 @@ async fn retry_with_key(worker: &Worker<'_>) -> bool {
 
 async fn bulk(worker: &Worker<'_>) -> bool {
     let Worker { site, chance, .. } = worker;
-    let (number, change, began) = (next_number(worker), Change::draw_facts(chance, 150, true), site.recorder.now());
+    let (number, change, began) = (next_number(worker), Change::draw_large(chance), site.recorder.now());
     let Change::Facts { clear, .. } = &change else { unreachable!("it was drawn so") };
     let (deletes, inserts) = change.effect(number, &Facts::new());
     let sending = async {
@@ -182,7 +182,7 @@ async fn bulk(worker: &Worker<'_>) -> bool {
             } else {
                 bulk.delete(fact, graph).await?
             }
-            if chance.one_in(30) {
+            if chance.one_in(12) {
                 worker.in_time("a part of a large transaction", PART_RETRIED_FOR, bulk.flush()).await?;
             }
         }

@@ -106,7 +106,7 @@ fn read_progress(meta: &Keyspace) -> Result<Progress> {
     let Some(value) = meta.get("progress")? else { return Ok(Progress::default()) };
     let (mut progress, rest): (Progress, _) = codec::take(&value).map_err(|_| damaged("the progress"))?;
     if !rest.is_empty() {
-        progress.unsettled = decode(rest, "the progress")?;
+        (progress.unsettled.clears, progress.unsettled.applying) = decode(rest, "the progress")?;
     }
     Ok(progress)
 }

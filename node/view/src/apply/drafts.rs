@@ -1,0 +1,76 @@
+//! Decides which large transactions are [drafted](super::preparation) while their parts arrive.
+//!
+//! A draft only saves time at the commit. Whatever is not drafted is applied then, with the same result. So views may differ in what
+//! they draft, and drop a draft whenever it is in the way.
+
+use super::applier::Applier;
+use super::preparation::Preparation;
+use crate::storage::StorageError;
+use crate::verdicts::WrittenFacts;
+use beam_wire::{LogIndex, TransactionId};
+
+/// Transactions that are drafted at once. Each takes about 15 MB of memory.
+const DRAFTS_MAX: usize = 4;
+/// A transaction makes room for another one when so many entries have followed its last part.
+const IDLE_ENTRIES: u64 = 64;
+
+/// The transactions that are being drafted. The one with the newest part is last.
+#[derive(Default)]
+pub(super) struct Drafts(Vec<Drafted>);
+
+struct Drafted {
+    id: TransactionId,
+    last_part: LogIndex,
+    preparation: Preparation,
+}
+
+impl Drafts {
+    /// Removes the draft of a transaction.
+    pub fn take(&mut self, id: &TransactionId) -> Option<Preparation> {
+        Some(self.0.remove(self.0.iter().position(|drafted| drafted.id == *id)?).preparation)
+    }
+
+    /// Drops all but those of some transactions.
+    pub fn retain(&mut self, is_kept: impl Fn(&TransactionId) -> bool) {
+        self.0.retain(|drafted| is_kept(&drafted.id));
+    }
+
+    /// The size of their files.
+    pub fn bytes(&self) -> u64 {
+        self.0.iter().map(|drafted| drafted.preparation.bytes()).sum()
+    }
+
+    /// Whether another transaction can be drafted at an index.
+    fn make_room(&mut self, index: LogIndex) -> bool {
+        if self.0.len() == DRAFTS_MAX && self.0[0].last_part.0 + IDLE_ENTRIES < index.0 {
+            self.0.remove(0);
+        }
+        self.0.len() < DRAFTS_MAX
+    }
+}
+
+impl Applier {
+    /// Adds the part in the entry that was just applied to the draft of its transaction.
+    pub(super) fn draft(
+        &mut self,
+        id: TransactionId,
+        body: &[u8],
+        part: Box<WrittenFacts>,
+    ) -> Result<(), StorageError> {
+        let index = self.progress.applied;
+        // The data of an earlier layout has no index of what was written since a version.
+        let may_draft = self.store.snapshot().has_graph_order() && self.verdicts.staged().first_evicted().is_none();
+        let mut preparation = match self.drafts.take(&id) {
+            _ if !may_draft => return Ok(()),
+            Some(preparation) => preparation,
+            None if self.drafts.make_room(index) => Preparation::new(&self.store, self.verdicts.history()),
+            None => return Ok(()),
+        };
+        let bytes_before = preparation.bytes();
+        let is_usable = preparation.add(&self.ranges, index, body, part)?;
+        if is_usable && self.parts_share.grow(preparation.bytes().saturating_sub(bytes_before)) {
+            self.drafts.0.push(Drafted { id, last_part: index, preparation });
+        }
+        Ok(())
+    }
+}

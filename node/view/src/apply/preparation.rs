@@ -1,0 +1,218 @@
+//! Writes the inserts of one large transaction as segments before it is committed.
+//!
+//! The store has each live fact once, and only the commit says which graphs are cleared. So each fact goes to one of two
+//! [`Draft`]s: *new* if the store lacks it, and *present* if the store has it. The commit decides:
+//!
+//! | the transaction | the view adopts |
+//! | --- | --- |
+//! | clears all graphs that have present facts, as a replacement does | both drafts |
+//! | clears none of them, and deletes nothing | the new facts |
+//! | does anything else | nothing |
+//!
+//! Other transactions may insert a new fact meanwhile, or delete a present one. Before each batch and before the commit, their changes
+//! are looked up in the drafts. The graph of such a fact is *disturbed*, and nothing is adopted unless the commit clears it.
+
+use super::facts::{CountChanges, counter_of};
+use super::terms::TermWriter;
+use super::writes::{Write, Writes};
+use crate::storage::checksums::ChecksumRanges;
+use crate::storage::{Batch, Draft, Selection, Snapshot, Step, StorageError, Store};
+use crate::verdicts::{CommittedBulk, SlotSet, WriteHistory, WrittenFacts};
+use beam_segments::{Holders, Lifetimes, Order};
+use beam_wire::env::Size;
+use beam_wire::probe::{Bug, is_planted};
+use beam_wire::{LogIndex, Range, Space, TermId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Parts in a batch. Those with few facts may have long terms.
+pub(super) const BATCH_PARTS_MAX: usize = 16;
+/// The graphs and the predicates that are remembered of a transaction, about 40 bytes each.
+const REMEMBERED_MAX: usize = 1 << 17;
+/// Looking up so many changes of other transactions takes as long as applying one fact.
+const CHANGES_PER_FACT: usize = 4;
+
+/// The drafts of one transaction.
+pub(super) struct Preparation {
+    store: Store,
+    /// The parts of the next batch.
+    waiting: Vec<(LogIndex, Box<WrittenFacts>)>,
+    /// The hash of the body of each part, waiting or drafted.
+    bodies: BTreeMap<LogIndex, [u8; 32]>,
+    new: Facts,
+    present: Facts,
+    present_graphs: BTreeSet<TermId>,
+    disturbed_graphs: BTreeSet<TermId>,
+    /// The changes of other transactions were looked up as far as this entry.
+    compared: LogIndex,
+    /// The slots of the write history that the drafted parts write.
+    slots: SlotSet,
+    terms: TermWriter,
+}
+
+/// A draft, and the numbers of its facts.
+pub(super) struct Facts {
+    pub draft: Draft,
+    pub counts: CountChanges,
+    count: usize,
+}
+
+/// What a commit takes over.
+pub(super) struct Prepared {
+    pub facts: Vec<Facts>,
+    /// The entries of the parts whose inserts need no more work.
+    pub parts: BTreeSet<LogIndex>,
+    /// What these parts write to the history, with their deletes.
+    pub slots: SlotSet,
+}
+
+impl Preparation {
+    pub fn new(store: &Store, history: &WriteHistory) -> Preparation {
+        let empty = || Facts { draft: store.draft(), counts: CountChanges::new(), count: 0 };
+        Preparation {
+            store: store.clone(),
+            waiting: Vec::new(),
+            bodies: BTreeMap::new(),
+            new: empty(),
+            present: empty(),
+            present_graphs: BTreeSet::new(),
+            disturbed_graphs: BTreeSet::new(),
+            compared: LogIndex(0),
+            slots: SlotSet::new(history),
+            terms: TermWriter::new(store.held().clone()),
+        }
+    }
+
+    /// The size of its files.
+    pub fn bytes(&self) -> u64 {
+        self.new.draft.bytes() + self.present.draft.bytes()
+    }
+
+    /// Adds the part at an index, and writes a batch if that is full. Returns false if the drafts must be dropped.
+    pub fn add(
+        &mut self,
+        ranges: &ChecksumRanges,
+        index: LogIndex,
+        body: &[u8],
+        part: Box<WrittenFacts>,
+    ) -> Result<bool, StorageError> {
+        self.bodies.insert(index, blake3::hash(body).into());
+        self.waiting.push((index, part));
+        let facts = self.waiting.iter().map(|(_, part)| part.deletes.len() + part.inserts.len()).sum();
+        if !self.store.sizes().is_reached(Size::BulkFacts, facts) && self.waiting.len() < BATCH_PARTS_MAX {
+            return Ok(true);
+        }
+        let snapshot = self.store.snapshot();
+        let is_usable = self.compare(&snapshot)? && self.write_batch(ranges, &snapshot)?;
+        let graphs = self.present_graphs.len() + self.disturbed_graphs.len();
+        Ok(is_usable && graphs + self.new.counts.len() + self.present.counts.len() <= REMEMBERED_MAX)
+    }
+
+    /// What the commit can adopt, if anything. All entries before it are applied.
+    pub fn finish(mut self, commit: &CommittedBulk) -> Result<Option<Prepared>, StorageError> {
+        for (index, _) in &self.waiting {
+            self.bodies.remove(index);
+        }
+        // A part that was sent twice is in the log twice, and the commit names only one of its entries.
+        let named = commit.parts.iter().flatten().filter(|index| self.bodies.contains_key(index));
+        let parts: BTreeSet<LogIndex> = named.copied().collect();
+        let named_bodies: BTreeSet<&[u8; 32]> = parts.iter().map(|index| &self.bodies[index]).collect();
+        let are_named = self.bodies.values().all(|body| named_bodies.contains(body));
+        if parts.is_empty() || !are_named || !self.compare(&self.store.snapshot())? {
+            return Ok(None);
+        }
+        let is_cleared = |graph: &TermId| commit.clears.iter().any(|graphs| graphs.matches(graph));
+        let facts = if !self.disturbed_graphs.iter().all(is_cleared) && !is_planted(Bug::StaleDraftAdopted) {
+            return Ok(None);
+        } else if self.present_graphs.iter().all(is_cleared) {
+            vec![self.new, self.present]
+        } else if !self.present_graphs.iter().any(is_cleared) && !commit.deletes {
+            vec![self.new]
+        } else {
+            return Ok(None);
+        };
+        Ok(Some(Prepared { facts, parts, slots: self.slots }))
+    }
+
+    /// Finds the graphs that other transactions have disturbed since the last call. Returns false if their changes are gone, or if
+    /// that would take longer than applying the drafted facts again.
+    fn compare(&mut self, snapshot: &Snapshot) -> Result<bool, StorageError> {
+        let applied = snapshot.progress().applied;
+        let since = std::mem::replace(&mut self.compared, applied);
+        if self.present.count > 0 && snapshot.expired_until() > since {
+            return Ok(false);
+        }
+        let inserted = Lifetimes { inserted: [since.0 + 1, applied.0], ..Lifetimes::LIVE };
+        let changes = [(&self.new, inserted), (&self.present, Lifetimes::deleted_between(since, applied))];
+        let has_all_subjects = self.store.held().covers(Space::Subject, &Range::ALL);
+        let orders: &[Order] = if has_all_subjects { &[Order::Spog] } else { &[Order::Spog, Order::Opsg] };
+        let mut steps_left = CHANGES_PER_FACT * (self.new.count + self.present.count);
+        for (facts, changed) in changes.into_iter().filter(|(facts, _)| facts.count > 0) {
+            let draft = facts.draft.snapshot();
+            for order in orders {
+                let mut cursors = snapshot.cursors(&Selection::of(*order, changed))?;
+                while let Some(cursor) = cursors.last_mut() {
+                    match cursor.step()? {
+                        Step::End => drop(cursors.pop()),
+                        _ if steps_left == 0 => return Ok(false),
+                        Step::Skipped => steps_left -= 1,
+                        Step::Found((fact, ..)) => {
+                            steps_left -= 1;
+                            if draft.find(*order, &fact, Holders::ALL)?.is_some() {
+                                self.disturbed_graphs.insert(fact.graph);
+                            }
+                        }
+                    }
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    /// Drafts the parts that wait. Returns false if a term is missing: the store may have it by the time of the commit.
+    fn write_batch(&mut self, ranges: &ChecksumRanges, snapshot: &Snapshot) -> Result<bool, StorageError> {
+        let mut parts = std::mem::take(&mut self.waiting);
+        for (_, part) in &mut parts {
+            part.for_access_paths(|hashes| hashes.iter().for_each(|hash| self.slots.insert(*hash)));
+            part.deletes.clear();
+        }
+        let (mut new, mut present) = (self.store.batch(), self.store.batch());
+        let drafts = [self.new.draft.snapshot(), self.present.draft.snapshot()];
+        for all in Writes::of(ranges, &parts) {
+            new.reserve_ids(all.len() / 2);
+            let (in_store, in_drafts) = (all.holders(snapshot)?, [all.holders(&drafts[0])?, all.holders(&drafts[1])?]);
+            for (term, writes) in all.by_fact() {
+                let write = &writes[0];
+                let is_in = |snapshot: &Snapshot, holders: &[Holders]| {
+                    snapshot.find(all.order, &write.fact, holders[term]).map(|inserted| inserted.is_some())
+                };
+                if is_in(&drafts[0], &in_drafts[0])? || is_in(&drafts[1], &in_drafts[1])? {
+                    continue;
+                }
+                if is_in(snapshot, &in_store)? {
+                    self.present_graphs.insert(write.fact.graph);
+                    self.present.add(&mut present, write);
+                } else {
+                    self.new.add(&mut new, write);
+                }
+            }
+        }
+        // The new facts are adopted in any case, so they come first and get all pins.
+        let has_terms = self.terms.write(&mut new, snapshot, &parts)?
+            && (self.present.count == 0 || self.terms.write(&mut present, snapshot, &parts)?);
+        if has_terms {
+            new.commit_to(&self.new.draft)?;
+            present.commit_to(&self.present.draft)?;
+        }
+        Ok(has_terms)
+    }
+}
+
+impl Facts {
+    fn add(&mut self, batch: &mut Batch<'_>, write: &Write) {
+        batch.put_version(write.orders(), &(write.fact, LogIndex(0), None));
+        self.count += 1;
+        if let [Some(_in_subject_space), _] = write.ranges {
+            *self.counts.entry(counter_of(&write.fact)).or_default() += 1;
+        }
+    }
+}
