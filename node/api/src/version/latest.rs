@@ -1,8 +1,8 @@
 //! The newest version, for many readers at once: one question to the log serves all of them.
 //!
 //! A reader may use only an answer to a question that was sent after the reader came: an older answer may lack what was acknowledged in
-//! between. So readers gather for the next question, and never join one that is under way. Questions begin a few milliseconds apart,
-//! whether or not earlier ones are answered: one that waits for a lost leader delays no later reader.
+//! between. So readers gather for the next question, and never join one that is under way. The next question is sent as soon as the one
+//! before is answered, and a few milliseconds after it at the latest: one that waits for a lost leader delays no later reader.
 //!
 //! That is why this is no `watch` channel with the newest version: readers must wait for a question that began after them, and several
 //! are under way at once.
@@ -11,13 +11,13 @@ use beam_wire::env::Env;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{CallError, Code, Version};
 use futures::FutureExt;
-use futures::future::{BoxFuture, Shared};
+use futures::future::{BoxFuture, Shared, WeakShared};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The time between the starts of two questions. An answer takes a round trip between datacenters, tens of milliseconds, so 5 ms more are
-/// not noticed. At 1,000 readers a second the log gets at most 200 questions.
+/// The longest time between the starts of two questions. An answer takes a round trip between datacenters, tens of milliseconds, so 5 ms more are
+/// not noticed. A log that is so far away gets at most 200 questions a second.
 const EVERY: Duration = Duration::from_millis(5);
 
 /// Asks the log where it ends.
@@ -34,6 +34,8 @@ pub struct Latest {
 struct State {
     /// The question that is not sent yet, if a reader waits for one.
     next: Option<Shared<BoxFuture<'static, Result<Version, CallError>>>>,
+    /// The newest question, for as long as a reader waits for it.
+    last: Option<WeakShared<BoxFuture<'static, Result<Version, CallError>>>>,
     last_sent: Option<Instant>,
     /// Why the last question that has ended failed, if it did.
     error: Option<CallError>,
@@ -72,8 +74,12 @@ impl Latest {
         }
         let send_at = state.last_sent.map_or(self.env.now(), |last| last + EVERY);
         let (env, ask, shared) = (self.env.clone(), self.ask.clone(), self.state.clone());
+        let before = state.last.take().and_then(|last| last.upgrade());
         let next = async move {
-            env.sleep_until(send_at).await;
+            if let Some(before) = before {
+                // Its readers get its answer. This one only waits for it.
+                drop(env.timeout_at(send_at, before).await);
+            }
             {
                 // From here on, readers join the next question.
                 let mut state = lock(&shared);
@@ -88,6 +94,7 @@ impl Latest {
             answer
         };
         let next = next.boxed().shared();
+        state.last = next.downgrade();
         state.next = Some(next.clone());
         next
     }
@@ -167,6 +174,28 @@ mod tests {
             let found: Vec<u64> = answers.iter().map(|a| a.1).collect();
             assert_eq!((found[0], found[1] == found[2], found[2] == found[3]), (0, true, true), "{answers:?}");
             assert_eq!(questions.load(Ordering::Relaxed), 5, "{answers:?}");
+        });
+    }
+
+    #[test]
+    fn readers_wait_no_longer_than_a_near_log_takes() {
+        SimWorld::run(1, |world| async move {
+            let (env, clock) = (world.env("api"), world.env("api"));
+            let latest = Latest::new(&env, move || {
+                let env = clock.clone();
+                Box::pin(async move {
+                    env.sleep(ms(1)).await;
+                    Ok(Version { epoch: Epoch(1), index: LogIndex(0) })
+                })
+            });
+            let started = env.now();
+            let read_ten_times = async || {
+                for _ in 0..10 {
+                    latest.version(env.now() + ms(1000)).await.unwrap();
+                }
+            };
+            futures::join!(read_ten_times(), read_ten_times());
+            assert!(env.now() - started <= ms(25), "{:?}", env.now() - started);
         });
     }
 
