@@ -4,8 +4,11 @@ use anyhow::Result;
 use beam_rdf::read::{Format, Quad, open};
 use beam_rdf::write::Triples;
 use beam_wire::{Term, TermId};
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use std::collections::HashSet;
-use std::io::{BufWriter, Write};
+use std::fs::File;
+use std::io::{BufWriter, IntoInnerError, Write};
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
@@ -16,6 +19,7 @@ pub struct Dataset {
     pub facts: u64,
     /// The subjects and predicates of some facts.
     pub samples: Vec<[TermId; 2]>,
+    name: &'static str,
     home: TempDir,
 }
 
@@ -26,10 +30,27 @@ impl Dataset {
         Dataset::write_only(file, copies, |_| true)
     }
 
+    /// As [`Dataset::write`], compressed with gzip, which the peers read too.
+    pub fn write_compressed(file: &Path, copies: u32) -> Result<Dataset> {
+        let mut dataset = Dataset::named("facts.nt.gz")?;
+        let compressed = GzEncoder::new(File::create(dataset.file())?, Compression::fast());
+        dataset.fill(file, copies, |_| true, compressed)?.finish()?.sync_all()?;
+        Ok(dataset)
+    }
+
     /// As [`Dataset::write`], with the facts of some subjects.
     pub fn write_only(file: &Path, copies: u32, is_kept: impl Fn(&Term) -> bool) -> Result<Dataset> {
-        let mut dataset = Dataset { facts: 0, samples: Vec::new(), home: tempfile::tempdir()? };
-        let mut triples = Triples::start(Format::NTriples, BufWriter::new(std::fs::File::create(dataset.file())?));
+        let mut dataset = Dataset::named("facts.nt")?;
+        dataset.fill(file, copies, is_kept, File::create(dataset.file())?)?.sync_all()?;
+        Ok(dataset)
+    }
+
+    fn named(name: &'static str) -> Result<Dataset> {
+        Ok(Dataset { facts: 0, samples: Vec::new(), name, home: tempfile::tempdir()? })
+    }
+
+    fn fill<W: Write>(&mut self, file: &Path, copies: u32, is_kept: impl Fn(&Term) -> bool, out: W) -> Result<W> {
+        let mut triples = Triples::start(Format::NTriples, BufWriter::with_capacity(1 << 20, out));
         let mut subjects = HashSet::new();
         for copy in 0..copies {
             for quad in open(file, None, 1)? {
@@ -46,20 +67,17 @@ impl Dataset {
                     }
                 }
                 // Each load gives blank nodes new names.
-                if dataset.facts.is_multiple_of(SAMPLED_ONE_IN) && matches!(fact[0], Term::Iri(_)) {
-                    dataset.samples.push([&fact[0], &fact[1]].map(TermId::of));
+                if self.facts.is_multiple_of(SAMPLED_ONE_IN) && matches!(fact[0], Term::Iri(_)) {
+                    self.samples.push([&fact[0], &fact[1]].map(TermId::of));
                 }
-                dataset.facts += 1;
+                self.facts += 1;
                 triples.write(&[fact])?;
             }
         }
-        let mut written = triples.finish()?;
-        written.flush()?;
-        written.get_ref().sync_all()?;
-        Ok(dataset)
+        Ok(triples.finish()?.into_inner().map_err(IntoInnerError::into_error)?)
     }
 
     pub fn file(&self) -> PathBuf {
-        self.home.path().join("facts.nt")
+        self.home.path().join(self.name)
     }
 }

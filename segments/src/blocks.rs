@@ -57,6 +57,18 @@ impl Segment {
         Ok(count as u64)
     }
 
+    /// Whether a table has a row whose first id is in a range. It reads two pages at most.
+    pub fn has_rows_in(self: &Arc<Self>, table: Table, first_ids: Range<u32>) -> Result<bool> {
+        let mut blocks = self.blocks(table, &[]);
+        blocks.skip_to([first_ids.start, 0, 0, 0]);
+        while let Some(block) = blocks.read()? {
+            if let Some(id) = block.ids[0].iter().find(|id| **id >= first_ids.start.into()) {
+                return Ok(*id < first_ids.end.into());
+            }
+        }
+        Ok(false)
+    }
+
     /// Where the page begins in which a row would be. All earlier rows are lower. It reads nothing.
     pub fn position_before(&self, table: Table, row: [u32; 4]) -> u64 {
         (self.pages(table, &row).start * PAGE_ROWS) as u64

@@ -159,6 +159,27 @@ impl Segment {
         Ok(ids)
     }
 
+    /// Writes the term id of each local id to the next place. The ids of resident pages are first read in a loop that does nothing
+    /// else, so that the processor waits for many of them at once.
+    #[inline]
+    pub fn translate<'a>(
+        &self,
+        locals: impl Iterator<Item = u32> + Clone,
+        places: impl Iterator<Item = &'a mut TermId>,
+    ) -> Result<()> {
+        let resident =
+            |local: u32| self.dictionary.get(local as usize / PAGE_IDS)?.get()?.ids.get(local as usize % PAGE_IDS);
+        std::hint::black_box(locals.clone().filter_map(resident).fold(0, |all, id| all | id.0[0] | id.0[ID_BYTES - 1]));
+        let mut last = None;
+        for (local, place) in locals.zip(places) {
+            *place = match last {
+                Some((same, id)) if same == local => id,
+                _ => last.insert((local, self.term_id(local)?)).1,
+            };
+        }
+        Ok(())
+    }
+
     /// As [`Segment::local_id`] for many.
     pub fn search_all(&self, ids: &[TermId]) -> Result<Vec<Option<u32>>> {
         let mut found = Vec::with_capacity(ids.len());

@@ -115,6 +115,16 @@ impl Block {
         std::array::from_fn(|column| self.ids[column][i] as u32)
     }
 
+    /// The position of a row with these local ids, if it has one.
+    pub fn position_of(&self, row: [u32; 4]) -> Option<usize> {
+        let mut same = 0..self.len();
+        for (column, id) in self.ids.iter().zip(row.map(u64::from)) {
+            let values = &column[same.clone()];
+            same = same.start + values.partition_point(|v| *v < id)..same.start + values.partition_point(|v| *v <= id);
+        }
+        same.next()
+    }
+
     #[inline]
     pub(crate) fn push(&mut self, ids: [u32; 4], inserted: u64) {
         self.ids.iter_mut().zip(ids).for_each(|(column, id)| column.push(id.into()));

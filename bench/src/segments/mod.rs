@@ -17,6 +17,9 @@ pub struct Args {
     /// The sizes to measure, in copies of the file
     #[arg(long, value_delimiter = ',', default_values_t = [1, 10])]
     copies: Vec<u32>,
+    /// Load from compressed files: 100 copies of WordNet take 44 GB otherwise
+    #[arg(long)]
+    gzip: bool,
     #[command(flatten)]
     programs: Programs,
 }
@@ -25,7 +28,8 @@ pub fn run(args: Args) -> Result<Figures> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let (mut figures, mut stopped) = (Figures::new("segments"), Vec::new());
     for copies in &args.copies {
-        let (dataset, first) = (Dataset::write(&args.file, *copies)?, figures.figures.len());
+        let write = if args.gzip { Dataset::write_compressed } else { Dataset::write };
+        let (dataset, first) = (write(&args.file, *copies)?, figures.figures.len());
         let facts = dataset.facts as f64;
         let (nodes, loaded) = runtime.block_on(async {
             let mut nodes = Nodes::start().await?;

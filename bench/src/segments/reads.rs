@@ -5,7 +5,7 @@ use crate::facts::{fact, mix};
 use crate::figures::Figures;
 use crate::usage::now;
 use anyhow::{Result, ensure};
-use beam_segments::{Holders, Lifetimes, Order, Table};
+use beam_segments::{Lifetimes, Order, Table};
 use beam_view::storage::{Job, Selection, StorageError, Store};
 use beam_wire::{LogIndex, TermId};
 use hdrhistogram::Histogram;
@@ -135,9 +135,10 @@ type NextJob = fn(&Store) -> Result<Option<Job>, StorageError>;
 
 fn write(store: &Store, round: u64) -> Result<()> {
     let (snapshot, mut batch) = (store.snapshot(), store.batch());
-    for fact in (round * FACTS..(round + 1) * FACTS).map(fact) {
-        if snapshot.find(Order::Spog, &fact, Holders::ALL)?.is_none() {
-            batch.put_version(&Order::ALL, &(fact, LogIndex(round), None));
+    let facts: Vec<_> = (round * FACTS..(round + 1) * FACTS).map(fact).collect();
+    for (fact, stored) in facts.iter().zip(snapshot.find_all(Order::Spog, &Vec::from_iter(&facts))?) {
+        if stored.is_none() {
+            batch.put_version(&Order::ALL, &(*fact, LogIndex(round), None));
         }
     }
     Ok(batch.commit()?)

@@ -109,7 +109,8 @@ fn put(store: &Store, serves: &[Served], piece: Piece) -> Result<u64, StorageErr
                     [false, false] => &[],
                 }
             };
-            store.ingest(facts.iter().map(|version| (orders_of(version), version)), &[])?;
+            let placed: Vec<_> = facts.iter().map(|version| (orders_of(version), version)).collect();
+            store.ingest(placed.into_iter(), &[])?;
             Ok(live)
         }
     }

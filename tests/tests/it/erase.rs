@@ -146,3 +146,26 @@ fn a_node_that_is_down_is_named_and_erased_when_it_is_back() {
         })
     });
 }
+
+/// The source of a copy keeps the copied files for three minutes, which is longer than this test is patient.
+#[test]
+fn erasing_does_not_wait_for_the_files_that_a_replica_has_copied() {
+    with_large_stack(|| {
+        SimWorld::run(73, |world| async move {
+            let (mut cluster, client) = start(world).await?;
+            // The log is truncated afterwards, so an empty view must copy.
+            erase_in(&mut cluster).await??;
+            client.update(&format!("INSERT DATA {{ <urn:a> <urn:says> '{DELETED}' }}")).await?;
+            cluster.env().sleep(seconds(5)).await;
+            for view in [name("view-va-1b"), name("view-va-2b")] {
+                cluster.kill_node(&view, Loss::Unsynced).await;
+                cluster.wipe_view(&view)?;
+                cluster.start_node(&view).await?;
+            }
+            cluster.env().sleep(seconds(10)).await;
+            client.update("DELETE WHERE { <urn:a> ?p ?o }").await?;
+            erase_in(&mut cluster).await??;
+            ensure_erased(&cluster)
+        })
+    });
+}

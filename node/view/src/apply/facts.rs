@@ -39,12 +39,12 @@ impl FactWriter<'_, '_> {
 
     /// Looks up each fact once, and applies all its writes.
     fn write_all(&mut self, all: &Writes) -> Result<CountChanges, StorageError> {
-        let (holders, mut counts) = (all.holders(self.snapshot)?, CountChanges::new());
-        for (term, writes) in all.by_fact() {
+        let mut counts = CountChanges::new();
+        for (writes, stored) in all.by_fact().zip(self.snapshot.find_all(all.order, &all.facts())?) {
             let fact = &writes[0].fact;
             let is_cleared =
                 |inserted: &LogIndex| self.clears.iter().any(|clear| clear.deletes(&fact.graph, *inserted));
-            let stored = self.snapshot.find(all.order, fact, holders[term])?.filter(|inserted| !is_cleared(inserted));
+            let stored = stored.filter(|inserted| !is_cleared(inserted));
             let change = i64::from(self.write_fact(writes, stored)) - i64::from(stored.is_some());
             if change != 0 {
                 *counts.entry(counter_of(fact)).or_default() += change;

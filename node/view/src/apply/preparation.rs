@@ -18,7 +18,7 @@ use super::writes::{Write, Writes};
 use crate::storage::checksums::ChecksumRanges;
 use crate::storage::{Batch, Draft, Selection, Snapshot, Step, StorageError, Store};
 use crate::verdicts::{CommittedBulk, SlotSet, WriteHistory, WrittenFacts};
-use beam_segments::{Holders, Lifetimes, Order};
+use beam_segments::{Lifetimes, Order};
 use beam_wire::env::Size;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Range, Space, TermId};
@@ -157,7 +157,7 @@ impl Preparation {
                         Step::Skipped => steps_left -= 1,
                         Step::Found((fact, ..)) => {
                             steps_left -= 1;
-                            if draft.find(*order, &fact, Holders::ALL)?.is_some() {
+                            if draft.find_all(*order, &[&fact])?[0].is_some() {
                                 self.disturbed_graphs.insert(fact.graph);
                             }
                         }
@@ -179,20 +179,16 @@ impl Preparation {
         let drafts = [self.new.draft.snapshot(), self.present.draft.snapshot()];
         for all in Writes::of(ranges, &parts) {
             new.reserve_ids(all.len() / 2);
-            let (in_store, in_drafts) = (all.holders(snapshot)?, [all.holders(&drafts[0])?, all.holders(&drafts[1])?]);
-            for (term, writes) in all.by_fact() {
-                let write = &writes[0];
-                let is_in = |snapshot: &Snapshot, holders: &[Holders]| {
-                    snapshot.find(all.order, &write.fact, holders[term]).map(|inserted| inserted.is_some())
-                };
-                if is_in(&drafts[0], &in_drafts[0])? || is_in(&drafts[1], &in_drafts[1])? {
-                    continue;
-                }
-                if is_in(snapshot, &in_store)? {
-                    self.present_graphs.insert(write.fact.graph);
-                    self.present.add(&mut present, write);
+            let facts = all.facts();
+            let [in_store, in_new, in_present] =
+                [snapshot, &drafts[0], &drafts[1]].map(|of| of.find_all(all.order, &facts));
+            let (in_store, in_new, in_present) = (in_store?, in_new?, in_present?);
+            for (i, writes) in all.by_fact().enumerate().filter(|(i, _)| in_new[*i].or(in_present[*i]).is_none()) {
+                if in_store[i].is_some() {
+                    self.present_graphs.insert(facts[i].graph);
+                    self.present.add(&mut present, &writes[0]);
                 } else {
-                    self.new.add(&mut new, write);
+                    self.new.add(&mut new, &writes[0]);
                 }
             }
         }

@@ -1,12 +1,10 @@
 //! Sorts the writes of some transactions by fact, and keeps those that the view holds.
 
 use crate::storage::checksums::ChecksumRanges;
-use crate::storage::{Snapshot, StorageError};
 use crate::verdicts::WrittenFacts;
 use beam_engine::id_prefix;
-use beam_segments::Holders;
 use beam_segments::keys::{Order, orders};
-use beam_wire::{Fact, LogIndex, Space, TermId};
+use beam_wire::{Fact, LogIndex, Space};
 
 /// What some entries write, each with its index.
 pub(super) type Transactions = [(LogIndex, Box<WrittenFacts>)];
@@ -76,23 +74,13 @@ impl Writes {
         self.sorted.len()
     }
 
-    /// For each distinct first term, the segments that may have it. In a load, most facts begin with a term that no segment has.
-    pub fn holders(&self, snapshot: &Snapshot) -> Result<Vec<Holders>, StorageError> {
-        snapshot.holders(self.by_first_term().map(|writes| self.first_term(&writes[0])))
+    /// The writes of each fact.
+    pub fn by_fact(&self) -> impl Iterator<Item = &[Write]> {
+        self.sorted.chunk_by(|a, b| a.fact == b.fact)
     }
 
-    /// The writes of each fact, with the position of its first term in [`Writes::holders`].
-    pub fn by_fact(&self) -> impl Iterator<Item = (usize, &[Write])> {
-        self.by_first_term()
-            .enumerate()
-            .flat_map(|(term, writes)| writes.chunk_by(|a, b| a.fact == b.fact).map(move |writes| (term, writes)))
-    }
-
-    fn by_first_term(&self) -> impl Iterator<Item = &[Write]> {
-        self.sorted.chunk_by(|a, b| self.first_term(a) == self.first_term(b))
-    }
-
-    fn first_term(&self, write: &Write) -> TermId {
-        self.order.arrange(&write.fact)[0]
+    /// Each fact once, as [`Writes::by_fact`] has them.
+    pub fn facts(&self) -> Vec<&Fact> {
+        self.by_fact().map(|writes| &writes[0].fact).collect()
     }
 }

@@ -76,7 +76,7 @@ fn copy_some(
     let wanted = Wanted { at, range: served.range, keys: Intervals::all() };
     let (mut received, mut next) = (Received::default(), Some(from));
     while let Some(from) = next.clone().filter(|_| !received.is_enough(new.sizes())) {
-        let slice = Slice::read(&old.snapshot(), served.space, from, None)?;
+        let slice = Slice::read(&old.snapshot(), served.space, from, None, served.range)?;
         for chunk in slice.chunks(&wanted, old.sizes()) {
             received.add(chunk, at, served).map_err(|invalid| StorageError::Damaged(invalid.to_string()))?;
         }

@@ -14,9 +14,9 @@ use crate::error::ViewError;
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
 use crate::storage::{StorageError, Store};
-use beam_wire::Space;
 use beam_wire::env::Env;
 use beam_wire::message::view::{CopyChunk, KeyInterval};
+use beam_wire::{Range, Space};
 use bytes::Bytes;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -284,7 +284,9 @@ fn read(
     window: KeyInterval,
     subscribers: Vec<(u64, Wanted)>,
 ) -> Result<Read, StorageError> {
-    let slice = Slice::read(&store.snapshot(), space, window.from, window.to)?;
+    let ranges = subscribers.iter().map(|(_, wanted)| wanted.range);
+    let points = ranges.reduce(|a, b| Range { first: a.first.min(b.first), last: a.last.max(b.last) });
+    let slice = Slice::read(&store.snapshot(), space, window.from, window.to, points.unwrap_or(Range::ALL))?;
     let mut sent = 0;
     let records = subscribers.into_iter().map(|(id, wanted)| {
         if slice.oldest > wanted.at {

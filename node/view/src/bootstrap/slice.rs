@@ -18,13 +18,15 @@ use bytes::Bytes;
 
 /// The size limit of a slice, in bytes, so that long terms take no longer to read than facts.
 const SLICE_BYTES: usize = 512 << 10;
+/// Facts are left out only for ranges of this many points. For narrower ones, filling a slice could take very long.
+const POINTS_MIN: u64 = u64::MAX / 64;
 /// What a record takes in memory besides its key or term.
 const RECORD_BYTES: usize = 24;
 /// Overhead on the wire, in bytes: of a fact besides the part of its key that is sent, and of a term besides its text.
 const FACT_BYTES: usize = 8;
 const TERM_BYTES: usize = 20;
 
-/// An interval of keys, and all records with these keys.
+/// An interval of keys, and the records with these keys.
 pub struct Slice {
     /// The interval.
     pub of: KeyInterval,
@@ -54,14 +56,21 @@ pub struct Wanted {
 }
 
 impl Slice {
-    /// Reads records from a key on, at most up to `end`.
-    pub fn read(snapshot: &Snapshot, space: Space, from: Bytes, end: Option<Bytes>) -> Result<Slice, StorageError> {
+    /// Reads records from a key on, at most up to `end`. Facts at other `points` may be left out.
+    pub fn read(
+        snapshot: &Snapshot,
+        space: Space,
+        from: Bytes,
+        end: Option<Bytes>,
+        points: Range,
+    ) -> Result<Slice, StorageError> {
         let oldest = snapshot.progress().oldest;
+        let points = if points.last.0.saturating_sub(points.first.0) < POINTS_MIN { Range::ALL } else { points };
         let window = KeyInterval { from: from.clone(), to: end.clone() };
         let (records, next) = match space {
             Space::Term => terms(snapshot.terms_in(window)?, snapshot.sizes())?,
-            Space::Subject => versions(snapshot, Order::Spog, window)?,
-            Space::Object => versions(snapshot, Order::Opsg, window)?,
+            Space::Subject => versions(snapshot, Order::Spog, window, points)?,
+            Space::Object => versions(snapshot, Order::Opsg, window, points)?,
         };
         debug_assert!(records.is_sorted_by_key(|record| record.key.as_ref()), "the keys of a slice do not ascend");
         Ok(Slice { of: KeyInterval { from, to: next.or(end) }, oldest, space, records })
@@ -180,9 +189,9 @@ fn terms(scan: TermScan, sizes: &Sizes) -> Result<Read, StorageError> {
 }
 
 /// Live and past versions of facts, in the order of the facts' keys.
-fn versions(snapshot: &Snapshot, order: Order, window: KeyInterval) -> Result<Read, StorageError> {
+fn versions(snapshot: &Snapshot, order: Order, window: KeyInterval, points: Range) -> Result<Read, StorageError> {
     let mut records: Vec<Record> = Vec::new();
-    for version in snapshot.versions_in(order, window, Lifetimes::outliving(snapshot.progress().oldest))? {
+    for version in snapshot.versions_in(order, window, Lifetimes::outliving(snapshot.progress().oldest), points)? {
         let (fact, inserted, deleted) = version?;
         let key = Key::live(order, &fact);
         // A slice has all versions of its last fact.

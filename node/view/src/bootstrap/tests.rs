@@ -506,7 +506,7 @@ fn one_scan_serves_subscribers_that_come_at_different_times() {
     });
 }
 
-/// A subscriber that wants a fifth of the facts does not make the scan read faster.
+/// Facts that no subscriber wants are skipped, unless that would be nearly all. What is read counts, whether or not it is sent.
 #[test]
 fn reading_is_rate_limited_however_little_is_sent() {
     simulate(5, |env| async move {
@@ -514,14 +514,14 @@ fn reading_is_rate_limited_however_little_is_sent() {
         let status = Arc::new(SharedStatus::new(all(Range::ALL), Applied::default()));
         let scan = SharedScan::new(env.clone(), source.store.clone(), status, Some(1000));
         let mut took = Vec::new();
-        for range in [Range::ALL, Range::partition(0, 5)] {
+        for range in [Range::ALL, Range::partition(0, 100), Range::partition(0, 5)] {
             let began = env.now();
             let wanted = Wanted { at: LogIndex(900), range, keys: Intervals::all() };
-            assert!(receive_all(scan.subscribe(Space::Subject, wanted)).await > 0);
+            receive_all(scan.subscribe(Space::Subject, wanted)).await;
             took.push(env.now() - began);
         }
         assert!(took[0] > Duration::from_secs(5), "there is little to read: {took:?}");
-        assert!(took[1] > took[0].mul_f64(0.8), "{took:?}");
+        assert!(took[1] > took[0].mul_f64(0.8) && took[2] < took[0].mul_f64(0.8), "{took:?}");
     });
 }
 

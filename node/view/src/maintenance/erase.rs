@@ -59,9 +59,10 @@ async fn erase(service: &ViewService, oldest: Version) -> Result<Erased, CallErr
 
     let rewriting = store.clone();
     env.blocking(move || rewriting.drop_unused_pieces()).await.map_err(refuse)?;
-    // Queries and copies keep the old files for as long as they read them.
+    // Queries keep the old files for as long as they read them. A copy would keep them for minutes after its end.
     let files = store.existing_files();
     loop {
+        service.leases.end_all();
         let saving = store.clone();
         env.blocking(move || saving.persist().and_then(|_| saving.remove_unused())).await.map_err(refuse)?;
         if !store.has_unused(&files) {

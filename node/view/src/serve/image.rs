@@ -66,6 +66,11 @@ impl Leases {
         self.lock().retain(|lease| lease.until > now);
     }
 
+    /// Ends all leases. A copy that still needs a replaced file asks for a new image.
+    pub fn end_all(&self) {
+        self.lock().clear();
+    }
+
     fn lock(&self) -> MutexGuard<'_, Vec<Lease>> {
         self.0.lock().expect("no holder panics")
     }

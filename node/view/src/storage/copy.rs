@@ -7,11 +7,12 @@ use super::snapshot::Snapshot;
 use super::state::Origin;
 use super::store::Store;
 use super::versions::FactVersion;
-use beam_segments::{Builder, Lifetimes, NEVER, Order, Table};
+use beam_segments::{Builder, Lifetimes, NEVER, Order, Segment, Table};
 use beam_wire::{LogIndex, Term, TermId, codec};
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::sync::Arc;
 
 impl Store {
     /// The state of a copy in progress, as it was saved; none if no copy is in progress.
@@ -35,20 +36,21 @@ impl Store {
     /// Adds versions of facts, each to some orders, and terms. What is there already may be added again.
     pub fn ingest<'a>(
         &self,
-        versions: impl Iterator<Item = (&'a [Order], &'a FactVersion)>,
+        versions: impl Iterator<Item = (&'a [Order], &'a FactVersion)> + Clone,
         terms: &[(TermId, Bytes)],
     ) -> Result<()> {
         let (snapshot, mut builder) = (self.snapshot(), Builder::default());
         builder.reserve_ids(versions.size_hint().0 / 2 + terms.len());
+        let near = snapshot.tables_near(versions.clone())?;
         // The last first term, and whether the store has rows that begin with it. Mostly it has none.
         let mut known = None;
         for (orders, version) in versions {
             let (Some(order), (fact, inserted, deleted)) = (orders.first().copied(), version) else { continue };
             let first = (order, order.arrange(fact)[0]);
             if known.is_none_or(|(last, _)| last != first) {
-                known = Some((first, snapshot.has_row(order, &[first.1], None)?));
+                known = Some((first, has_row(&near, order, &[first.1], None)?));
             }
-            if known == Some((first, false)) || !snapshot.has_row(order, &order.arrange(fact), Some(*inserted))? {
+            if known == Some((first, false)) || !has_row(&near, order, &order.arrange(fact), Some(*inserted))? {
                 builder.add_fact(fact, orders, inserted.0, deleted.map_or(NEVER, |deleted| deleted.0));
             }
         }
@@ -140,22 +142,51 @@ impl Store {
     }
 }
 
+/// A table of a segment, and its order.
+type TableOf<'a> = (&'a Arc<Segment>, Table, Order);
+
 impl Snapshot {
-    /// Whether any table of an order has a row that begins with some terms, and has this index of insertion.
-    fn has_row(&self, order: Order, prefix: &[TermId], inserted: Option<LogIndex>) -> Result<bool> {
-        let wanted = inserted.map_or(Lifetimes::ALL, |at| Lifetimes { inserted: [at.0; 2], ..Lifetimes::ALL });
-        let tables = [Table::Live(order), Table::Past(order)];
-        for segment in self.segments().filter(|segment| tables.iter().any(|table| segment.rows_in(*table) > 0)) {
-            let Some(ids) = segment.local_ids(prefix)? else { continue };
-            for table in tables {
-                let mut blocks = segment.blocks(table, &ids[..prefix.len()]).only(wanted);
-                while let Some(block) = blocks.read()? {
-                    if inserted.is_none_or(|inserted| block.inserted.contains(&inserted.0)) {
-                        return Ok(true);
+    /// The tables that have rows between the lowest and the highest of some versions, by their first terms in their first orders.
+    /// A copy arrives in the order of its keys, so these are few.
+    fn tables_near<'a>(
+        &self,
+        versions: impl Iterator<Item = (&'a [Order], &'a FactVersion)>,
+    ) -> Result<Vec<TableOf<'_>>> {
+        let mut spans: [Option<[TermId; 2]>; 4] = [None; 4];
+        for (order, (fact, ..)) in versions.filter_map(|(orders, version)| Some((*orders.first()?, version))) {
+            let term = order.arrange(fact)[0];
+            let [lowest, highest] = spans[order as usize].get_or_insert([term; 2]);
+            (*lowest, *highest) = (term.min(*lowest), term.max(*highest));
+        }
+        let mut near = Vec::new();
+        for (order, [lowest, highest]) in
+            Order::ALL.into_iter().zip(spans).filter_map(|(order, span)| Some((order, span?)))
+        {
+            for segment in self.segments() {
+                let (Ok(first) | Err(first)) = segment.search(&lowest)?;
+                let end = segment.search(&highest)?.map_or_else(|next| next, |local| local + 1);
+                for table in [Table::Live(order), Table::Past(order)] {
+                    if segment.has_rows_in(table, first..end)? {
+                        near.push((segment, table, order));
                     }
                 }
             }
         }
-        Ok(false)
+        Ok(near)
     }
+}
+
+/// Whether one of some tables has a row of an order that begins with some terms, and has this index of insertion.
+fn has_row(tables: &[TableOf<'_>], order: Order, prefix: &[TermId], inserted: Option<LogIndex>) -> Result<bool> {
+    let wanted = inserted.map_or(Lifetimes::ALL, |at| Lifetimes { inserted: [at.0; 2], ..Lifetimes::ALL });
+    for (segment, table, _) in tables.iter().filter(|(.., of)| *of == order) {
+        let Some(ids) = segment.local_ids(prefix)? else { continue };
+        let mut blocks = segment.blocks(*table, &ids[..prefix.len()]).only(wanted);
+        while let Some(block) = blocks.read()? {
+            if inserted.is_none_or(|inserted| block.inserted.contains(&inserted.0)) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }

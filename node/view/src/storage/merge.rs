@@ -13,6 +13,9 @@ use beam_wire::probe::{Branch, Bug, is_planted, reached};
 use beam_wire::{LogIndex, TermId};
 use std::cell::Cell;
 
+/// Deletions that are carried over at once, 100 bytes each.
+const DELETIONS_TOGETHER: usize = 16_384;
+
 impl State {
     /// The first index at which a version in a layer was deleted, if any was.
     pub fn first_deletion(&self, layer: &Layer) -> Option<LogIndex> {
@@ -120,14 +123,18 @@ impl Merged {
             let Some(mut cursor) = Cursor::of_tombstones(state, input, &Selection::of(orders[0], since))? else {
                 continue;
             };
+            let mut deletions = Vec::new();
             loop {
-                match cursor.step()? {
-                    Step::Found((fact, inserted, Some(deleted))) => {
-                        // The merge may have seen it, and has then made it a past version.
-                        self.result.find_rows(&Deletion { fact, orders, inserted, deleted }, &mut self.tombstones)?;
-                    }
-                    Step::Found(_) | Step::Skipped => {}
-                    Step::End => break,
+                let step = cursor.step()?;
+                if let Step::Found((fact, inserted, Some(deleted))) = step {
+                    deletions.push(Deletion { fact, orders, inserted, deleted });
+                }
+                if deletions.len() == DELETIONS_TOGETHER || matches!(step, Step::End) {
+                    // Some may have no row: the merge has seen them, and has made them past versions.
+                    self.result.find_rows(&std::mem::take(&mut deletions), &mut self.tombstones)?;
+                }
+                if matches!(step, Step::End) {
+                    break;
                 }
             }
         }

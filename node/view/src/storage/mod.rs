@@ -46,6 +46,7 @@ mod download;
 mod draft;
 mod error;
 mod files;
+mod find;
 mod graph_counts;
 mod held;
 mod image;

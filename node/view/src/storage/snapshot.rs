@@ -9,10 +9,10 @@ use super::progress::Progress;
 use super::sorted::Sorted;
 use super::state::State;
 use super::store::Store;
-use beam_segments::{Holders, NEVER, Order, Segment, Table, keys};
+use beam_segments::{Order, Segment, Table, keys};
 use beam_wire::env::Sizes;
 use beam_wire::message::view::KeyInterval;
-use beam_wire::{Fact, LogIndex, TermId};
+use beam_wire::{LogIndex, TermId};
 use bytes::Bytes;
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -100,26 +100,6 @@ impl Snapshot {
             }
         }
         Ok(rows)
-    }
-
-    /// For each id, the segments that may have it.
-    pub fn holders(&self, ids: impl Iterator<Item = TermId>) -> Result<Vec<Holders>> {
-        Ok(Holders::of(ids, self.segments())?)
-    }
-
-    /// The index at which a fact was inserted; none if it is not live. `holders` are those of one of its terms.
-    pub fn find(&self, order: Order, fact: &Fact, holders: Holders) -> Result<Option<LogIndex>> {
-        let (terms, mut deleted) = (order.arrange(fact), Vec::new());
-        for layer in holders.among(self.state.layers.iter()) {
-            let Some(ids) = layer.segment().local_ids(&terms)? else { continue };
-            if let Some(row) = layer.segment().blocks(Table::Live(order), &ids).read()? {
-                self.deletions(layer, order).read(row, &mut deleted)?;
-                if deleted.first().is_none_or(|deleted| *deleted == NEVER) {
-                    return Ok(Some(LogIndex(row.inserted[0])));
-                }
-            }
-        }
-        self.state.released.as_ref().map_or(Ok(None), |released| released.find(order, fact))
     }
 
     /// An encoded term.

@@ -3,6 +3,7 @@
 use super::Result;
 use super::error::StorageError;
 use super::files::{Cancelled, Held};
+use super::find::{local_rows, read_rows};
 use super::sorted::Sorted;
 use super::state::State;
 use super::store::Store;
@@ -10,6 +11,8 @@ use beam_segments::{Order, Table, Tombstone, Tombstones};
 use beam_wire::env::Size;
 use beam_wire::{Fact, LogIndex};
 use smallvec::SmallVec;
+
+type Orders = SmallVec<[Order; 4]>;
 
 /// The deletion of a fact's live row in some orders.
 #[derive(Clone, Copy)]
@@ -25,37 +28,48 @@ impl State {
     /// Deletes rows. Fails if one of them does not exist.
     pub fn delete(&mut self, store: &Store, deletions: &[Deletion]) -> Result<()> {
         let mut tombstones = Vec::new();
-        for deletion in deletions {
-            for order in self.find_rows(deletion, &mut tombstones)? {
-                let missing = || StorageError::Damaged(format!("a fact has no row in the order {}", order.name()));
-                self.released.as_mut().ok_or_else(missing)?.delete(order, deletion);
-            }
+        let missing = self.find_rows(deletions, &mut tombstones)?;
+        for (deletion, order) in
+            deletions.iter().zip(&missing).flat_map(|(d, orders)| orders.iter().map(move |o| (d, *o)))
+        {
+            let damaged = || StorageError::Damaged(format!("a fact has no row in the order {}", order.name()));
+            self.released.as_mut().ok_or_else(damaged)?.delete(order, deletion);
         }
         self.add_tombstones(store, tombstones)
     }
 
-    /// Adds the tombstones for a deletion to a list. Returns the orders in which no layer has its row.
-    pub fn find_rows(&self, deletion: &Deletion, tombstones: &mut Vec<Tombstone>) -> Result<SmallVec<[Order; 4]>> {
-        let Deletion { fact, orders, inserted: LogIndex(inserted), deleted: LogIndex(deleted) } = *deletion;
-        let mut missing: SmallVec<[Order; 4]> = orders.iter().copied().filter(|o| o.has_graph(&fact.graph)).collect();
-        for layer in &self.layers {
+    /// Adds the tombstones for some deletions to a list. Returns for each deletion the orders in which no layer has its row.
+    pub fn find_rows(&self, deletions: &[Deletion], tombstones: &mut Vec<Tombstone>) -> Result<Vec<Orders>> {
+        let orders_of = |Deletion { fact, orders, .. }: &Deletion| -> Orders {
+            orders.iter().copied().filter(|order| order.has_graph(&fact.graph)).collect()
+        };
+        let mut missing: Vec<Orders> = deletions.iter().map(orders_of).collect();
+        for layer in self.layers.iter().filter(|_| !deletions.is_empty()) {
             let segment = layer.segment();
-            let may_have = |order: &Order| {
-                let [first, last] = segment.lifetimes(Table::Live(*order)).inserted;
-                (first..=last).contains(&inserted)
+            let spans = Order::ALL.map(|order| segment.lifetimes(Table::Live(order)).inserted);
+            let may_have = |number: &usize| {
+                let inserted = deletions[*number].inserted.0;
+                missing[*number]
+                    .iter()
+                    .map(|order| spans[*order as usize])
+                    .any(|[first, last]| (first..=last).contains(&inserted))
             };
-            if !missing.iter().any(may_have) {
-                continue;
-            }
-            let Some(ids) = segment.local_ids(&Order::Spog.arrange(&fact))? else { continue };
-            for order in std::mem::take(&mut missing) {
-                let mut blocks = segment.blocks(Table::Live(order), &order.permute(ids));
-                match blocks.read()?.filter(|block| block.inserted[0] == inserted) {
-                    Some(row) => {
-                        tombstones.push(Tombstone { target: (layer.number, order), position: row.first, deleted })
+            let candidates = (0..deletions.len()).filter(may_have).collect();
+            let rows = local_rows(segment, candidates, |number| Order::Spog.arrange(&deletions[number].fact))?;
+            for order in Order::ALL {
+                let wanted = rows.iter().filter(|(_, number)| missing[*number].contains(&order));
+                let wanted = wanted.map(|(ids, number)| (order.permute(*ids), *number)).collect();
+                read_rows(segment, order, wanted, |block, matches| {
+                    for (row, number) in matches.iter().copied() {
+                        let Deletion { inserted, deleted: LogIndex(deleted), .. } = deletions[number];
+                        if block.inserted[row] == inserted.0 {
+                            let position = block.first + row as u64;
+                            tombstones.push(Tombstone { target: (layer.number, order), position, deleted });
+                            missing[number].retain(|other| *other != order);
+                        }
                     }
-                    None => missing.push(order),
-                }
+                    Ok(())
+                })?;
             }
         }
         Ok(missing)

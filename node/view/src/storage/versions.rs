@@ -10,7 +10,7 @@ pub use beam_remote::copy::target::FactVersion;
 use beam_segments::keys::{self, Key};
 use beam_segments::{Blocks, Lifetimes, NEVER, Order, Table};
 use beam_wire::message::view::KeyInterval;
-use beam_wire::{LogIndex, TermId};
+use beam_wire::{LogIndex, Range, TermId};
 
 /// Rows that are translated together. The processor then waits for their dictionary entries at the same time.
 const TRANSLATED: usize = 64;
@@ -23,12 +23,14 @@ pub struct Selection {
     /// The lowest terms, as the order arranges them. All versions begin with the first `prefix` of them.
     pub(super) from: [TermId; 4],
     pub(super) prefix: usize,
+    /// Versions whose first terms are at other points may be left out.
+    points: Range,
 }
 
 impl Selection {
     /// All versions with such lifetimes. [`Order::Gspo`] needs [`Snapshot::has_graph_order`].
     pub fn of(order: Order, lifetimes: Lifetimes) -> Selection {
-        Selection { order, lifetimes, from: [TermId::DEFAULT_GRAPH; 4], prefix: 0 }
+        Selection { order, lifetimes, from: [TermId::DEFAULT_GRAPH; 4], prefix: 0, points: Range::ALL }
     }
 
     /// Only those that begin with up to four terms.
@@ -78,17 +80,20 @@ impl Snapshot {
         Versions::of(Vec::from_iter(Cursor::of_tombstones(&self.state, layer, selection)?))
     }
 
-    /// The versions whose [keys] are in an interval. Other views send its bounds, which need not be keys.
+    /// The versions whose [keys] are in an interval. Other views send its bounds, which need not be keys. Versions whose first
+    /// terms are not at the `points` may be left out.
     pub fn versions_in(
         &self,
         order: Order,
         KeyInterval { from, to }: KeyInterval,
         lifetimes: Lifetimes,
+        points: Range,
     ) -> Result<impl Iterator<Item = Result<FactVersion>> + Send + use<>> {
         let is_below = move |version: &Result<FactVersion>, key: &[u8]| {
             version.as_ref().is_ok_and(|(fact, ..)| Key::live(order, fact).as_ref() < key)
         };
-        let versions = self.versions(&Selection::of(order, lifetimes).beginning_at(keys::padded(&from)))?;
+        let selection = Selection { points, ..Selection::of(order, lifetimes) };
+        let versions = self.versions(&selection.beginning_at(keys::padded(&from)))?;
         let versions = versions.skip_while(move |version| is_below(version, &from));
         Ok(versions.take_while(move |version| version.is_err() || to.as_ref().is_none_or(|to| is_below(version, to))))
     }
@@ -150,8 +155,8 @@ impl Start {
             blocks.skip_to(self.from);
         }
         let (deleted, selected, translated) = Default::default();
-        let rows =
-            TableRows { blocks, deletions, wanted, from: self.from, deleted, selected, translated, last: [None; 4] };
+        let (from, points) = (self.from, selection.points);
+        let rows = TableRows { blocks, deletions, wanted, from, points, deleted, selected, translated };
         Cursor(selection.order, Source::Table(Box::new(rows)))
     }
 }
@@ -247,13 +252,12 @@ struct TableRows {
     deletions: Option<Deletions>,
     wanted: Lifetimes,
     from: [u32; 4],
+    points: Range,
     /// For each row of the current block; empty if all are live.
     deleted: Vec<u64>,
     /// Its wanted rows that are not translated yet, and those that are. The next one is last in both.
     selected: Vec<usize>,
     translated: Vec<Row>,
-    /// The last translation in each column.
-    last: [Option<(u32, TermId)>; 4],
 }
 
 impl TableRows {
@@ -285,7 +289,27 @@ impl TableRows {
         let is_wanted =
             |i: &usize| self.wanted.contain(block.inserted[*i], self.deleted.get(*i).copied().unwrap_or(NEVER));
         self.selected.extend((first..block.len()).rev().filter(is_wanted));
+        if self.points != Range::ALL {
+            self.select_points()?;
+        }
         Ok(true)
+    }
+
+    /// Keeps the selected rows whose first terms are at the wanted points, and skips the further pages of a term that is not.
+    fn select_points(&mut self) -> Result<()> {
+        let (block, segment) = (self.blocks.current(), self.blocks.segment());
+        let first_id = |i: &usize| block.ids[0][*i] as u32;
+        let is_wanted = |local| segment.term_id(local).map(|term| self.points.contains(term.point()));
+        for same in std::mem::take(&mut self.selected).chunk_by(|a, b| first_id(a) == first_id(b)) {
+            if is_wanted(first_id(&same[0]))? {
+                self.selected.extend(same);
+            }
+        }
+        let last = first_id(&(block.len() - 1));
+        if !is_wanted(last)? {
+            self.blocks.skip_to([last + 1, 0, 0, 0]);
+        }
+        Ok(())
     }
 
     fn translate(&mut self) -> Result<()> {
@@ -296,14 +320,10 @@ impl TableRows {
             let deleted = self.deleted.get(*i).copied().filter(|deleted| *deleted != NEVER).map(LogIndex);
             (([TermId::DEFAULT_GRAPH; 4], LogIndex(block.inserted[*i])), deleted)
         }));
-        for (column, last) in self.last.iter_mut().enumerate() {
-            for (((terms, _), _), i) in self.translated.iter_mut().zip(rows) {
-                let local = block.ids[column][*i] as u32;
-                terms[column] = match *last {
-                    Some((same, id)) if same == local => id,
-                    _ => last.insert((local, segment.term_id(local)?)).1,
-                };
-            }
+        for (column, ids) in block.ids.iter().enumerate() {
+            let locals = rows.iter().map(|i| ids[*i] as u32);
+            let translated = self.translated.iter_mut().map(|((terms, _), _)| &mut terms[column]);
+            segment.translate(locals, translated)?;
         }
         self.selected.truncate(first);
         Ok(())

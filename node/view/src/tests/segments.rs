@@ -127,7 +127,7 @@ fn intervals_are_of_bytes_in_every_layer() {
     for bound in keys.iter().flat_map(|key| [key[..20].to_vec(), key.clone(), [key, &[0][..]].concat()]) {
         let read = |from: &[u8], to: Option<&[u8]>| {
             let interval = KeyInterval { from: from.to_vec().into(), to: to.map(|to| to.to_vec().into()) };
-            let facts = store.snapshot().versions_in(Order::Opsg, interval, Lifetimes::ALL).unwrap();
+            let facts = store.snapshot().versions_in(Order::Opsg, interval, Lifetimes::ALL, Range::ALL).unwrap();
             facts.map(|row| Key::live(Order::Opsg, &row.unwrap().0).as_ref().to_vec())
         };
         assert!(read(&bound, None).eq(keys.range(bound.clone()..).cloned()));

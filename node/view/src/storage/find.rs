@@ -1,0 +1,100 @@
+//! Finds the rows of many whole facts at once, for applying.
+//!
+//! One fact at a time, most of the work would be waiting for memory in the dictionary, and reading the same page again. So the terms
+//! are searched column by column, many together, and the rows are then found in one pass over the table.
+
+use super::Result;
+use super::snapshot::Snapshot;
+use beam_segments::{Block, Holders, NEVER, Order, Segment, Table};
+use beam_wire::{Fact, LogIndex, TermId};
+use std::sync::Arc;
+
+/// The local ids of a fact as an order arranges them, and the caller's number for that fact.
+pub(super) type WantedRow = ([u32; 4], usize);
+
+impl Snapshot {
+    /// For each fact, the index at which it was inserted; none if it is not live. It is fastest if they ascend in the order.
+    pub fn find_all(&self, order: Order, facts: &[&Fact]) -> Result<Vec<Option<LogIndex>>> {
+        let (mut found, mut deleted) = (vec![None; facts.len()], Vec::new());
+        // In a load, most facts begin with a term that no segment has. The filters show that.
+        let first_term = |fact: &Fact| order.arrange(fact)[0];
+        let by_first_term = || facts.chunk_by(|a, b| first_term(a) == first_term(b));
+        let holders = Holders::of(by_first_term().map(|facts| first_term(facts[0])), self.segments())?;
+        let (mut candidates, mut first) = (vec![Vec::new(); self.state.layers.len()], 0);
+        for (same, holders) in by_first_term().zip(holders) {
+            holders.among(candidates.iter_mut()).for_each(|of_layer| of_layer.extend(first..first + same.len()));
+            first += same.len();
+        }
+        for (layer, mut candidates) in self.state.layers.iter().zip(candidates) {
+            candidates.retain(|number| found[*number].is_none());
+            let rows = local_rows(layer.segment(), candidates, |number| order.arrange(facts[number]))?;
+            if rows.is_empty() {
+                continue;
+            }
+            let deletions = self.deletions(layer, order);
+            read_rows(layer.segment(), order, rows, |block, matches| {
+                deletions.read(block, &mut deleted)?;
+                for (row, number) in matches.iter().filter(|(row, _)| deleted.get(*row).is_none_or(|at| *at == NEVER)) {
+                    found[*number] = Some(LogIndex(block.inserted[*row]));
+                }
+                Ok(())
+            })?;
+        }
+        if let Some(released) = &self.state.released {
+            for (fact, found) in facts.iter().zip(&mut found).filter(|(_, found)| found.is_none()) {
+                *found = released.find(order, fact)?;
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// Of some numbered facts, those whose terms are all in the dictionary of a segment.
+pub(super) fn local_rows(
+    segment: &Segment,
+    numbers: Vec<usize>,
+    terms_of: impl Fn(usize) -> [TermId; 4],
+) -> Result<Vec<WantedRow>> {
+    let mut rows: Vec<WantedRow> = numbers.into_iter().map(|number| ([0; 4], number)).collect();
+    for column in 0..4 {
+        // Neighbours often have the same term. For each row, its position among the terms that are searched.
+        let (mut terms, mut positions) = (Vec::new(), Vec::with_capacity(rows.len()));
+        for term in rows.iter().map(|(_, number)| terms_of(*number)[column]) {
+            if terms.last() != Some(&term) {
+                terms.push(term);
+            }
+            positions.push(terms.len() - 1);
+        }
+        let (locals, mut positions) = (segment.search_all(&terms)?, positions.into_iter());
+        rows.retain_mut(|(row, _)| positions.next().and_then(|i| locals[i]).map(|local| row[column] = local).is_some());
+    }
+    Ok(rows)
+}
+
+/// Looks for rows in a live table. Calls `each` with every block that has some: their positions in it, and their numbers.
+pub(super) fn read_rows(
+    segment: &Arc<Segment>,
+    order: Order,
+    mut rows: Vec<WantedRow>,
+    mut each: impl FnMut(&Block, &[(usize, usize)]) -> Result<()>,
+) -> Result<()> {
+    rows.sort_unstable();
+    let (mut blocks, mut matches) = (segment.blocks(Table::Live(order), &[]), Vec::new());
+    for mut rest in rows.chunk_by(|(a, _), (b, _)| a[0] == b[0]) {
+        // The longer the prefix, the less of a page is decoded.
+        blocks.seek(&rest[0].0[..if rest.len() == 1 { 4 } else { 1 }]);
+        while let Some((next, _)) = rest.first() {
+            blocks.skip_to(*next);
+            let Some(block) = blocks.read()? else { break };
+            let last = block.row(block.len() - 1);
+            let (within, later) = rest.split_at(rest.partition_point(|(row, _)| *row <= last));
+            rest = later;
+            matches.clear();
+            matches.extend(within.iter().filter_map(|(row, number)| Some((block.position_of(*row)?, *number))));
+            if !matches.is_empty() {
+                each(block, &matches)?;
+            }
+        }
+    }
+    Ok(())
+}
