@@ -21,7 +21,7 @@ const SMALL_BYTES: usize = 32 << 10;
 /// The size of a part, in bytes before compression.
 const PART_BYTES: usize = BODY_BYTES_MAX - 1024;
 
-/// Parts that wait for the log or for a view: 4 MB.
+/// Parts that wait for the log: 4 MB.
 const PARTS_IN_FLIGHT: usize = 4;
 
 /// A transaction of any size, which reads nothing. Its facts are sent while they are added, and become readable together when it is
@@ -255,13 +255,12 @@ impl Parts {
     }
 }
 
-/// Appends a part, and returns the indexes of its entries. An entry that is in the log twice does no harm. It waits for the verdict,
-/// because parts that the views have not reached would hold up all later entries.
+/// Appends a part, and returns the indexes of its entries. An entry that is in the log twice does no harm.
 async fn append(client: Client, id: TransactionId, bodies: Vec<Bytes>) -> Result<Vec<LogIndex>, ClientError> {
     let (deadline, mut appended) = (client.deadline_after(PATIENCE), Vec::new());
     for body in bodies {
         let version = loop {
-            match client.for_one_call().append(id, body.clone(), true).await {
+            match client.for_one_call().append(id, body.clone(), false).await {
                 Err(error) if is_temporary(&error) && client.env().now() + BATCH_PAUSE < deadline => {
                     client.env().sleep(BATCH_PAUSE).await;
                 }

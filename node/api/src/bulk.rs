@@ -33,7 +33,7 @@ pub(super) const ENTRY_FACTS_MAX: usize = 16_384;
 /// The size of a part, in bytes before compression.
 const PART_BYTES: usize = BODY_BYTES_MAX - 1024;
 
-/// Parts that wait for the log or for a view: 4 MB.
+/// Parts that wait for the log: 4 MB.
 const PARTS_IN_FLIGHT: usize = 4;
 
 /// How long a view may take to report the format in force.
@@ -179,8 +179,7 @@ impl Transactions {
         }
     }
 
-    /// Appends an entry with a part, or a piece of one. Waits while the cluster is overloaded, and then for the verdict:
-    /// parts that the views have not reached would hold up all later entries.
+    /// Appends an entry with a part, or a piece of one. Waits while the cluster is overloaded.
     async fn append_part(
         &self,
         preconditions: Preconditions,
@@ -190,7 +189,7 @@ impl Transactions {
         loop {
             let appended = async {
                 self.versions.hold_back().await?;
-                self.commit(preconditions, body.clone(), true, deadline).await
+                self.commit(preconditions, body.clone(), false, deadline).await
             };
             match appended.await {
                 Ok((version, Some(verdict))) => return Ok(judge(version, verdict)?.index),

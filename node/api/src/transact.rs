@@ -24,6 +24,9 @@ use tokio::time::Instant;
 /// How long the log may take to acknowledge an append. Without a quorum, writers get an error after this time.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(6);
 
+/// How long a part of a large transaction waits for the views.
+const PART_PACED_MAX: Duration = Duration::from_secs(5);
+
 /// What the outcome of a transaction depends on, besides the log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Preconditions {
@@ -131,6 +134,9 @@ impl Transactions {
         let needs_verdict = wait || may_be_duplicate || may_be_forgotten;
         if !needs_verdict && self.versions.window().is_some_and(|window| certain(preconditions, version.index, window))
         {
+            if preconditions.is_part {
+                self.pace_part(version, deadline).await;
+            }
             return Ok((version, None));
         }
         let verdict = verdict(&self.fanout, version, deadline).await.map_err(|error| {
@@ -139,7 +145,19 @@ impl Transactions {
                 format!("the transaction is in the log at {version}, but no view returned its verdict: {error}");
             CallError { code: Code::OutcomeUnknown, message, retry: Retry::Later { after_ms: 200 } }
         })?;
-        Ok((version, Some(verdict)))
+        // A part of a transaction that is committed already keeps its own index. The last entry is then found to be the duplicate.
+        let is_repeated_part = preconditions.is_part && matches!(verdict, Verdict::Duplicate { .. });
+        Ok((version, (!is_repeated_part).then_some(verdict)))
+    }
+
+    /// Waits until a view has reached a part, because parts that wait in the log hold up all later entries. The part is in the log in
+    /// any case, so its writer goes on if no view answers.
+    async fn pace_part(&self, part: Version, deadline: Instant) {
+        let now = self.env.now();
+        let until = reason_by(now, deadline).min(now + PART_PACED_MAX);
+        if let Err(why) = verdict(&self.fanout, part, until).await {
+            tracing::debug!("no view has reached the part at {part} yet: {why}");
+        }
     }
 }
 

@@ -146,3 +146,26 @@ async fn story(world: SimWorld) -> Result<()> {
     ensure!(count(&client, "?s ?p ?o").await? == 1);
     Ok(())
 }
+
+/// Views judge each part of the second attempt to be a duplicate.
+#[test]
+fn a_transaction_of_several_parts_that_is_repeated_with_its_key_returns_the_first_version() {
+    with_large_stack(|| {
+        SimWorld::run(53, |world| async move {
+            let mut cluster = SimCluster::start(world, 0.0, |topology| topology.verdicts.slots_log2 = 14).await?;
+            let client = cluster.clients(PATIENCE).await?[&name("va")].within(PATIENCE);
+            let ((at, id), mut versions) = (client.new_id().await?, Vec::new());
+            for _attempt in 0..2 {
+                let mut bulk = client.bulk_as(id, at);
+                for object in ["urn:a", "urn:b", "urn:c"] {
+                    bulk.insert(["urn:s", "urn:p", object].map(|iri| Term::Iri(iri.to_owned())), None).await?;
+                    bulk.flush().await?;
+                }
+                versions.push(bulk.commit().await?);
+            }
+            ensure!(versions[0] == versions[1], "{versions:?}");
+            ensure!(count(&client, "<urn:s> <urn:p> ?o").await? == 3);
+            Ok(())
+        })
+    });
+}

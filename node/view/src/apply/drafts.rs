@@ -4,7 +4,7 @@
 //! they draft, and drop a draft whenever it is in the way.
 
 use super::applier::Applier;
-use super::preparation::Preparation;
+use super::preparation::{BATCH_PARTS_MAX, Preparation};
 use crate::storage::StorageError;
 use crate::verdicts::WrittenFacts;
 use beam_wire::{LogIndex, TransactionId};
@@ -13,6 +13,9 @@ use beam_wire::{LogIndex, TransactionId};
 const DRAFTS_MAX: usize = 4;
 /// A transaction makes room for another one when so many entries have followed its last part.
 const IDLE_ENTRIES: u64 = 64;
+
+/// About how much larger the segments of a part are than its entry.
+const BYTES_PER_BODY_BYTE: usize = 4;
 
 /// The transactions that are being drafted. The one with the newest part is last.
 #[derive(Default)]
@@ -66,11 +69,16 @@ impl Applier {
             None if self.drafts.make_room(index) => Preparation::new(&self.store, self.verdicts.history()),
             None => return Ok(()),
         };
-        let bytes_before = preparation.bytes();
-        let is_usable = preparation.add(&self.ranges, index, body, part)?;
-        if is_usable && self.parts_share.grow(preparation.bytes().saturating_sub(bytes_before)) {
-            self.drafts.0.push(Drafted { id, last_part: index, preparation });
+        // The part may fill a batch. Afterwards the share is set to what was really written.
+        if !self.parts_share.grow((BATCH_PARTS_MAX * BYTES_PER_BODY_BYTE * body.len()) as u64) {
+            return Ok(());
         }
+        match preparation.add(&self.ranges, index, body, part) {
+            Ok(true) => self.drafts.0.push(Drafted { id, last_part: index, preparation }),
+            Err(error) if !error.is_disk_full() => return Err(error),
+            Ok(false) | Err(_) => {}
+        }
+        self.parts_share.set(self.verdicts.staged().stored_bytes() + self.drafts.bytes());
         Ok(())
     }
 }

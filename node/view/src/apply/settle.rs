@@ -6,7 +6,7 @@
 use super::applier::{Applied, Applier, ApplyError};
 use super::facts::{CountChanges, counter_of, write_counts};
 use crate::storage::checksums::{Checksum, ChecksumRanges, hash_fact};
-use crate::storage::{Clear, Cursor, FactVersion, Selection, Snapshot, Step, StorageError};
+use crate::storage::{Clear, Cursor, FactVersion, Selection, Snapshot, Step, StorageError, Unsettled};
 use beam_segments::{Lifetimes, Order};
 use beam_wire::command::CLEARS_MAX;
 use beam_wire::env::Size;
@@ -18,6 +18,10 @@ use std::collections::BTreeSet;
 const CLEARS_UNSETTLED_MAX: usize = 16 * CLEARS_MAX;
 /// So many clears share one pass over the object space.
 const OBJECT_CLEARS_TOGETHER: usize = 1024;
+/// After clears of more facts, that pass is not put off: whoever wants checksums later would wait long for it.
+const OBJECTS_PUT_OFF_MAX: u64 = 16_384;
+/// With more adopted drafts that are not hashed, entries wait for the pass: merges keep all that is deleted meanwhile.
+const UNHASHED_MAX: usize = 16;
 /// Skipping a page takes as long as hashing so many facts.
 const SKIPPED_PAGE_ROWS: usize = 8;
 
@@ -124,9 +128,10 @@ impl Applier {
         self.sweep.is_some() || !unsettled.clears.is_empty() || self.unhashed().is_some() || self.are_objects_due()
     }
 
-    /// Whether clears must be settled before more entries are applied.
+    /// Whether debts must be settled before more entries are applied.
     pub fn must_settle(&self) -> bool {
-        self.progress.unsettled.clears.len() + self.progress.unsettled.object_clears.len() > CLEARS_UNSETTLED_MAX
+        let Unsettled { clears, object_clears, unhashed, .. } = &self.progress.unsettled;
+        clears.len() + object_clears.len() > CLEARS_UNSETTLED_MAX || unhashed.len() > UNHASHED_MAX
     }
 
     /// Goes on with the pass. Does nothing while a large transaction is being applied.
@@ -182,6 +187,9 @@ impl Applier {
         let unsettled = &mut self.progress.unsettled;
         match debt {
             Debt::Clears(clears) => {
+                if counts.values().sum::<i64>().unsigned_abs() > OBJECTS_PUT_OFF_MAX {
+                    self.shared.set_checksums_wanted(true);
+                }
                 unsettled.clears.drain(..clears.len());
                 unsettled.object_clears.extend(clears.into_iter().filter(|_| !has_all_subjects));
             }
