@@ -521,7 +521,8 @@ fn reading_is_rate_limited_however_little_is_sent() {
             took.push(env.now() - began);
         }
         assert!(took[0] > Duration::from_secs(5), "there is little to read: {took:?}");
-        assert!(took[1] > took[0].mul_f64(0.8) && took[2] < took[0].mul_f64(0.8), "{took:?}");
+        // What is sent counts about 1.4 times as much as what is only read.
+        assert!(took[1] > took[0].mul_f64(0.6) && took[2] < took[0].mul_f64(0.8), "{took:?}");
     });
 }
 
