@@ -1,6 +1,7 @@
 //! One small graph among many, over HTTP: by SPARQL and by `/store`.
 //!
-//! Each request is for another graph. The floor of a read is a look-up of one fact, and that of a write is the insertion of one fact.
+//! The requests of one kind are each for another graph.
+//! The floor of a read is a look-up of one fact, and that of a write is the insertion of one fact.
 //! The time of a write includes a read of its result, so it shows what the views do for it, too.
 
 use crate::facts::mix;

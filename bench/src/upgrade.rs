@@ -1,7 +1,7 @@
 //! Upgrades a cluster of an earlier release node by node, as docs/upgrade.md says, under the [traffic](crate::traffic) of clients.
 //!
-//! The old program writes named graphs, deletes facts and drops a graph, so its views have a past. After each step, a summary of all
-//! facts must be as it was: at the newest version, and at one before the deletions.
+//! The old program writes named graphs, deletes facts and drops a graph, so its views have a past. After each step, a summary of the
+//! numbers in named graphs must be as it was: at the newest version, and at one before the deletions.
 
 use crate::cluster::Cluster;
 use crate::figures::Figures;

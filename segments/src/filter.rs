@@ -42,8 +42,6 @@ impl FilterWriter {
 pub struct Holders(u64);
 
 impl Holders {
-    /// Nothing is known.
-    pub const ALL: Holders = Holders(u64::MAX);
     /// No segment has the id.
     pub const NONE: Holders = Holders(0);
 

@@ -9,7 +9,7 @@ released=$PWD/target/released/$commit
 if [[ ! -x $released/beam ]]; then
     mkdir -p "$released/source"
     git archive "$commit" | tar -x -C "$released/source"
-    # Its speed does not matter, so it is optimised only as far as that is quick.
+    # Its speed does not matter, so it is optimised less than a release.
     CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_DEBUG=false \
         cargo build --release --locked --manifest-path "$released/source/Cargo.toml" -p beam-node --target-dir "$released/target"
     cp "$released/target/release/beam" "$released/beam"

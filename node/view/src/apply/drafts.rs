@@ -9,7 +9,7 @@ use crate::storage::StorageError;
 use crate::verdicts::WrittenFacts;
 use beam_wire::{LogIndex, TransactionId};
 
-/// Transactions that are drafted at once. Each takes about 15 MB of memory.
+/// Transactions that are drafted at once. Each keeps its newest parts in memory.
 const DRAFTS_MAX: usize = 4;
 /// A transaction makes room for another one when so many entries have followed its last part.
 const IDLE_ENTRIES: u64 = 64;
@@ -76,7 +76,8 @@ impl Applier {
         match preparation.add(&self.ranges, index, body, part) {
             Ok(true) => self.drafts.0.push(Drafted { id, last_part: index, preparation }),
             Err(error) if !error.is_disk_full() => return Err(error),
-            Ok(false) | Err(_) => {}
+            Err(error) => tracing::warn!(%error, "no room for a draft: the transaction is applied after its commit"),
+            Ok(false) => {}
         }
         self.parts_share.set(self.verdicts.staged().stored_bytes() + self.drafts.bytes());
         Ok(())

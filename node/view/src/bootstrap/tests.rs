@@ -514,10 +514,12 @@ fn reading_is_rate_limited_however_little_is_sent() {
         let status = Arc::new(SharedStatus::new(all(Range::ALL), Applied::default()));
         let scan = SharedScan::new(env.clone(), source.store.clone(), status, Some(1000));
         let mut took = Vec::new();
-        for range in [Range::ALL, Range::partition(0, 100), Range::partition(0, 5)] {
+        let hundredth = Range::partition(0, 100);
+        for range in [Range::ALL, hundredth, Range::partition(0, 5)] {
             let began = env.now();
             let wanted = Wanted { at: LogIndex(900), range, keys: Intervals::all() };
-            receive_all(scan.subscribe(Space::Subject, wanted)).await;
+            let received = receive_all(scan.subscribe(Space::Subject, wanted)).await;
+            assert!(received > 0 || range == hundredth, "nothing was sent of {range:?}");
             took.push(env.now() - began);
         }
         assert!(took[0] > Duration::from_secs(5), "there is little to read: {took:?}");
