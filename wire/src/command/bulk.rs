@@ -78,7 +78,7 @@ pub struct Bulk {
 pub struct PartBuilder {
     /// The iteration order of both maps has no effect.
     numbers: HashMap<TermId, u32>,
-    /// The numbers of terms by a quick hash of their text. Computing an id takes ten times as long.
+    /// The numbers of terms by a quick hash of their text. It spares computing an id again.
     by_text: HashMap<u64, u32>,
     terms: Vec<(TermId, Option<Term>)>,
     deletes: BTreeSet<[u32; 4]>,

@@ -49,7 +49,7 @@ sizes! {
     SmallSegmentRows = 64 << 10, tiny 96;
     /// The bytes of a verdict checkpoint, with the parts of large transactions, that a view keeps in memory.
     CheckpointMemoryBytes = 16 << 20, tiny 512;
-    /// The facts of a large transaction that are drafted or applied in one batch. Other entries wait for that, about 0.2 s.
+    /// The facts of a large transaction that are drafted or applied in one batch. Other entries wait for that.
     BulkFacts = 50_000, tiny 4;
     /// The changes of checksums that are kept, 56 bytes each. They cover some seconds while files are loaded, and hours otherwise.
     ChecksumChanges = 64 << 10, tiny 300;
