@@ -105,8 +105,7 @@ impl Builder {
     }
 
     pub(crate) fn write_pages(self, pages: &mut PageWriter<'_>) -> Result<Index> {
-        let mut ids: Vec<(TermId, u32)> = self.numbers.into_iter().collect();
-        ids.sort_unstable_by_key(|(id, _)| *id);
+        let ids = sorted_ids(self.numbers);
         let mut locals = vec![0; ids.len()];
         (0..).zip(&ids).for_each(|(local, (_, number))| locals[*number as usize] = local);
         let localize = |numbers: [u32; 4]| numbers.map(|number| locals[number as usize]);
@@ -144,6 +143,18 @@ impl Builder {
         write_table(Table::Pins, &mut pins.into_iter().map(|ids| (ids, 0, NEVER)))?;
         Ok(index)
     }
+}
+
+/// Ids are first sorted as small numbers: their first bits, and their positions. That leaves few ties among hashes.
+fn sorted_ids(numbers: HashMap<TermId, u32>) -> Vec<(TermId, u32)> {
+    let unsorted: Vec<(TermId, u32)> = numbers.into_iter().collect();
+    let position_mask = unsorted.len().next_power_of_two() as u64 - 1;
+    let start = |TermId(bytes): &TermId| u64::from_be_bytes(std::array::from_fn(|i| bytes[i])) & !position_mask;
+    let mut keys: Vec<u64> = (0..).zip(&unsorted).map(|(position, (id, _))| start(id) | position).collect();
+    keys.sort_unstable();
+    let mut ids: Vec<(TermId, u32)> = keys.iter().map(|key| unsorted[(key & position_mask) as usize]).collect();
+    ids.chunk_by_mut(|(a, _), (b, _)| start(a) == start(b)).for_each(<[_]>::sort_unstable);
+    ids
 }
 
 /// A radix sort whose digits are local ids. Facts mostly come by subject and in one graph, so two passes are left, or none.

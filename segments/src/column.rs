@@ -56,45 +56,64 @@ struct Shape {
     bits: usize,
     /// None unless the values ascend.
     delta_bits: Option<usize>,
-    /// Empty if they are too many.
-    distinct: Vec<u64>,
+    /// None if they are too many.
+    distinct: Option<Distinct>,
+}
+
+/// Up to [`CODES_MAX`] values, in the order of their first occurrence.
+struct Distinct {
+    values: Vec<u64>,
+    /// For each low byte, the position of the first value that has it. Mostly that is the only one.
+    by_low_byte: [Option<u8>; 256],
+}
+
+impl Distinct {
+    fn of(values: &[u64]) -> Option<Distinct> {
+        let mut distinct = Distinct { values: Vec::with_capacity(CODES_MAX), by_low_byte: [None; 256] };
+        for value in values {
+            if distinct.position(*value).is_none() {
+                if distinct.values.len() == CODES_MAX {
+                    return None;
+                }
+                distinct.by_low_byte[usize::from(*value as u8)].get_or_insert(distinct.values.len() as u8);
+                distinct.values.push(*value);
+            }
+        }
+        Some(distinct)
+    }
+
+    #[inline]
+    fn position(&self, value: u64) -> Option<usize> {
+        let first = usize::from(self.by_low_byte[usize::from(value as u8)]?);
+        Some(first + self.values[first..].iter().position(|known| *known == value)?)
+    }
 }
 
 impl Shape {
     fn of(values: &[u64]) -> Shape {
         let largest_step = values.windows(2).try_fold(0, |most, pair| Some(pair[1].checked_sub(pair[0])?.max(most)));
-        let (mut distinct, mut low_bytes) = (Vec::with_capacity(CODES_MAX + 1), [false; 256]);
-        for value in values {
-            if !std::mem::replace(&mut low_bytes[usize::from(*value as u8)], true) || !distinct.contains(value) {
-                distinct.push(*value);
-            }
-            if distinct.len() > CODES_MAX {
-                distinct.clear();
-                break;
-            }
-        }
-        Shape { bits: frame(values).1, delta_bits: largest_step.map(bits), distinct }
+        Shape { bits: frame(values).1, delta_bits: largest_step.map(bits), distinct: Distinct::of(values) }
     }
 
     /// The estimated size in bits, and the encoding that has it.
     fn best(&self, count: usize) -> (usize, u8) {
         let deltas = self.delta_bits.map(|bits| (8 + count * bits, DELTAS));
-        let codes = self.distinct.len().checked_sub(1);
+        let codes = self.distinct.as_ref().map(|distinct| distinct.values.len() - 1);
         let codes = codes.map(|last| (24 + (last + 1) * self.bits + count * bits(last as u64), CODES));
         deltas.into_iter().chain(codes).fold((count * self.bits, OFFSETS), Ord::min)
     }
 
     fn write(&self, encoding: u8, values: &[u64], out: &mut Vec<u8>) {
         out.push(encoding);
-        match encoding {
-            DELTAS => {
+        match (encoding, &self.distinct) {
+            (DELTAS, _) => {
                 write_number(values[0], out);
                 pack(&values.windows(2).map(|pair| pair[1] - pair[0]).collect::<Vec<_>>(), out);
             }
-            CODES => {
-                out.push(self.distinct.len() as u8);
-                pack(&self.distinct, out);
-                let code = |value| self.distinct.iter().position(|d| d == value).expect("all values are listed") as u64;
+            (CODES, Some(distinct)) => {
+                out.push(distinct.values.len() as u8);
+                pack(&distinct.values, out);
+                let code = |value: &u64| distinct.position(*value).expect("all values are listed") as u64;
                 pack(&values.iter().map(code).collect::<Vec<_>>(), out);
             }
             _ => pack(values, out),

@@ -51,6 +51,7 @@ mod segment;
 mod table;
 mod texts;
 mod tombstones;
+mod tournament;
 
 pub use adjacency::{Adjacency, Edges};
 pub use blocks::Blocks;

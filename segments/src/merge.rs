@@ -8,6 +8,7 @@
 
 use crate::Order;
 use crate::blocks::Blocks;
+use crate::column::VALUES_MAX as PAGE_ROWS;
 use crate::dictionary::{self, DictionaryReader};
 use crate::error::Result;
 use crate::id_map::IdMap;
@@ -16,6 +17,7 @@ use crate::page::PageWriter;
 use crate::segment::{Index, MAGIC, Segment};
 use crate::table::{Block, LocalKey, Table, TableWriter, join, split};
 use crate::texts::{self, TextReader};
+use crate::tournament::Tournament;
 use beam_wire::{LogIndex, TermId};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -101,11 +103,16 @@ enum Keep {
 }
 
 /// A row, by merged ids.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Row {
     key: LocalKey,
     inserted: u64,
     deleted: u64,
+}
+
+impl Row {
+    /// It follows all rows, because merged ids are below 2³¹.
+    const END: Row = Row { key: LocalKey::MAX, inserted: 0, deleted: 0 };
 }
 
 impl<'a> Merged<'a> {
@@ -123,7 +130,7 @@ impl<'a> Merged<'a> {
         };
         let mut heads = (0..inputs.len()).filter_map(|i| read(i, 0).transpose()).collect::<Result<BinaryHeap<_>>>()?;
         let (mut origins, mut previous) = (Vec::new(), None);
-        while let Some(head) = heads.peek_mut() {
+        while let Some(mut head) = heads.peek_mut() {
             let Reverse((id, input, stored)) = *head;
             if previous.replace(id) != Some(id) {
                 origins.push(Origin { input, keep: Keep::Id });
@@ -133,7 +140,10 @@ impl<'a> Merged<'a> {
                 origins[merged] = Origin { input, keep: Keep::Term };
             }
             map.push(merged as u32);
-            replace(head, read(input.into(), map.len())?);
+            match read(input.into(), map.len())? {
+                Some(next) => *head = next,
+                None => drop(PeekMut::pop(head)),
+            }
         }
         Ok(Merged { inputs, surroundings, kept_versions, maps, origins })
     }
@@ -202,31 +212,23 @@ impl<'a> Merged<'a> {
 
     /// Calls `each` with the rows of a table of the result, in ascending order.
     fn for_each_row(&self, table: Table, mut each: impl FnMut(Row) -> Result<()>) -> Result<()> {
-        let head = |row: Row, cursor: usize| Reverse((row.key, row.inserted, row.deleted, cursor));
-        let (mut cursors, mut heads) = (self.cursors(table), BinaryHeap::new());
-        for (number, cursor) in cursors.iter_mut().enumerate() {
-            heads.extend(cursor.next()?.map(|row| head(row, number)));
-        }
-        let mut previous = None;
-        while let Some(top) = heads.peek_mut() {
-            let Reverse((key, inserted, deleted, number)) = *top;
-            let row = Row { key, inserted, deleted };
+        let mut cursors = self.cursors(table);
+        let head = |cursor: &mut Cursor<'_>| Ok(cursor.next()?.unwrap_or(Row::END));
+        let Some(mut heads) = Tournament::of(cursors.iter_mut().map(head).collect::<Result<_>>()?) else {
+            return Ok(());
+        };
+        let mut previous = Row::END;
+        loop {
+            let (number, row) = heads.winner();
+            if row == Row::END {
+                return Ok(());
+            }
             // Several inputs may pin the same term.
-            if previous.replace(row) != Some(row) {
+            if std::mem::replace(&mut previous, row) != row {
                 each(row)?;
             }
-            replace(top, cursors[number].next()?.map(|row| head(row, number)));
+            heads.advance(head(&mut cursors[number])?);
         }
-        Ok(())
-    }
-}
-
-/// Replaces the top of a heap, or removes it.
-#[inline]
-fn replace<T: Ord>(mut top: PeekMut<'_, T>, next: Option<T>) {
-    match next {
-        Some(next) => *top = next,
-        None => drop(PeekMut::pop(top)),
     }
 }
 
@@ -258,7 +260,7 @@ struct Cursor<'a> {
 }
 
 impl Cursor<'_> {
-    #[inline]
+    #[inline(always)]
     fn next(&mut self) -> Result<Option<Row>> {
         while self.rows.is_empty() && self.blocks.read()?.is_some() {
             self.select()?;
@@ -266,9 +268,15 @@ impl Cursor<'_> {
         Ok(self.rows.pop())
     }
 
+    #[inline(never)]
     fn select(&mut self) -> Result<()> {
         let (block, map) = (self.blocks.current(), &self.merged.maps[self.input]);
-        self.blocks.segment().check_local(block.ids.iter().flatten().map(|id| *id as u32).max().unwrap_or(0))?;
+        // In a loop for each column, the processor waits for many entries of the map at once.
+        let mut ids = [[0; PAGE_ROWS]; 4];
+        for (merged, locals) in ids.iter_mut().zip(&block.ids) {
+            self.blocks.segment().check_local(locals.iter().fold(0, |highest, id| highest.max(*id as u32)))?;
+            merged.iter_mut().zip(locals).for_each(|(merged, local)| *merged = map.get(*local as u32));
+        }
         match self.changed {
             Some(order) => self.merged.surroundings.read_deleted(self.input, order, block, &mut self.deleted)?,
             None => self.deleted.clone_from(&block.deleted),
@@ -276,7 +284,7 @@ impl Cursor<'_> {
         for i in (0..block.len()).rev() {
             let (inserted, deleted) = (block.inserted[i], self.deleted.get(i).copied().unwrap_or(NEVER));
             if self.wanted.contain(inserted, deleted) {
-                self.rows.push(Row { key: join(block.row(i).map(|id| map.get(id))), inserted, deleted });
+                self.rows.push(Row { key: join([ids[0][i], ids[1][i], ids[2][i], ids[3][i]]), inserted, deleted });
             }
         }
         Ok(())

@@ -12,6 +12,7 @@ use crate::fact::GraphPattern;
 use crate::ids::LogIndex;
 use crate::term::{Term, TermError, TermId};
 use bytes::Bytes;
+use foldhash::{HashSet, HashSetExt};
 use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Visitor};
 use std::borrow::Cow;
 use std::fmt;
@@ -229,10 +230,9 @@ fn check_facts(
         term.check().map_err(|e| malformed(e.to_string()))?;
     }
     let ids: Vec<TermId> = terms.iter().map(TermId::of).chain(known.iter().copied()).collect();
-    let mut sorted = ids.clone();
-    sorted.sort_unstable();
-    if let Some(pair) = sorted.windows(2).find(|pair| pair[0] == pair[1]) {
-        return Err(malformed(format!("duplicate term {}", pair[0])));
+    let mut distinct = HashSet::with_capacity(ids.len());
+    if let Some(id) = ids.iter().find(|id| !distinct.insert(*id)) {
+        return Err(malformed(format!("duplicate term {id}")));
     }
     let mut used = vec![false; ids.len()];
     for (facts, what) in [(deletes, "deletes"), (inserts, "inserts")] {

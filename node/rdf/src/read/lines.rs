@@ -6,8 +6,8 @@ use beam_wire::env::{Size, Sizes};
 use oxrdfio::{RdfFormat, RdfParser};
 use std::io::Read;
 
-/// Lines that are parsed at a time. A short one takes a hundred times its size as a fact or an error.
-const LINES_MAX: usize = 4096;
+/// Lines that are parsed at a time. Their facts are then still in the processor's cache when they are used.
+const LINES_MAX: usize = 64;
 
 pub(super) struct Lines {
     sizes: Sizes,
@@ -25,7 +25,7 @@ impl Lines {
     /// Parses some of the complete lines, and passes them.
     fn parse(&mut self) -> Vec<Found> {
         let (lines, mut end) = (&self.text.bytes()[..self.complete_bytes], 0);
-        let (mut found, has_graphs) = (Vec::with_capacity(PART_BYTES / 128), self.parser.format().supports_datasets());
+        let (mut found, has_graphs) = (Vec::with_capacity(LINES_MAX), self.parser.format().supports_datasets());
         for (line, number) in split(lines).zip(self.text.place().line..).take(LINES_MAX) {
             end += line.len();
             let short = str::from_utf8(line).ok().filter(|line| line.len() < PART_BYTES);

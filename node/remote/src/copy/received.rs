@@ -125,7 +125,9 @@ impl Received {
     pub fn take_complete(&mut self) -> Received {
         let Complete { facts, terms, bytes } = std::mem::take(&mut self.complete);
         let (facts, terms) = (self.facts.split_off(facts), self.terms.split_off(terms));
-        let rest = Received { facts, terms, bytes: self.bytes - bytes, oldest: self.oldest, ..Received::default() };
+        let mut rest = Received { facts, terms, bytes: self.bytes - bytes, oldest: self.oldest, ..Received::default() };
+        // About as many will follow.
+        rest.facts.reserve(self.facts.len() + self.facts.len() / 8);
         std::mem::replace(self, rest)
     }
 }

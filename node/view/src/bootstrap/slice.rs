@@ -190,7 +190,7 @@ fn terms(scan: TermScan, sizes: &Sizes) -> Result<Read, StorageError> {
 
 /// Live and past versions of facts, in the order of the facts' keys.
 fn versions(snapshot: &Snapshot, order: Order, window: KeyInterval, points: Range) -> Result<Read, StorageError> {
-    let mut records: Vec<Record> = Vec::new();
+    let mut records: Vec<Record> = Vec::with_capacity(snapshot.sizes().get(Size::CopySliceRecords));
     for version in snapshot.versions_in(order, window, Lifetimes::outliving(snapshot.progress().oldest), points)? {
         let (fact, inserted, deleted) = version?;
         let key = Key::live(order, &fact);

@@ -14,6 +14,7 @@ use super::held::HeldRanges;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::message::view::{RangeChecksum, Served};
 use beam_wire::{Fact, LogIndex, Point, Range, SetHash, Space, TermId};
+use foldhash::HashMap;
 use std::collections::{BTreeSet, VecDeque};
 
 /// Views that are partitioned into more parts, or at other boundaries, have shorter ranges of their own at their ends.
@@ -153,49 +154,48 @@ struct Change {
     hash: SetHash,
 }
 
-/// The changes that entries make to checksums.
+/// The changes that entries make to checksums, one for each entry and range.
 #[derive(Default)]
-pub struct ChecksumChanges(Vec<Change>);
+pub struct ChecksumChanges(HashMap<(LogIndex, u32), Change>);
 
 impl ChecksumChanges {
     /// An entry adds a fact.
     pub fn add(&mut self, index: LogIndex, range: usize, hash: SetHash) {
-        self.0.push(Change { index, range: range as u32, count: 1, hash });
+        self.add_all(index, range, Checksum { count: 1, hash });
     }
 
     /// An entry adds some facts.
     pub fn add_all(&mut self, index: LogIndex, range: usize, facts: Checksum) {
-        self.0.push(Change { index, range: range as u32, count: facts.count as i64, hash: facts.hash });
+        let change = self.of(index, range);
+        change.count += facts.count as i64;
+        change.hash += facts.hash;
     }
 
     /// An entry removes some facts.
     pub fn remove(&mut self, index: LogIndex, range: usize, facts: Checksum) {
-        let mut negated = SetHash::default();
-        negated -= facts.hash;
-        self.0.push(Change { index, range: range as u32, count: -(facts.count as i64), hash: negated });
+        let change = self.of(index, range);
+        change.count -= facts.count as i64;
+        change.hash -= facts.hash;
     }
 
     /// An entry changes the state of the verdicts. `range` is [`ChecksumRanges::verdicts`].
     pub fn verdicts(&mut self, index: LogIndex, range: usize, before: SetHash, after: SetHash) {
         if before != after {
-            let mut hash = after;
-            hash -= before;
-            self.0.push(Change { index, range: range as u32, count: 0, hash });
+            let change = self.of(index, range);
+            change.hash += after;
+            change.hash -= before;
         }
     }
 
-    /// Ordered by index, with one change for each index and range.
-    fn merged(self) -> Vec<Change> {
-        let mut changes = self.0;
+    fn of(&mut self, index: LogIndex, range: usize) -> &mut Change {
+        let range = range as u32;
+        self.0.entry((index, range)).or_insert(Change { index, range, count: 0, hash: SetHash::default() })
+    }
+
+    /// By index and range.
+    fn sorted(self) -> Vec<Change> {
+        let mut changes: Vec<Change> = self.0.into_values().collect();
         changes.sort_unstable_by_key(|change| u128::from(change.index.0) << 32 | u128::from(change.range));
-        changes.dedup_by(|later, kept| {
-            let same = (later.index, later.range) == (kept.index, kept.range);
-            if same {
-                kept.count += later.count;
-                kept.hash += later.hash;
-            }
-            same
-        });
         changes
     }
 }
@@ -265,7 +265,7 @@ impl Checksums {
     /// While the rows are not `settled`, they are of no single index, so there are no checksums as of any.
     pub fn add(&mut self, changes: ChecksumChanges, applied: LogIndex, judged: LogIndex, settled: bool) {
         debug_assert!(applied >= self.applied && judged >= self.judged, "checksums go back to an earlier entry");
-        for change in changes.merged() {
+        for change in changes.sorted() {
             match self.newest.ranges.get_mut(change.range as usize) {
                 None => self.newest.verdicts += change.hash,
                 Some(checksum) => {
