@@ -19,6 +19,7 @@ use crate::storage::checksums::ChecksumRanges;
 use crate::storage::{Batch, Draft, Selection, Snapshot, Step, StorageError, Store};
 use crate::verdicts::{CommittedBulk, SlotSet, WriteHistory, WrittenFacts};
 use beam_segments::{Lifetimes, Order};
+use beam_wire::command::Command;
 use beam_wire::env::Size;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Range, Space, TermId};
@@ -26,6 +27,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Parts in a batch. Those with few facts may have long terms.
 pub(super) const BATCH_PARTS_MAX: usize = 16;
+/// Parts wait in memory until they have this many bytes before compression, even if they do not fill a batch.
+const WAITING_BYTES_MAX: usize = 8 << 20;
 /// The graphs and the predicates that are remembered of a transaction, about 40 bytes each.
 const REMEMBERED_MAX: usize = 1 << 17;
 /// Looking up so many changes of other transactions takes as long as applying one fact.
@@ -36,6 +39,7 @@ pub(super) struct Preparation {
     store: Store,
     /// The parts of the next batch.
     waiting: Vec<(LogIndex, Box<WrittenFacts>)>,
+    waiting_bytes: usize,
     /// The hash of the body of each part, waiting or drafted.
     bodies: BTreeMap<LogIndex, [u8; 32]>,
     new: Facts,
@@ -71,6 +75,7 @@ impl Preparation {
         Preparation {
             store: store.clone(),
             waiting: Vec::new(),
+            waiting_bytes: 0,
             bodies: BTreeMap::new(),
             new: empty(),
             present: empty(),
@@ -97,10 +102,15 @@ impl Preparation {
     ) -> Result<bool, StorageError> {
         self.bodies.insert(index, blake3::hash(body).into());
         self.waiting.push((index, part));
+        self.waiting_bytes += Command::bytes_of(body);
         let facts = self.waiting.iter().map(|(_, part)| part.deletes.len() + part.inserts.len()).sum();
-        if !self.store.sizes().is_reached(Size::BulkFacts, facts) && self.waiting.len() < BATCH_PARTS_MAX {
+        let is_full = self.store.sizes().is_reached(Size::BulkFacts, facts)
+            || self.waiting.len() >= BATCH_PARTS_MAX
+            || self.waiting_bytes >= WAITING_BYTES_MAX;
+        if !is_full {
             return Ok(true);
         }
+        self.waiting_bytes = 0;
         let snapshot = self.store.snapshot();
         let is_usable = self.compare(&snapshot)? && self.write_batch(ranges, &snapshot)?;
         let graphs = self.present_graphs.len() + self.disturbed_graphs.len();
