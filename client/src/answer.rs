@@ -142,6 +142,15 @@ impl Answer {
     /// # Errors
     /// [`ClientError::BrokenOff`] if the stream was interrupted. The rows so far are correct, but not complete.
     pub async fn next(&mut self) -> Result<Option<Row>, ClientError> {
+        self.has_next().await?;
+        Ok(self.ready.pop_front())
+    }
+
+    /// Waits until it is known whether [`Answer::next`] has another row.
+    ///
+    /// # Errors
+    /// As [`Answer::next`].
+    pub async fn has_next(&mut self) -> Result<bool, ClientError> {
         while self.ready.is_empty() && self.summary.is_none() {
             let too_late =
                 || CallError::elsewhere(Code::Deadline, "the time limit was exceeded before the result was complete");
@@ -152,7 +161,7 @@ impl Answer {
             };
             filled.map_err(|error| ClientError::BrokenOff { node: self.node.clone(), error })?;
         }
-        Ok(self.ready.pop_front())
+        Ok(!self.ready.is_empty())
     }
 
     /// The rows as a [`Stream`], which ends after an error. They are fetched as the stream is polled.

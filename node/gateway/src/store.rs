@@ -10,7 +10,7 @@ use super::precondition::Subject;
 use super::problem::Problem;
 use super::share::Work;
 use super::upload::{Destination, Upload, Uploaded};
-use super::version::{Reading, resolve};
+use super::version::{Reading, is_conditional, resolve};
 use super::write::{Change, Write, Written};
 use super::{negotiate, results, sparql};
 use beam_client::{Answer, DEFAULT_GRAPH, Dataset, Scope, Statement, UNION_GRAPH};
@@ -81,18 +81,28 @@ async fn read(exchange: &Exchange<'_>, graph: Option<&str>, slot: Slot) -> Resul
     if let Some(response) = reading.not_modified(exchange).await? {
         return Ok(response);
     }
-    let (version, exists) = look_for(exchange, graph, reading.position).await?;
-    if !exists {
-        return Err(missing(graph));
-    }
+    let is_head = exchange.head.method == Method::HEAD;
+    // A plain GET learns from the download whether the graph exists.
+    let version = if is_head || is_conditional(exchange) {
+        let (version, exists) = look_for(exchange, graph, reading.position).await?;
+        if !exists {
+            return Err(missing(graph));
+        }
+        version
+    } else {
+        resolve(exchange, reading.position).await?.version
+    };
     if let Some(response) = reading.preconditions(exchange, version)? {
         return Ok(response);
     }
-    if exchange.head.method == Method::HEAD {
+    if is_head {
         return Ok(reading.label(streamed(media_type, futures::stream::empty()), version));
     }
     let permit = exchange.permit(Work::Download).await?;
-    let answer = download(exchange, graph, version).await?;
+    let mut answer = download(exchange, graph, version).await?;
+    if graph.is_some() && !answer.has_next().await? {
+        return Err(missing(graph));
+    }
     Ok(reading.label(results::respond(exchange, answer, (slot, permit)).await?, version))
 }
 

@@ -90,8 +90,7 @@ impl Reading {
 
     /// The response 304, if the client has the result already. Nothing is evaluated for it.
     pub async fn not_modified(&mut self, exchange: &Exchange<'_>) -> Result<Option<Response>, Problem> {
-        let is_conditional = [IF_MATCH, IF_NONE_MATCH].iter().any(|name| exchange.head.headers.contains_key(name));
-        if !is_conditional {
+        if !is_conditional(exchange) {
             return Ok(None);
         }
         let State { version, log } = resolve(exchange, self.position).await?;
@@ -131,6 +130,11 @@ impl Reading {
         let state = State { version, log: self.log };
         Tag { state, resource: self.resource, variant: self.variant.unwrap_or_default() }
     }
+}
+
+/// Whether a request names ETags.
+pub fn is_conditional(exchange: &Exchange<'_>) -> bool {
+    [IF_MATCH, IF_NONE_MATCH].iter().any(|name| exchange.head.headers.contains_key(name))
 }
 
 /// What a position means now.
