@@ -153,6 +153,9 @@ impl Transactions {
         if !is_admin {
             self.settings.check(self.write_of_pieces(&bulk, deadline).await?, false).await?;
         }
+        if let Some(outcome) = self.commit_as_deletes(&bulk, deadline).await? {
+            return Ok(outcome);
+        }
         if !Settings::are_swept(&bulk.clears) {
             drop(bulk);
             return self.commit(preconditions, body, true, deadline).await;

@@ -28,6 +28,7 @@ mod graph;
 mod query;
 mod serve;
 mod settings;
+mod small_clear;
 mod source;
 mod status;
 mod transact;

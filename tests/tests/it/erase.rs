@@ -72,6 +72,9 @@ async fn start(world: SimWorld) -> Result<(SimCluster, Client)> {
     client.update("DELETE WHERE { <urn:a> ?p ?o }").await?;
     let mut clearing = client.bulk().await?;
     clearing.clear_graph(Some(&Term::Iri("urn:g".into())));
+    // Without a part, the facts of so small a graph would be deleted singly.
+    clearing.delete(["urn:no", "urn:such", "urn:fact"].map(|iri| Term::Iri(iri.into())), None).await?;
+    clearing.flush().await?;
     clearing.commit().await?;
     cluster.env().sleep(seconds(5)).await;
     Ok((cluster, client))

@@ -25,6 +25,7 @@ mod retries;
 mod sdk;
 mod sessions;
 mod sizes;
+mod small_graphs;
 mod status;
 mod survivors;
 mod texts;
