@@ -87,6 +87,8 @@ pub struct Context<'a> {
     pub site: Site,
     /// No row is returned before all are found.
     pub reads_all: bool,
+    /// All that the query reads is one whole named graph, from other nodes. The graph is then looked up before its size is known.
+    pub reads_one_graph: bool,
     pub statistics: Statistics,
     pub reads: Option<Mutex<Reads>>,
     pub kept: Kept,
@@ -132,6 +134,7 @@ impl<'a> Context<'a> {
             memory,
             dataset,
             reads_all: false,
+            reads_one_graph: false,
             statistics: Statistics::default(),
             kept: Kept::default(),
             measurements: Measurements::default(),

@@ -82,6 +82,16 @@ impl Estimated {
         };
         Estimated { slots, graph }
     }
+
+    /// Whether it has only variables, and reads one named graph.
+    pub fn is_whole_graph(&self) -> bool {
+        self.graph.is_some() && self.slots.iter().all(|slot| slot.var().is_some())
+    }
+
+    /// It gets the statistics of all graphs.
+    pub fn ignore_graph(&mut self) {
+        self.graph = None;
+    }
 }
 
 /// The statistics of a query's patterns.

@@ -6,7 +6,7 @@ use super::terms::EncodedTerms;
 use crate::dataset::Graphs;
 use crate::source::Fragments;
 use beam_wire::TermId;
-use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -28,6 +28,11 @@ pub trait Data: Send + Sync {
 
     /// Each matching fact once, in any order. Items may be empty: each takes a bounded amount of work.
     fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>>;
+
+    /// The facts of a pattern, if they are on other nodes and so few that one look-up brings them.
+    fn few_facts(&self, _pattern: Pattern) -> BoxFuture<'_, Result<Option<Vec<Fact>>>> {
+        Box::pin(async { Ok(None) })
+    }
 
     /// The triples of a predicate in some graphs by subject, or by object if `inverse`; none unless that pays for so many keys.
     fn indexed(&self, _predicate: Id, _graphs: &Graphs, _inverse: bool, _keys: usize) -> Result<Option<Indexed>> {

@@ -8,7 +8,7 @@ use crate::QueryError;
 use crate::source::{BATCH_MAX, Fragments, Source};
 use async_fn_stream::try_fn_stream;
 use beam_wire::env::{Size, Sizes};
-use beam_wire::fact::Pattern;
+use beam_wire::fact::{Fact, Pattern};
 use beam_wire::message::query::Estimate;
 use beam_wire::{TermId, codec};
 use bytes::BytesMut;
@@ -89,6 +89,14 @@ impl Data for Remote<'_> {
             }
             Ok(())
         }))
+    }
+
+    fn few_facts(&self, pattern: Pattern) -> BoxFuture<'_, Result<Option<Vec<Fact>>>> {
+        Box::pin(async move {
+            let limit = self.sizes.get(Size::FirstFacts).min(self.facts_max);
+            // Whether more facts than the limit arrive complete depends on timing, and the order of a result must not.
+            Ok(Some(self.source.lookup(vec![pattern], limit).await?.facts).filter(|facts| facts.len() < limit))
+        })
     }
 
     fn terms<'a>(&'a self, mut wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>> {

@@ -54,11 +54,18 @@ pub struct Compiled {
 pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
     cx.base = query.base.clone();
     let mut meter = cx.meter("the steps of its plan");
-    let (mut compiled, triples) = meter.run(|meter| Compiler::new(cx, query, meter).compile()).await?;
+    let (mut compiled, mut triples) = meter.run(|meter| Compiler::new(cx, query, meter).compile()).await?;
     cx.work_steps(meter.take_steps()).await;
     compiled._held = Some(meter.into_held());
     cx.batch_rows = rows_for(cx, compiled.names.len());
     cx.reads_all = cx.site == Site::Fragment || is_ordered(&compiled.root);
+    if let [only] = &mut triples[..] {
+        cx.reads_one_graph = cx.site.sends_fragments() && only.is_whole_graph() && has_lone_pattern(&compiled.root);
+        // Only EXPLAIN has a use for the size, which takes a round trip.
+        if cx.reads_one_graph && cx.options.wanted == Wanted::Result {
+            only.ignore_graph();
+        }
+    }
     cx.statistics = Statistics::of(cx, &triples).await?;
     Ok(compiled)
 }
@@ -288,6 +295,17 @@ struct Label(String);
 impl Write for Label {
     fn write_str(&mut self, text: &str) -> fmt::Result {
         text.chars().try_for_each(|c| (self.0.len() < LABEL_BYTES_MAX).then(|| self.0.push(c)).ok_or(fmt::Error))
+    }
+}
+
+/// Whether a pattern is the only step of its join, so that nothing travels with it to the views.
+fn has_lone_pattern(node: &Node) -> bool {
+    let is_below = |step: &Step| matches!(&step.action, Action::Subquery(subquery) if has_lone_pattern(&subquery.node));
+    match node {
+        Node::Modified { input, .. } => has_lone_pattern(input),
+        Node::Join(join) => {
+            matches!(join.steps[..], [Step { action: Action::Triple(_), .. }]) || join.steps.iter().any(is_below)
+        }
     }
 }
 

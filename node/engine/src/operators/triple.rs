@@ -18,6 +18,7 @@ use crate::plan::{Slot, Triple};
 use crate::table::Table;
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
+use beam_wire::fact::Pattern;
 use foldhash::HashSet;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
@@ -89,10 +90,14 @@ impl Triple {
     /// The values of `vars` in the facts of distinct keys, and how these are read. Only now is the number of the keys known.
     fn matches<'a>(&'a self, cx: Cx<'a>, keys: Batch, vars: Bits) -> Result<(Access, Rows<'a>)> {
         let bound = keys.vars();
-        let access = choose_access(&Situation::of(cx, self, &bound, keys.len, &vars));
+        let situation = Situation::of(cx, self, &bound, keys.len, &vars);
+        let access = choose_access(&situation);
         if access == Access::Fragment
             && let Some(star) = Star::of(cx, self, &bound)?
         {
+            if cx.reads_one_graph && situation.is_start && !situation.is_only_counted {
+                return Ok((access, self.whole_graph(cx, star, vars)));
+            }
             return Ok((access, star.matches(cx, keys, vars)));
         }
         if access == Access::Counter
@@ -109,6 +114,25 @@ impl Triple {
         Ok((Access::IndexScan, self.scan(cx, self.read(cx, &keys)?, vars)))
     }
 
+    /// A small graph is looked up in one round trip. A larger one is then read by the fragment.
+    fn whole_graph<'a>(&'a self, cx: Cx<'a>, fragment: Star<'a>, vars: Bits) -> Rows<'a> {
+        later(async move {
+            let pattern = Pattern { subject: None, predicate: None, object: None, graph: self.graphs.patterns()[0] };
+            let Some(facts) = cx.data.few_facts(pattern).await? else {
+                return Ok(fragment.matches(cx, Batch::of(1), vars));
+            };
+            cx.facts.fetch_add(facts.len() as u64, Relaxed);
+            Ok(self.bind(cx.ids.facts(&facts)?).keep(&vars).into_rows(cx))
+        })
+    }
+
+    /// The rows of some facts, which have its constants.
+    fn bind(&self, columns: Facts) -> Batch {
+        let batch = Batch::of(columns[0].len());
+        let slots = self.slots.into_iter().chain(self.graph).zip(columns);
+        Slot::bind_all(batch, slots.filter(|(slot, _)| slot.var().is_some()))
+    }
+
     fn scan<'a>(&'a self, cx: Cx<'a>, read: Read, vars: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let mut seen = (read.is_merged && !cx.site.is_local())
@@ -123,9 +147,7 @@ impl Triple {
                     columns = unseen(cx, columns, seen)?;
                     held.resize(seen.capacity() * size_of::<[TermId; 3]>())?;
                 }
-                let batch = Batch::of(columns[0].len());
-                let slots = self.slots.into_iter().chain(self.graph).zip(columns);
-                let batch = Slot::bind_all(batch, slots.filter(|(slot, _)| slot.var().is_some()));
+                let batch = self.bind(columns);
                 if batch.len > 0 {
                     out.emit(batch.keep(&vars)).await;
                 }
