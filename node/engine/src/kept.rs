@@ -6,7 +6,8 @@ use crate::context::lock;
 use crate::data::Indexed;
 use crate::dataset::Graphs;
 use crate::memory::Held;
-use crate::table::{KeySet, Table};
+use crate::operators::ChangedKeys;
+use crate::table::Table;
 use foldhash::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -52,7 +53,7 @@ pub struct Index {
     /// The position of the key.
     pub from: usize,
     /// The keys whose lists are out of date.
-    pub changed: KeySet,
+    pub changed: ChangedKeys,
     pub _held: Held,
 }
 

@@ -5,20 +5,40 @@
 //! they count against the memory of each query that uses them. Keys that have changed since that segment are read in another way.
 
 use crate::Result;
-use crate::batch::{Batch, KEY, Rows};
+use crate::batch::{Batch, Rows};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
 use crate::data::Indexed;
+use crate::ids::Id;
 use crate::kept::Index;
 use crate::plan::Triple;
-use crate::table::KeySet;
 use async_fn_stream::try_fn_stream;
-use beam_segments::numbering::ABSENT;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The memory of a changed key: its term id, its id, and their places in two hash tables.
-const CHANGED_KEY_BYTES: usize = 64;
+/// The memory of a changed key: its term id, its id, their place in a hash table, and its marks.
+const CHANGED_KEY_BYTES: usize = 96;
+
+/// A set that most keys of a batch are not in. One mark by their low bits rules out nearly all of those.
+pub struct ChangedKeys {
+    sorted: Vec<Id>,
+    /// Their number is a power of two.
+    marks: Vec<bool>,
+}
+
+impl ChangedKeys {
+    fn new(mut keys: Vec<Id>) -> ChangedKeys {
+        keys.sort_unstable();
+        let mut marks = vec![false; (16 * keys.len()).next_power_of_two().max(1024)];
+        let low_bits = marks.len() - 1;
+        keys.iter().for_each(|key| marks[*key as usize & low_bits] = true);
+        ChangedKeys { sorted: keys, marks }
+    }
+
+    fn contains(&self, key: Id) -> bool {
+        self.marks[key as usize & (self.marks.len() - 1)] && self.sorted.binary_search(&key).is_ok()
+    }
+}
 
 impl Index {
     /// The lists of a pattern by the variable that a batch binds. None if the view refuses them, or they do not fit into memory.
@@ -36,8 +56,7 @@ impl Index {
             };
             let mut held = cx.memory.hold("its indexes");
             held.resize(bytes(&facts))?;
-            let mut changed = KeySet::new(&Bits::from_iter([KEY]));
-            changed.insert(&Batch::of(facts.changed.len()).with(KEY, cx.ids.number(facts.changed.iter().copied())?));
+            let changed = ChangedKeys::new(cx.ids.number(facts.changed.iter().copied())?);
             *index = Some(Arc::new(Index { facts, from, changed, _held: held }));
         }
         Ok(index.clone())
@@ -48,9 +67,11 @@ impl Index {
         if self.facts.changed.is_empty() {
             return Batch::default();
         }
-        let numbers = self.changed.find(&Batch::of(batch.len).with(KEY, triple.slots[self.from].column(batch)));
-        let changed = batch.gather(&batch.rows_where(|row| numbers[row] != ABSENT));
-        *batch = std::mem::take(batch).filter(|row| numbers[row] == ABSENT);
+        let keys = triple.slots[self.from].column(batch);
+        let changed = batch.gather(&batch.rows_where(|row| self.changed.contains(keys[row])));
+        if changed.len > 0 {
+            *batch = std::mem::take(batch).filter(|row| !self.changed.contains(keys[row]));
+        }
         changed
     }
 

@@ -12,6 +12,7 @@ mod path;
 mod sort;
 mod triple;
 
+pub use adjacency::ChangedKeys;
 pub use group::weights;
 pub use nested::join_with;
 

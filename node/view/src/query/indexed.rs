@@ -1,14 +1,39 @@
 //! Offers the adjacency lists of the base to a query, with the keys whose lists are not those of its version.
 
 use super::{Result, ViewData};
-use crate::storage::Selection;
+use crate::storage::{Layer, Selection};
 use beam_engine::{Dictionary, Graphs, Id, Indexed};
-use beam_segments::{Edges, Lifetimes, Order};
-use beam_wire::LogIndex;
+use beam_segments::{Edges, Lifetimes, Order, Segment};
+use beam_wire::command::AccessPath;
+use beam_wire::{LogIndex, TermId};
+use foldhash::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 /// Reading this many changed rows is assumed to take as long as finding one key without the lists.
 const CHANGED_PER_KEY: usize = 8;
 const CHANGED_MAX: usize = 1 << 18;
+
+/// The changes of so many predicates are remembered, if they are so few: 4 MiB in all.
+const KNOWN_PREDICATES_MAX: usize = 256;
+const KNOWN_CHANGES_MAX: usize = 512;
+
+/// The changes that queries have read, by predicate. Each deleted row takes a page to read, which is much for a small query.
+#[derive(Default)]
+pub struct KnownChanges(Mutex<HashMap<TermId, Arc<Changes>>>);
+
+/// The facts of a predicate that a version and its base do not have in common.
+struct Changes {
+    base: Weak<Segment>,
+    at: LogIndex,
+    /// The subject and the object of each.
+    ends: Vec<[TermId; 2]>,
+}
+
+impl KnownChanges {
+    fn lock(&self) -> MutexGuard<'_, HashMap<TermId, Arc<Changes>>> {
+        self.0.lock().expect("no holder panics")
+    }
+}
 
 pub fn indexed(data: &ViewData, predicate: Id, graphs: &Graphs, inverse: bool, keys: usize) -> Result<Option<Indexed>> {
     let (Some(base), None) = (&data.base, data.range) else { return Ok(None) };
@@ -29,17 +54,38 @@ pub fn indexed(data: &ViewData, predicate: Id, graphs: &Graphs, inverse: bool, k
     let adjacency = data.checked(base.segment().adjacency(edges, keys))?;
     let Some(adjacency) = adjacency.filter(|lists| lists.inserted <= at.0) else { return Ok(None) };
 
-    let prefix = [data.term_id(predicate)?];
-    let deleted = Selection::of(Order::Posg, Lifetimes::deleted_between(LogIndex(0), at)).with_prefix(&prefix);
-    let deleted = data.checked(data.snapshot.tombstoned(base, &deleted))?;
-    let elsewhere = data.checked(data.snapshot.versions_beside(Some(base), &data.selection(Order::Posg, &prefix)))?;
-    let mut changed = Vec::new();
-    for version in deleted.chain(elsewhere) {
-        let (fact, ..) = data.checked(version)?;
-        changed.push(if inverse { fact.object } else { fact.subject });
-        if changed.len() > CHANGED_MAX.min(keys * CHANGED_PER_KEY) {
-            return Ok(None);
-        }
-    }
+    let changes_max = CHANGED_MAX.min(keys * CHANGED_PER_KEY);
+    let Some(changes) = changes(data, base, data.term_id(predicate)?, changes_max)? else { return Ok(None) };
+    let changed = changes.ends.iter().map(|ends| ends[usize::from(inverse)]).collect();
     Ok(Some(Indexed { adjacency, changed, subjects: data.subjects()? }))
+}
+
+/// None if they are more than `most`.
+fn changes(data: &ViewData, base: &Layer, predicate: TermId, most: usize) -> Result<Option<Arc<Changes>>> {
+    let (known, at, segment) = (&data.service.known_changes, data.at.index, Arc::downgrade(base.segment()));
+    let is_current = |changes: &Arc<Changes>| {
+        changes.base.ptr_eq(&segment) && data.is_unchanged(changes.at, || AccessPath::Predicate(predicate).hash())
+    };
+    if let Some(changes) = known.lock().get(&predicate).cloned().filter(is_current) {
+        return Ok(Some(changes).filter(|changes| changes.ends.len() <= most));
+    }
+    let deleted = Selection::of(Order::Posg, Lifetimes::deleted_between(LogIndex(0), at)).with_prefix(&[predicate]);
+    let deleted = data.checked(data.snapshot.tombstoned(base, &deleted))?;
+    let elsewhere =
+        data.checked(data.snapshot.versions_beside(Some(base), &data.selection(Order::Posg, &[predicate])))?;
+    let ends =
+        deleted.chain(elsewhere).take(most + 1).map(|version| version.map(|(fact, ..)| [fact.subject, fact.object]));
+    let ends: Vec<_> = data.checked(ends.collect::<std::result::Result<_, _>>())?;
+    if ends.len() > most {
+        return Ok(None);
+    }
+    let changes = Arc::new(Changes { base: segment, at, ends });
+    if changes.ends.len() <= KNOWN_CHANGES_MAX {
+        let mut known = known.lock();
+        if known.len() >= KNOWN_PREDICATES_MAX {
+            known.clear();
+        }
+        known.insert(predicate, changes.clone());
+    }
+    Ok(Some(changes))
 }

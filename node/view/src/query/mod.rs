@@ -12,6 +12,7 @@ mod setting;
 mod statistics;
 
 pub use counts::Counts;
+pub use indexed::KnownChanges;
 pub use setting::UnionSetting;
 pub use statistics::Statistics;
 

@@ -7,7 +7,7 @@ use crate::ViewOptions;
 use crate::bootstrap::shared_scan::SharedScan;
 use crate::error::ViewError;
 use crate::lookup::{LookupError, SharedState};
-use crate::query::{Counts, Statistics, UnionSetting};
+use crate::query::{Counts, KnownChanges, Statistics, UnionSetting};
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
 use crate::storage::{HeldRanges, Store};
@@ -62,6 +62,8 @@ pub struct Parts {
     pub statistics: Statistics,
     /// What queries have counted.
     pub counts: Counts,
+    /// What has changed since the adjacency lists were written.
+    pub known_changes: KnownChanges,
     /// Whether queries read the union of all graphs.
     pub union: UnionSetting,
     /// Allows one scan of all data at a time.
@@ -96,6 +98,7 @@ impl ViewService {
             pool: Pool::default(),
             statistics: Statistics::default(),
             counts: Counts::default(),
+            known_changes: KnownChanges::default(),
             union: UnionSetting::default(),
             scanning: Arc::new(Semaphore::new(1)),
             guard: options.guard.clone(),
