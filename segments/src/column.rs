@@ -53,6 +53,7 @@ pub fn encode(values: &[u64], out: &mut Vec<u8>) {
 
 /// What the sizes of encodings depend on. It is the same for values and for their runs.
 struct Shape {
+    lowest: u64,
     bits: usize,
     /// None unless the values ascend.
     delta_bits: Option<usize>,
@@ -92,7 +93,8 @@ impl Distinct {
 impl Shape {
     fn of(values: &[u64]) -> Shape {
         let largest_step = values.windows(2).try_fold(0, |most, pair| Some(pair[1].checked_sub(pair[0])?.max(most)));
-        Shape { bits: frame(values).1, delta_bits: largest_step.map(bits), distinct: Distinct::of(values) }
+        let (lowest, bits_of_offsets) = frame(values);
+        Shape { lowest, bits: bits_of_offsets, delta_bits: largest_step.map(bits), distinct: Distinct::of(values) }
     }
 
     /// The estimated size in bits, and the encoding that has it.
@@ -116,7 +118,7 @@ impl Shape {
                 let code = |value: &u64| distinct.position(*value).expect("all values are listed") as u64;
                 pack(&values.iter().map(code).collect::<Vec<_>>(), out);
             }
-            _ => pack(values, out),
+            _ => pack_in((self.lowest, self.bits), values, out),
         }
     }
 }
@@ -132,7 +134,11 @@ fn bits(value: u64) -> usize {
 }
 
 fn pack(values: &[u64], out: &mut Vec<u8>) {
-    let (lowest, bits) = frame(values);
+    pack_in(frame(values), values, out);
+}
+
+/// Packs values whose [`frame`] is known.
+fn pack_in((lowest, bits): (u64, usize), values: &[u64], out: &mut Vec<u8>) {
     assert!(bits <= BITS_MAX as usize, "a value is too large");
     write_number(lowest, out);
     out.push(bits as u8);

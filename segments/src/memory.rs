@@ -26,9 +26,9 @@ const ENTRY_BYTES: usize = 96;
 /// applying reads these for every fact.
 const DICTIONARY_SHARE: u64 = 5;
 const FILTER_SHARE: u64 = 8;
-const PAGE_SHARE: u64 = 2;
+const PAGE_SHARE: u64 = 1;
 const TEXT_AND_ROW_SHARE: u64 = 4;
-const LIST_SHARE: u64 = 2;
+const LIST_SHARE: u64 = 3;
 
 /// What a closed file has cached is removed at once if it is this fraction of the limit. Less is left to be evicted: most files are
 /// tiny and short-lived, and searching the caches would take longer than writing them.
@@ -149,7 +149,7 @@ impl Account {
             (Arc::new(lists), bytes)
         };
         // Without lists, the error is none.
-        let decode = || decode(self.memory.limit / 12).map_err(Some)?.map(sized).ok_or(None);
+        let decode = || decode(self.memory.limit / 8).map_err(Some)?.map(sized).ok_or(None);
         match self.memory.lists.get_or_insert_with(&(self.number, edges), decode) {
             Ok((lists, _)) => Ok(Some(lists)),
             Err(error) => error.map_or(Ok(None), Err),

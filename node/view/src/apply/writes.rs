@@ -40,14 +40,20 @@ pub(super) struct Writes {
 impl Writes {
     /// Those of facts that the view holds in the subject space, and those of facts that it holds only in the object space.
     pub fn of(ranges: &ChecksumRanges, transactions: &Transactions) -> [Writes; 2] {
-        let (mut by_subject, mut by_object) = (Vec::new(), Vec::new());
+        let facts = transactions.iter().map(|(_, written)| written.deletes.len() + written.inserts.len()).sum();
+        let (mut by_subject, mut by_object) = (Vec::with_capacity(facts), Vec::new());
         for (index, transaction) in transactions {
             let deletes = transaction.deletes.iter().map(|fact| (fact, false));
             let inserts = transaction.inserts.iter().map(|fact| (fact, true));
+            let range =
+                |space, term: u32| ranges.find(space, transaction.points[term as usize]).map(|range| range as u32);
+            // The facts of a subject are neighbours.
+            let mut subject = None;
             for (fact, insert) in deletes.chain(inserts) {
-                let range =
-                    |space, term: u32| ranges.find(space, transaction.points[term as usize]).map(|range| range as u32);
-                let ranges = [range(Space::Subject, fact.subject), range(Space::Object, fact.object)];
+                subject = subject.filter(|(last, _)| *last == fact.subject);
+                let (_, of_subject) =
+                    *subject.get_or_insert_with(|| (fact.subject, range(Space::Subject, fact.subject)));
+                let ranges = [of_subject, range(Space::Object, fact.object)];
                 let write = Write { fact: fact.fact(&transaction.ids), ranges, index: *index, insert };
                 match ranges {
                     [Some(_), _] => by_subject.push(write),

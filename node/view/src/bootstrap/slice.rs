@@ -33,6 +33,8 @@ pub struct Slice {
     /// Versions that were deleted at or before this index may be missing.
     pub oldest: LogIndex,
     space: Space,
+    /// All records are at these points.
+    points: Range,
     records: Vec<Record>,
 }
 
@@ -73,7 +75,9 @@ impl Slice {
             Space::Object => versions(snapshot, Order::Opsg, window, points)?,
         };
         debug_assert!(records.is_sorted_by_key(|record| record.key.as_ref()), "the keys of a slice do not ascend");
-        Ok(Slice { of: KeyInterval { from, to: next.or(end) }, oldest, space, records })
+        // Only segments leave out other points, and only those of facts.
+        let points = if space != Space::Term && snapshot.has_graph_order() { points } else { Range::ALL };
+        Ok(Slice { of: KeyInterval { from, to: next.or(end) }, oldest, space, points, records })
     }
 
     /// The requested records. The last chunk of each interval marks the interval as complete.
@@ -82,7 +86,7 @@ impl Slice {
         for interval in wanted.keys.within(&self.of) {
             let mut chunk = self.empty();
             let (mut bytes, mut previous): (_, &[u8]) = (0, &[]);
-            let mut points = PointFilter::new(wanted.range);
+            let mut points = PointFilter::new(if wanted.range == self.points { Range::ALL } else { wanted.range });
             let begin = self.records.partition_point(|record| record.key.as_ref() < &interval.from[..]);
             for record in self.records[begin..].iter().take_while(|record| contains(&interval, record.key.as_ref())) {
                 let key = record.key.as_ref();

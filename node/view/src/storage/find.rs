@@ -79,10 +79,15 @@ pub(super) fn read_rows(
     mut each: impl FnMut(&Block, &[(usize, usize)]) -> Result<()>,
 ) -> Result<()> {
     rows.sort_unstable();
-    let (mut blocks, mut matches) = (segment.blocks(Table::Live(order), &[]), Vec::new());
-    for mut rest in rows.chunk_by(|(a, _), (b, _)| a[0] == b[0]) {
-        // The longer the prefix, the less of a page is decoded.
-        blocks.seek(&rest[0].0[..if rest.len() == 1 { 4 } else { 1 }]);
+    let table = Table::Live(order);
+    let (mut blocks, mut matches) = (segment.blocks(table, &[]), Vec::new());
+    let pages: Vec<u64> = rows.iter().map(|(row, _)| segment.position_before(table, *row)).collect();
+    let mut later_pages = &rows[..];
+    for same_page in pages.chunk_by(|a, b| a == b) {
+        let mut rest = later_pages.split_off(..same_page.len()).expect("each row has a page");
+        // The longer the prefix, the less of the page is decoded.
+        let (first, last) = (rest[0].0, rest[rest.len() - 1].0);
+        blocks.seek(&first[..first.iter().zip(last).take_while(|(a, b)| **a == *b).count()]);
         while let Some((next, _)) = rest.first() {
             blocks.skip_to(*next);
             let Some(block) = blocks.read()? else { break };
