@@ -6,10 +6,14 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt};
 use http_body_util::combinators::{BoxBody, UnsyncBoxBody};
 use http_body_util::{BodyExt, Full, StreamBody};
-use hyper::body::{Body, Frame};
+use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{AsHeaderName, CONTENT_TYPE, HeaderValue};
 use hyper::{HeaderMap, StatusCode};
 use mime::Mime;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::task::{Context, Poll, ready};
 
 /// Room for the headers of a result.
 const HEADERS: usize = 12;
@@ -19,6 +23,31 @@ pub type Request = hyper::Request<Incoming>;
 
 /// An error in its body aborts the response.
 pub type Response = hyper::Response<UnsyncBoxBody<Bytes, Problem>>;
+
+/// The body of a request, which notes when it has been read to its end.
+pub struct Watched {
+    pub body: hyper::body::Incoming,
+    pub is_read: Arc<AtomicBool>,
+}
+
+impl Body for Watched {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
+        self.is_read.store(frame.is_none() || self.body.is_end_stream(), Relaxed);
+        Poll::Ready(frame)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
 
 /// A response without a body.
 pub fn empty(status: StatusCode) -> Response {

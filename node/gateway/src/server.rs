@@ -1,6 +1,6 @@
 //! Connections: TCP, TLS, HTTP/1.1 and HTTP/2, and how each of them ends.
 
-use super::body::{Request, Response};
+use super::body::{Request, Response, Watched};
 use super::connection::{Connection, Connections, FIRST_REQUEST_WITHIN};
 use super::drain::Drain;
 use super::tls::Tls;
@@ -11,7 +11,7 @@ use futures::stream::FuturesUnordered;
 use http_body_util::combinators::BoxBody;
 use http_body_util::{BodyExt, BodyStream, StreamBody};
 use hyper::body::{Body, Incoming};
-use hyper::header::CONTENT_LENGTH;
+use hyper::header::{CONNECTION, CONTENT_LENGTH, HeaderValue};
 use hyper_util::rt::TokioIo;
 use hyper_util::server::conn::auto;
 use std::convert::Infallible;
@@ -19,6 +19,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -218,6 +219,9 @@ impl hyper::service::Service<hyper::Request<Incoming>> for Answering {
 
 impl Answering {
     fn answer(&self, request: hyper::Request<Incoming>) -> BoxFuture<'static, Response> {
+        if request.version() < hyper::Version::HTTP_2 && !request.body().is_end_stream() {
+            return self.answer_or_close(request);
+        }
         let is_small = matches!(request.body().size_hint().exact(), Some(1..=FRAME_BYTES));
         if request.version() != hyper::Version::HTTP_2 || !is_small || request.headers().contains_key("expect") {
             return (self.handler)(request.map(BoxBody::new), self.connection.clone());
@@ -230,6 +234,19 @@ impl Answering {
             let frames = futures::StreamExt::chain(futures::stream::iter(first), BodyStream::new(body));
             handler(Request::from_parts(head, BoxBody::new(StreamBody::new(frames))), connection).await
         })
+    }
+
+    /// In HTTP/1, a body that is not read ends its connection. The response says so, or the client would send its next request there.
+    fn answer_or_close(&self, request: hyper::Request<Incoming>) -> BoxFuture<'static, Response> {
+        let is_read = Arc::new(AtomicBool::new(false));
+        let request = request.map(|body| BoxBody::new(Watched { body, is_read: is_read.clone() }));
+        let answering = (self.handler)(request, self.connection.clone()).map(move |mut response| {
+            if !is_read.load(Relaxed) {
+                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            response
+        });
+        answering.boxed()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Graphs as a whole.
 
 use crate::cluster::{Expect, Home, numbers};
-use std::io::Write;
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{Shutdown, TcpStream};
 
 const COUNT: &str = "SELECT (COUNT(*) AS ?n) { GRAPH <urn:g> { ?s ?p ?o } }";
@@ -30,6 +30,22 @@ fn put_replaces_all_or_nothing() {
     assert_eq!([index - 1, index].map(|at| beam.query(COUNT).header("beam-at", at).rows()), ["1", "3000"]);
     let triples = |at: u64| beam.get(&format!("/store?graph=urn:g&at={at}")).header("accept", "application/n-triples");
     assert_eq!([index - 1, index].map(|at| triples(at).expect(200).text().lines().count()), [1, 3000]);
+}
+
+#[test]
+fn a_response_announces_the_end_of_its_connection_only_if_the_body_was_not_read() {
+    let home = Home::small();
+    let beam = home.dev();
+    let (mut socket, body) = (BufReader::new(TcpStream::connect(beam.address()).unwrap()), numbers(5));
+    let head = "PUT /store?graph=urn:g HTTP/1.1\r\nHost: localhost\r\nContent-Type: text/turtle";
+    let mut response_to = |request: String| {
+        socket.get_mut().write_all(request.as_bytes()).unwrap();
+        socket.by_ref().lines().map(Result::unwrap).take_while(|line| !line.is_empty()).collect::<Vec<_>>().join("\n")
+    };
+    let accepted = response_to(format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()));
+    assert!(accepted.starts_with("HTTP/1.1 201") && !accepted.contains("connection: close"), "{accepted}");
+    let refused = response_to(format!("{head}\r\nIf-None-Match: *\r\nContent-Length: 9999\r\n\r\n{body}"));
+    assert!(refused.starts_with("HTTP/1.1 412") && refused.contains("connection: close"), "{refused}");
 }
 
 #[test]
