@@ -97,7 +97,10 @@ impl<'a> Precondition<'a> {
         let Subject::Graph(iri) = self.subject else { return Ok(false) };
         if self.seen.is_none() {
             self.seen = match digest(exchange, iri, seen).await {
-                Err(problem) if problem.status == StatusCode::GONE => return Ok(false),
+                Err(problem) if problem.status == StatusCode::GONE => {
+                    let why = format!("version {seen} is no longer kept, so the graph may have changed. Read it again");
+                    return Err(failed(why));
+                }
                 digest => Some(digest?),
             };
         }
