@@ -56,7 +56,10 @@ pub(super) fn open_with(
     history: u64,
 ) -> (Store, Applier) {
     let options = StoreOptions::tiny();
-    let store = Store::open(directory, &model::cluster(), serves, &options).unwrap();
+    // While another test starts a process, that has copies of all locks for a moment, also of those that were just released.
+    let mut attempts = (0..100_000).map(|_| Store::open(directory, &model::cluster(), serves, &options));
+    let opened = attempts.find(|opened| !matches!(opened, Err(crate::storage::OpenError::InUse { .. })));
+    let store = opened.expect("the directory is still in use").unwrap();
     let applier = Applier::open(store.clone(), apply_options(checkpoint_indexes, history)).unwrap();
     (store, applier)
 }

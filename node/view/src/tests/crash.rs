@@ -171,3 +171,29 @@ async fn a_flipped_bit_is_never_merged_into_a_segment() {
     }
     assert!(reported > 12, "{reported}");
 }
+
+/// The removed piece is too small a part of its file for that to be rewritten otherwise.
+#[tokio::test]
+async fn erasing_a_piece_of_the_checkpoint_fails_on_a_full_disk_instead_of_leaving_it() {
+    let story = Story::new(1);
+    let (store, secret) = (story.open().unwrap().0, b"a secret");
+    let has_secret = || {
+        store.persist().and_then(|_| store.remove_unused()).unwrap();
+        let has_it = |name: &String| story.disk.bytes(name).unwrap().windows(secret.len()).any(|bytes| bytes == secret);
+        story.files().iter().any(has_it)
+    };
+    let mut batch = store.batch();
+    batch.put_checkpoint_piece(b"kept", &[7; 20_000]);
+    batch.put_checkpoint_piece(b"removed", secret);
+    batch.commit().and_then(|()| store.persist()).unwrap();
+    let mut batch = store.batch();
+    batch.remove_checkpoint_piece(b"removed");
+    batch.commit().unwrap();
+    assert!(has_secret());
+
+    story.disk.set_capacity(Some(story.disk.used() + 10_000));
+    assert!(store.drop_unused_pieces().is_err_and(|error| error.is_disk_full()));
+    story.disk.set_capacity(None);
+    store.drop_unused_pieces().unwrap();
+    assert!(!has_secret());
+}
