@@ -99,6 +99,10 @@ impl Blocks {
         &self.segment
     }
 
+    pub(crate) fn table(&self) -> Table {
+        self.table
+    }
+
     /// The rows that were read last.
     #[inline]
     pub fn current(&self) -> &Block {

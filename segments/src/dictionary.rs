@@ -162,7 +162,7 @@ impl Segment {
     /// Writes the term id of each local id to the next place. The ids of resident pages are first read in a loop that does nothing
     /// else, so that the processor waits for many of them at once.
     #[inline]
-    pub fn translate<'a>(
+    pub(crate) fn translate<'a>(
         &self,
         locals: impl Iterator<Item = u32> + Clone,
         places: impl Iterator<Item = &'a mut TermId>,
@@ -226,22 +226,64 @@ impl Segment {
         self.account.with_page(&self.dictionary[number], (PageKind::Dictionary, number), bytes, from_file, read)
     }
 
+    /// The term ids of ascending local ids of the dictionary. It reads the file in order, past the cache.
+    pub(crate) fn read_term_ids(&self, locals: &[u32]) -> Result<Vec<TermId>> {
+        let (mut reader, mut ids) = (PageReader::default(), Vec::with_capacity(locals.len()));
+        for of_page in locals.chunk_by(|a, b| *a as usize / PAGE_IDS == *b as usize / PAGE_IDS) {
+            let positions = of_page.iter().map(|local| *local as usize % PAGE_IDS);
+            let number = of_page[0] as usize / PAGE_IDS;
+            self.read_encoded_page(&mut reader, number, |page| ids.extend(positions.map(|i| page.id(i))))?;
+        }
+        Ok(ids)
+    }
+
     fn read_dictionary_page(&self, reader: &mut PageReader, number: usize) -> Result<DictionaryPage> {
-        let index = &self.index.dictionary;
-        reader.read(&*self.file, &index.section, number, |content| {
-            let (stored, rest) = content.split_first_chunk()?;
-            let own = ID_BYTES.checked_sub(usize::from(*rest.first()?)).filter(|own| *own > 0)?;
-            let count = (index.ids as usize - number * PAGE_IDS).min(PAGE_IDS);
-            // The 17 bytes that end with an id's own ones are read at once. The header is long enough to precede the first.
-            let first = index.first[number];
-            let mask: [u8; ID_BYTES] = std::array::from_fn(|i| if i < ID_BYTES - own { 0 } else { 0xff });
-            let id = |i: usize| {
-                let bytes: &[u8; ID_BYTES] = content[(i + 1) * own..].first_chunk().expect("the length is checked");
-                TermId(std::array::from_fn(|i| bytes[i] & mask[i] | first.0[i] & !mask[i]))
-            };
-            (rest.len() == 1 + count * own)
-                .then(|| DictionaryPage { ids: (0..count).map(id).collect(), stored: *stored })
+        self.read_encoded_page(reader, number, |page| DictionaryPage {
+            ids: (0..page.count).map(|i| page.id(i)).collect(),
+            stored: page.stored,
         })
+    }
+
+    fn read_encoded_page<T>(
+        &self,
+        reader: &mut PageReader,
+        number: usize,
+        read: impl FnOnce(&EncodedPage<'_>) -> T,
+    ) -> Result<T> {
+        let index = &self.index.dictionary;
+        let count = (index.ids as usize - number * PAGE_IDS).min(PAGE_IDS);
+        reader.read(&*self.file, &index.section, number, |content| {
+            Some(read(&EncodedPage::new(content, index.first[number], count)?))
+        })
+    }
+}
+
+/// A page as the file has it.
+struct EncodedPage<'a> {
+    content: &'a [u8],
+    first: TermId,
+    count: usize,
+    stored: [u8; PAGE_IDS / 8],
+    /// The number of bytes that each id has beyond the shared ones, and the bits that they take in it.
+    own: usize,
+    own_bits: [u8; ID_BYTES],
+}
+
+impl EncodedPage<'_> {
+    /// None if the content is not that of so many ids.
+    fn new(content: &[u8], first: TermId, count: usize) -> Option<EncodedPage<'_>> {
+        let (stored, rest) = content.split_first_chunk()?;
+        let own = ID_BYTES.checked_sub(usize::from(*rest.first()?)).filter(|own| *own > 0)?;
+        let own_bits = std::array::from_fn(|i| if i < ID_BYTES - own { 0 } else { 0xff });
+        (rest.len() == 1 + count * own).then_some(EncodedPage { content, first, count, stored: *stored, own, own_bits })
+    }
+
+    #[inline]
+    fn id(&self, position: usize) -> TermId {
+        // The 17 bytes that end with an id's own ones are read at once. The header is long enough to precede the first.
+        let bytes: &[u8; ID_BYTES] =
+            self.content[(position + 1) * self.own..].first_chunk().expect("the length is checked");
+        TermId(std::array::from_fn(|i| bytes[i] & self.own_bits[i] | self.first.0[i] & !self.own_bits[i]))
     }
 }
 

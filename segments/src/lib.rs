@@ -35,6 +35,7 @@ mod build;
 mod column;
 mod dictionary;
 mod error;
+mod excerpt;
 mod filter;
 pub mod first_format;
 mod id_map;

@@ -30,6 +30,18 @@ impl Ranks {
         self.members as usize
     }
 
+    /// The distinct ids, ascending.
+    pub(crate) fn ids(&self) -> Vec<u32> {
+        let mut ids = Vec::with_capacity(self.members());
+        for (word, [_, mut bits]) in (0..).zip(self.words.iter().copied()) {
+            while bits != 0 {
+                ids.push(self.lowest + 32 * word + bits.trailing_zeros());
+                bits &= bits - 1;
+            }
+        }
+        ids
+    }
+
     /// The number of each id.
     pub fn find(&self, ids: &[u32]) -> Vec<u32> {
         let rank = |id: &u32| {

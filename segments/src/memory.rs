@@ -2,12 +2,14 @@
 //!
 //! Pages of filters and dictionaries are read at random, up to four times a row, and a cache with locks would take most of the
 //! time of a scan. So such a page becomes *resident* when it is first read, if there is room, and stays until its segment is
-//! closed. The others share a cache with the pages of tombstones. Decompressed terms, adjacency lists and the rows of single keys
-//! have a cache each. Everything else is read from the page cache of the operating system each time.
+//! closed. The others share a cache with the pages of tombstones. Decompressed terms and the rows of single keys have a cache
+//! each, and adjacency lists share one with excerpts of dictionaries. Everything else is read from the page cache of the
+//! operating system each time.
 
 use crate::adjacency::{Adjacency, Edges};
 use crate::blocks::{KeyRows, Prefix};
 use crate::error::Result;
+use crate::excerpt::{Excerpt, Stretch};
 use crate::texts::TextPage;
 use foldhash::fast::FixedState;
 use quick_cache::Weighter;
@@ -45,7 +47,7 @@ struct Shared {
     pages: FileCache<(PageKind, usize), Arc<dyn Any + Send + Sync>>,
     texts: FileCache<usize, Arc<TextPage>>,
     rows: FileCache<Prefix, KeyRows>,
-    lists: FileCache<Edges, Arc<Adjacency>>,
+    lists: FileCache<ListOf, Arc<dyn Any + Send + Sync>>,
 }
 
 /// Values with their sizes, by the number of a file and a key.
@@ -61,6 +63,15 @@ pub(crate) enum PageKind {
     Dictionary,
     Filter,
     Tombstones,
+    /// No page of the file, but the number of dictionary pages that were read for a stretch.
+    Misses,
+}
+
+/// What a large list is made from.
+#[derive(Clone, PartialEq, Eq, Hash)]
+enum ListOf {
+    Edges(Edges),
+    Stretch(Stretch),
 }
 
 impl Memory {
@@ -93,13 +104,26 @@ pub(crate) struct Account {
     resident_bytes: AtomicU64,
     /// All that it has ever put into caches.
     cached_bytes: AtomicU64,
+    dictionary_misses: AtomicU64,
 }
 
 impl Account {
     pub fn open(Memory(memory): &Memory, index_bytes: u64) -> Account {
         memory.resident.fetch_add(index_bytes, Relaxed);
         let number = memory.opened.fetch_add(1, Relaxed);
-        Account { memory: memory.clone(), number, resident_bytes: index_bytes.into(), cached_bytes: 0.into() }
+        let (cached_bytes, dictionary_misses) = Default::default();
+        Account { memory: memory.clone(), number, resident_bytes: index_bytes.into(), cached_bytes, dictionary_misses }
+    }
+
+    /// The limit that it shares with the other files, in bytes.
+    pub fn limit(&self) -> u64 {
+        self.memory.limit
+    }
+
+    /// How often a page of the dictionary was read that could not become resident.
+    #[inline]
+    pub fn dictionary_misses(&self) -> u64 {
+        self.dictionary_misses.load(Relaxed)
     }
 
     /// Reads a page that is not resident. It becomes so if there is room, and is cached otherwise.
@@ -133,6 +157,9 @@ impl Account {
         if let Some((page, _)) = self.memory.pages.get(&(self.number, (kind, number))) {
             return Ok(page.downcast().expect("each kind of page has one type"));
         }
+        if kind == PageKind::Dictionary {
+            self.dictionary_misses.fetch_add(1, Relaxed);
+        }
         let page = Arc::new(from_file()?);
         self.memory.pages.insert((self.number, (kind, number)), (page.clone(), self.count_cached(bytes)));
         Ok(page)
@@ -144,16 +171,32 @@ impl Account {
         edges: Edges,
         decode: impl FnOnce(u64) -> Result<Option<Adjacency>>,
     ) -> Result<Option<Arc<Adjacency>>> {
-        let sized = |lists: Adjacency| {
-            let bytes = self.count_cached(lists.bytes());
-            (Arc::new(lists), bytes)
-        };
+        let sized = |lists: Adjacency| self.sized_list(lists.bytes(), lists);
         // Without lists, the error is none.
         let decode = || decode(self.memory.limit / 8).map_err(Some)?.map(sized).ok_or(None);
-        match self.memory.lists.get_or_insert_with(&(self.number, edges), decode) {
-            Ok((lists, _)) => Ok(Some(lists)),
+        match self.memory.lists.get_or_insert_with(&(self.number, ListOf::Edges(edges)), decode) {
+            Ok((lists, _)) => Ok(Some(lists.downcast().expect("edges have adjacency lists"))),
             Err(error) => error.map_or(Ok(None), Err),
         }
+    }
+
+    pub fn excerpt(&self, stretch: Stretch) -> Option<Arc<Excerpt>> {
+        let (excerpt, _) = self.memory.lists.get(&(self.number, ListOf::Stretch(stretch)))?;
+        Some(excerpt.downcast().expect("a stretch has an excerpt"))
+    }
+
+    /// Of several callers at once, one reads it, and the others wait.
+    pub fn keep_excerpt(&self, stretch: Stretch, read: impl FnOnce() -> Result<Excerpt>) -> Result<()> {
+        let read = || read().map(|excerpt| self.sized_list(excerpt.bytes(), excerpt));
+        self.memory.lists.get_or_insert_with(&(self.number, ListOf::Stretch(stretch)), read).map(drop)
+    }
+
+    pub fn remove_excerpt(&self, stretch: Stretch) {
+        self.memory.lists.remove(&(self.number, ListOf::Stretch(stretch)));
+    }
+
+    fn sized_list(&self, bytes: usize, list: impl Any + Send + Sync) -> (Arc<dyn Any + Send + Sync>, usize) {
+        (Arc::new(list), self.count_cached(bytes))
     }
 
     pub fn rows(&self, prefix: Prefix) -> Option<KeyRows> {

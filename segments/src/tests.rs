@@ -7,6 +7,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// The terms of a row, and the indexes of its insertion and deletion.
 type Row = ([TermId; 4], u64, u64);
@@ -158,6 +159,49 @@ fn a_segment_has_what_was_added_whatever_memory_it_gets() {
         assert!(memory.used() <= limit.max(index_bytes), "{} of {limit} bytes", memory.used());
         drop(segment);
         assert!(memory.used() <= limit / 256);
+    }
+}
+
+/// A file that counts how often it is read.
+struct Counted(Vec<u8>, AtomicU64);
+
+impl ReadAt for Counted {
+    fn name(&self) -> &str {
+        self.0.name()
+    }
+
+    fn bytes(&self) -> u64 {
+        self.0.bytes()
+    }
+
+    fn read_at(&self, offset: u64, out: &mut [u8]) -> std::io::Result<()> {
+        self.1.fetch_add(1, Relaxed);
+        self.0.read_at(offset, out)
+    }
+}
+
+#[test]
+fn a_scan_in_many_calls_reads_a_dictionary_that_does_not_fit_in_long_runs() {
+    const LIMIT: u64 = 1 << 20;
+    let model = Model::random(&mut StdRng::seed_from_u64(7), 40_000, u32::MAX, &mut BTreeSet::new());
+    let (file, memory) = (Arc::new(Counted(model.file(), AtomicU64::new(0))), Memory::new(LIMIT));
+    let segment = Segment::open(file.clone(), &memory).unwrap();
+    assert!(u64::from(segment.ids()) * 17 > LIMIT);
+    for table in [Table::Live(Order::Spog), Table::Past(Order::Opsg)] {
+        let (reads_before, mut found) = (file.1.load(Relaxed), Vec::new());
+        while found.len() < segment.rows_in(table) as usize {
+            let mut blocks = segment.blocks(table, &[]);
+            blocks.skip_to_position(found.len() as u64);
+            let block = blocks.read().unwrap().unwrap();
+            let rows: Vec<usize> = (found.len() - block.first as usize..block.len()).take(50).collect();
+            let mut translated = vec![[TermId::DEFAULT_GRAPH; 4]; rows.len()];
+            blocks.translate(&rows, &mut translated, |terms| terms).unwrap();
+            found.extend(translated);
+            assert!(memory.used() <= LIMIT);
+        }
+        assert!(found.iter().copied().eq(model.rows(table).into_iter().map(|(terms, ..)| terms)));
+        let reads = file.1.load(Relaxed) - reads_before;
+        assert!(reads < found.len() as u64 / 4, "{reads} reads for {} rows", found.len());
     }
 }
 

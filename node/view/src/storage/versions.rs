@@ -313,18 +313,14 @@ impl TableRows {
     }
 
     fn translate(&mut self) -> Result<()> {
-        let (block, segment) = (self.blocks.current(), self.blocks.segment());
+        let block = self.blocks.current();
         let first = self.selected.len().saturating_sub(TRANSLATED);
         let rows = &self.selected[first..];
         self.translated.extend(rows.iter().map(|i| {
             let deleted = self.deleted.get(*i).copied().filter(|deleted| *deleted != NEVER).map(LogIndex);
             (([TermId::DEFAULT_GRAPH; 4], LogIndex(block.inserted[*i])), deleted)
         }));
-        for (column, ids) in block.ids.iter().enumerate() {
-            let locals = rows.iter().map(|i| ids[*i] as u32);
-            let translated = self.translated.iter_mut().map(|((terms, _), _)| &mut terms[column]);
-            segment.translate(locals, translated)?;
-        }
+        self.blocks.translate(rows, &mut self.translated, |((terms, _), _)| terms)?;
         self.selected.truncate(first);
         Ok(())
     }

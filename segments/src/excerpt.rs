@@ -1,0 +1,145 @@
+//! Translates the rows of a scan into term ids, also if the dictionary is larger than memory.
+//!
+//! The local ids in a table are spread over the whole dictionary, so a scan would read a page of it for almost every row. Instead, a
+//! table is divided into *stretches* of up to four rows for each page of the dictionary. The *excerpt* of a stretch has the term ids of
+//! just its rows, and is made in one pass over the dictionary. So the cost of a row does not grow with the segment.
+//!
+//! It is not known how far a reader will read. So it reads single pages until these have cost about as much as the pass would (the rule
+//! of ski rental), unless it comes from a stretch with an excerpt. Excerpts and that count are in the segment's caches, so a scan that
+//! is divided into many calls gets them, too.
+
+use crate::blocks::Blocks;
+use crate::column::VALUES_MAX as PAGE_ROWS;
+use crate::error::Result;
+use crate::lists::Ranks;
+use crate::memory::PageKind;
+use crate::segment::Segment;
+use crate::table::Table;
+use beam_wire::TermId;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+/// With more, an excerpt takes more memory, and saves little: the pass then costs less than decoding the rows.
+const ROWS_PER_DICTIONARY_PAGE: usize = 4;
+/// A stretch has at most one row for so many bytes of the limit. Its excerpt then fits the cache even if no two rows share a term.
+const LIMIT_BYTES_PER_ROW: u64 = 512;
+/// Reading so many pages in order takes as long as reading one by itself.
+const PAGES_PER_READ: usize = 8;
+/// Fewer rows of a page are those of a look-up.
+const SCANNED_ROWS_MIN: usize = 32;
+
+/// Consecutive pages of a table.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) struct Stretch {
+    /// The number of the table.
+    table: usize,
+    /// Its position among the stretches of that table.
+    number: usize,
+}
+
+/// The term ids of the rows in a stretch.
+pub(crate) struct Excerpt {
+    locals: Ranks,
+    /// By the rank of their local ids.
+    ids: Vec<TermId>,
+}
+
+impl Blocks {
+    /// Translates some rows of the current block. The terms of each go to the place that `terms_in` finds in the next item of `out`.
+    #[inline]
+    pub fn translate<T>(
+        &self,
+        rows: &[usize],
+        out: &mut [T],
+        terms_in: impl Fn(&mut T) -> &mut [TermId; 4],
+    ) -> Result<()> {
+        let (segment, block) = (self.segment(), self.current());
+        let misses_before = segment.account.dictionary_misses();
+        let may_need_excerpt = misses_before > 0 && block.len() >= SCANNED_ROWS_MIN;
+        let stretch = may_need_excerpt.then(|| segment.stretch_at(self.table(), block.first)).flatten();
+        let excerpt = stretch.and_then(|stretch| segment.account.excerpt(stretch));
+        for (column, ids) in block.ids.iter().enumerate() {
+            let locals = rows.iter().map(|i| ids[*i] as u32);
+            let places = out.iter_mut().map(|item| &mut terms_in(item)[column]);
+            match &excerpt {
+                Some(excerpt) => excerpt.translate(locals, places),
+                None => segment.translate(locals, places)?,
+            }
+        }
+        let misses = segment.account.dictionary_misses() - misses_before;
+        if let Some(stretch) = stretch.filter(|_| excerpt.is_none() && misses > 0)
+            && (segment.is_entered_by_scan(stretch, block.first) || segment.has_missed_enough(stretch, misses)?)
+        {
+            stretch.previous().into_iter().for_each(|passed| segment.account.remove_excerpt(passed));
+            segment.account.keep_excerpt(stretch, || segment.read_excerpt(self.table(), stretch))?;
+        }
+        Ok(())
+    }
+}
+
+impl Stretch {
+    fn previous(self) -> Option<Stretch> {
+        Some(Stretch { number: self.number.checked_sub(1)?, ..self })
+    }
+}
+
+impl Segment {
+    /// The rows in a stretch. None if the limit allows so few that the pass would skip most pages, and so be no faster.
+    fn stretch_rows(&self) -> Option<usize> {
+        let allowed = (self.account.limit() / LIMIT_BYTES_PER_ROW) as usize;
+        let rows = allowed.min(ROWS_PER_DICTIONARY_PAGE * self.dictionary.len()) / PAGE_ROWS * PAGE_ROWS;
+        (2 * rows > self.dictionary.len()).then_some(rows)
+    }
+
+    /// The stretch that has the row at a position.
+    fn stretch_at(&self, table: Table, position: u64) -> Option<Stretch> {
+        Some(Stretch { table: table.number(), number: position as usize / self.stretch_rows()? })
+    }
+
+    /// Whether a position is in the first page of its stretch, and the stretch before has an excerpt.
+    fn is_entered_by_scan(&self, stretch: Stretch, position: u64) -> bool {
+        self.stretch_rows().is_some_and(|rows| position as usize % rows < PAGE_ROWS)
+            && stretch.previous().is_some_and(|previous| self.account.excerpt(previous).is_some())
+    }
+
+    /// Counts pages of the dictionary that were read for a stretch. Returns true, and begins again, once they have cost a pass.
+    fn has_missed_enough(&self, stretch: Stretch, misses: u64) -> Result<bool> {
+        // The misses themselves evict the count of a stretch that is read only now and then.
+        let key = stretch.number * Table::COUNT + stretch.table;
+        let count = self.account.cached_page(PageKind::Misses, key, 0, || Ok(AtomicU64::new(0)))?;
+        let is_enough = count.fetch_add(misses, Relaxed) + misses >= (self.dictionary.len() / PAGES_PER_READ) as u64;
+        if is_enough {
+            count.store(0, Relaxed);
+        }
+        Ok(is_enough)
+    }
+
+    fn read_excerpt(self: &Arc<Self>, table: Table, stretch: Stretch) -> Result<Excerpt> {
+        let rows = self.stretch_rows().expect("the table has stretches");
+        let (mut blocks, mut locals) = (self.blocks(table, &[]), Vec::new());
+        blocks.skip_to_position((stretch.number * rows) as u64);
+        for _ in 0..rows / PAGE_ROWS {
+            let Some(block) = blocks.read()? else { break };
+            for column in &block.ids {
+                locals.extend(column.chunk_by(|a, b| a == b).map(|same| same[0] as u32));
+            }
+        }
+        self.check_local(locals.iter().copied().max().unwrap_or_default())?;
+        let locals = Ranks::new(&locals, usize::MAX).expect("any span is allowed");
+        Ok(Excerpt { ids: self.read_term_ids(&locals.ids())?, locals })
+    }
+}
+
+impl Excerpt {
+    /// Its memory.
+    pub fn bytes(&self) -> usize {
+        size_of::<Excerpt>() + self.locals.bytes() + size_of_val(&*self.ids)
+    }
+
+    /// As [`Segment::translate`], for local ids of its stretch.
+    fn translate<'a>(&self, locals: impl Iterator<Item = u32>, places: impl Iterator<Item = &'a mut TermId>) {
+        for (rank, place) in self.locals.find(&Vec::from_iter(locals)).into_iter().zip(places) {
+            *place = self.ids[rank as usize];
+        }
+    }
+}
