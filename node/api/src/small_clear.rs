@@ -11,10 +11,10 @@ use beam_wire::command::{AccessPath, Builder, Bulk, Command, FactRef, READS_MAX,
 use beam_wire::env::Size;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::log::BODY_BYTES_MAX;
-use beam_wire::term::TermError;
-use beam_wire::{CallError, Code, TermId, Version};
+use beam_wire::{CallError, Fact, LogIndex, Term, TermId, Version};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
+use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -81,18 +81,14 @@ impl Transactions {
         let wanted = Wanted { at, graphs: GraphPattern::AnyNamed, idle: READ_WITHIN };
         let pages = stream::iter([Ok(found.facts)]).boxed();
         let mut batches = snapshot::pages_with_terms(&self.env, &sources.fanout, &sources.terms, wanted, pages);
-        let mut builder = builder_of(own).map_err(invalid_term)?;
+        let mut extended = Extended::of(own);
         while let Some(Batch { facts, terms }) = batches.try_next().await? {
-            for fact in facts {
-                let triple = [fact.subject, fact.predicate, fact.object].map(|id| terms[&id].clone());
-                builder.delete(triple, Some(terms[&fact.graph].clone())).map_err(invalid_term)?;
-                if builder.bytes() > BODY_BYTES_MAX {
-                    return Ok(None);
-                }
+            facts.iter().for_each(|fact| extended.delete(fact, |id| &terms[id]));
+            if extended.bytes > BODY_BYTES_MAX {
+                return Ok(None);
             }
         }
-        let reads = own.reads.iter().copied().chain(graphs.iter().map(|graph| AccessPath::Graph(*graph).hash()));
-        let transact = builder.build(own.epoch, own.id, at.index, reads.collect());
+        let transact = extended.finish(at.index, graphs);
         let (preconditions, is_small) = (Preconditions::of(&transact), transact.check_size().is_ok());
         let body = Command::Transact(transact).encode();
         let fits = is_small && body.len() <= BODY_BYTES_MAX && !Command::has_too_many_triple_terms(&body);
@@ -113,16 +109,82 @@ fn few_named_graphs(Bulk { transact, clears, parts }: &Bulk) -> Option<Vec<TermI
     clears.iter().map(name).collect()
 }
 
-/// The deletes and inserts of a transaction.
-fn builder_of(transact: &Transact) -> Result<Builder, TermError> {
-    let term = |number: u32| transact.terms[number as usize].clone();
-    let triple = |fact: &FactRef| [fact.subject, fact.predicate, fact.object].map(term);
-    let mut builder = Builder::new();
-    transact.deletes.iter().try_for_each(|fact| builder.delete(triple(fact), fact.graph.map(term)))?;
-    transact.inserts.iter().try_for_each(|fact| builder.insert(triple(fact), fact.graph.map(term)))?;
-    Ok(builder)
+/// A transaction that gets further deletes. Each term is copied once, however many facts have it.
+struct Extended {
+    transact: Transact,
+    /// The position of each term in its table.
+    numbers: HashMap<TermId, u32>,
+    /// An upper bound for the size of its terms and facts before compression.
+    bytes: usize,
 }
 
-fn invalid_term(why: TermError) -> CallError {
-    CallError::never(Code::Internal, format!("a stored fact is not valid RDF: {why}"))
+impl Extended {
+    fn of(own: &Transact) -> Extended {
+        let term_bytes: usize = own.terms.iter().map(Builder::bytes_of_term).sum();
+        let bytes = term_bytes + size_of_val(&*own.deletes) + size_of_val(&*own.inserts);
+        Extended { transact: own.clone(), numbers: own.term_ids().into_iter().zip(0..).collect(), bytes }
+    }
+
+    /// Adds the delete of a stored fact in a named graph.
+    fn delete<'a>(&mut self, fact: &Fact, term_of: impl Fn(&TermId) -> &'a Term) {
+        let [subject, predicate, object, graph] = [fact.subject, fact.predicate, fact.object, fact.graph].map(|id| {
+            *self.numbers.entry(id).or_insert_with(|| {
+                self.bytes += Builder::bytes_of_term(term_of(&id));
+                self.transact.terms.push(term_of(&id).clone());
+                self.transact.terms.len() as u32 - 1
+            })
+        });
+        self.transact.deletes.push(FactRef { subject, predicate, object, graph: Some(graph) });
+        self.bytes += size_of::<FactRef>();
+    }
+
+    /// The transaction, which has also read some graphs at an index.
+    fn finish(self, read_index: LogIndex, graphs: &[TermId]) -> Transact {
+        let mut transact = Transact { read_index, ..self.transact };
+        transact.reads.extend(graphs.iter().map(|graph| AccessPath::Graph(*graph).hash()));
+        transact.reads.sort_unstable();
+        transact.reads.dedup();
+        transact.deletes.sort_unstable();
+        transact.deletes.dedup();
+        transact
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_wire::{Epoch, TransactionId};
+
+    #[test]
+    fn facts_that_share_a_long_term_are_deleted_in_a_valid_transaction() {
+        let iri = |name: &str| Term::Iri(format!("urn:{name}"));
+        let (predicate, long, graph) = (iri("p"), Term::string("x".repeat(500_000)), iri("g"));
+        let subjects: Vec<Term> = (0..10_000).map(|number| iri(&number.to_string())).collect();
+        let mut own = Builder::new();
+        own.insert([iri("new"), predicate.clone(), iri("1")], Some(graph.clone())).unwrap();
+        own.delete([iri("2"), predicate.clone(), long.clone()], Some(graph.clone())).unwrap();
+        let own = own.build(Epoch(1), TransactionId { born: LogIndex(1), random: 2 }, LogIndex(3), vec![u64::MAX]);
+
+        let shared = [&predicate, &long, &graph];
+        let terms: HashMap<TermId, &Term> =
+            subjects.iter().chain(shared).map(|term| (TermId::of(term), term)).collect();
+        let [predicate, object, graph] = shared.map(TermId::of);
+        let mut stored: Vec<Fact> =
+            subjects.iter().map(|subject| Fact { subject: TermId::of(subject), predicate, object, graph }).collect();
+        let mut extended = Extended::of(&own);
+        stored.iter().for_each(|fact| extended.delete(fact, |id| terms[id]));
+        assert!((500_000..BODY_BYTES_MAX).contains(&extended.bytes), "{} bytes", extended.bytes);
+        let transact = extended.finish(LogIndex(4), &[graph]);
+
+        let (_, ids) = Command::decode_with_ids(&Command::Transact(transact.clone()).encode()).unwrap();
+        let mut deleted: Vec<Fact> = transact.deletes.iter().map(|fact| fact.fact(&ids)).collect();
+        deleted.sort_unstable();
+        stored.sort_unstable();
+        assert!(deleted == stored);
+        assert_eq!(transact.inserts[0].fact(&ids), own.inserts[0].fact(&own.term_ids()));
+        assert_eq!(
+            (transact.read_index, transact.reads),
+            (LogIndex(4), vec![AccessPath::Graph(graph).hash(), u64::MAX])
+        );
+    }
 }
