@@ -12,6 +12,9 @@ pub struct Figures {
     pub bench: &'static str,
     /// The measured values, with baselines.
     pub figures: Vec<Figure>,
+    /// Whether each figure is also written to standard error when it is added.
+    #[serde(skip)]
+    is_echoed: bool,
 }
 
 /// One figure.
@@ -46,7 +49,12 @@ pub struct Other {
 impl Figures {
     /// A benchmark without figures.
     pub fn new(bench: &'static str) -> Figures {
-        Figures { version: 1, bench, figures: vec![] }
+        Figures { version: 1, bench, figures: vec![], is_echoed: false }
+    }
+
+    /// The same for a benchmark that may take hours: it shows each figure as soon as it is measured.
+    pub fn echoed(bench: &'static str) -> Figures {
+        Figures { is_echoed: true, ..Figures::new(bench) }
     }
 
     /// Adds a figure without a baseline.
@@ -70,7 +78,11 @@ impl Figures {
     ) {
         let beside = |(name, other)| Other { name, value: other, ratio: value / other };
         let (floor, peer) = (floor.map(beside), peer.map(beside));
-        self.figures.push(Figure { row: None, name: name.into(), value, unit, floor, peer });
+        let figure = Figure { row: None, name: name.into(), value, unit, floor, peer };
+        if self.is_echoed {
+            eprint!("{}", figure.line());
+        }
+        self.figures.push(figure);
     }
 
     /// Adds a figure to the last row, or starts a new one. All rows have the same columns.
@@ -89,15 +101,17 @@ impl Figures {
     /// The figures as text.
     pub fn table(&self) -> String {
         let (rows, others): (Vec<_>, Vec<_>) = self.figures.iter().partition(|figure| figure.row.is_some());
-        let mut text = table_of(&rows);
-        for figure in others {
-            write!(text, "{:44} {:>14.1} {:10}", figure.name, figure.value, figure.unit).expect("text grows");
-            for other in figure.floor.iter().chain(&figure.peer) {
-                write!(text, " {:.3} of {} ({:.1})", other.ratio, other.name, other.value).expect("text grows");
-            }
-            text.push('\n');
+        table_of(&rows) + &others.into_iter().map(Figure::line).collect::<String>()
+    }
+}
+
+impl Figure {
+    fn line(&self) -> String {
+        let mut line = format!("{:44} {:>14.1} {:10}", self.name, self.value, self.unit);
+        for other in self.floor.iter().chain(&self.peer) {
+            write!(line, " {:.3} of {} ({:.1})", other.ratio, other.name, other.value).expect("text grows");
         }
-        text
+        line + "\n"
     }
 }
 

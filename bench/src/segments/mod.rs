@@ -9,6 +9,7 @@ use crate::peers::Programs;
 use anyhow::Result;
 use nodes::Nodes;
 use std::path::PathBuf;
+use std::time::Duration;
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -20,21 +21,26 @@ pub struct Args {
     /// Load from compressed files: 100 copies of WordNet take 44 GB otherwise
     #[arg(long)]
     gzip: bool,
+    /// Go on without the figure of a bootstrap that takes longer than this
+    #[arg(long, default_value_t = 60)]
+    bootstrap_minutes: u64,
     #[command(flatten)]
     programs: Programs,
 }
 
 pub fn run(args: Args) -> Result<Figures> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let (mut figures, mut stopped) = (Figures::new("segments"), Vec::new());
+    let (mut figures, mut stopped) = (Figures::echoed("segments"), Vec::new());
     for copies in &args.copies {
         let write = if args.gzip { Dataset::write_compressed } else { Dataset::write };
         let (dataset, first) = (write(&args.file, *copies)?, figures.figures.len());
         let facts = dataset.facts as f64;
+        let size = format!("{:.1} M", facts / 1e6);
+        eprintln!("Measuring with {size} facts.");
         let (nodes, loaded) = runtime.block_on(async {
             let mut nodes = Nodes::start().await?;
             let loaded = nodes.load(&dataset, &mut figures).await?;
-            nodes.bootstrap(&dataset, &mut figures).await?;
+            nodes.bootstrap(&dataset, Duration::from_secs(60 * args.bootstrap_minutes), &mut figures).await?;
             nodes.restart(&dataset, &mut figures).await?;
             anyhow::Ok((nodes, loaded))
         })?;
@@ -51,7 +57,6 @@ pub fn run(args: Args) -> Result<Figures> {
             );
             figures.add_compared("on disk", loaded.disk_bytes as f64 / facts, "B/fact", None, Some((peer.name, bytes)));
         }
-        let size = format!("{:.1} M", facts / 1e6);
         figures.figures[first..].iter_mut().for_each(|figure| figure.name = format!("{size}: {}", figure.name));
         stopped.push(reads::View { size, samples: dataset.samples, stopped: view });
     }

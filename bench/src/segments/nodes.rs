@@ -21,7 +21,7 @@ use beam_wire::{LogIndex, Name, Role};
 use std::path::PathBuf;
 use std::time::Duration;
 
-const PATIENCE: Duration = Duration::from_secs(3600);
+const PATIENCE: Duration = Duration::from_secs(6 * 3600);
 
 /// A dial that a starting node misses is repeated after this time.
 const DIAL_WITHIN: Duration = Duration::from_millis(50);
@@ -83,13 +83,17 @@ impl Nodes {
     }
 
     /// From the start of an empty view until it serves: with the same ranges, and with half of them.
-    pub async fn bootstrap(&mut self, dataset: &Dataset, figures: &mut Figures) -> Result<()> {
+    pub async fn bootstrap(&mut self, dataset: &Dataset, within: Duration, figures: &mut Figures) -> Result<()> {
         for (name, how) in [("same", "files"), ("half", "rows")] {
             let (name, began) = (Name::new(name)?, now());
             self.processes.run(&name)?;
-            let facts = self.until_serving(&name).await?;
+            let served = self.processes.env.timeout(within, self.until_serving(&name)).await;
             let seconds = began.elapsed().as_secs_f64();
             self.processes.kill(&name)?;
+            let Some(facts) = served.ok().transpose()? else {
+                figures.add(format!("bootstrap by {how}, given up after"), seconds, "s");
+                continue;
+            };
             figures.add(format!("bootstrap by {how}"), facts as f64 / seconds, "facts/s");
             if facts == dataset.facts {
                 let rate = allocated_bytes(&self.view_directory(&name))? as f64 / 1e6 / seconds;
