@@ -56,7 +56,9 @@ impl Nodes {
             .node("same", "a", &[Role::View])
             .node("half", "a", &[Role::View])
             .partition(1, 2)
-            .with(|topology| topology.view.copy_mib_per_second = Some(UNLIMITED_MIB));
+            .with(|topology| topology.view.copy_mib_per_second = Some(UNLIMITED_MIB))
+            // The daily scan begins at a random time. It would take processor time, and keep merged files on the disk.
+            .with(|topology| topology.view.scan_hours = Some(0));
         let processes = start_only(topology, |node| !["same", "half"].contains(&node.name.as_str())).await?;
         Ok(Nodes { processes, view: name("view"), last: LogIndex(0) })
     }
