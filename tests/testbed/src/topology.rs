@@ -112,6 +112,7 @@ pub fn to_toml(topology: &Topology) -> Result<String> {
     text += "[view]\n";
     text += &optional("copy_mib_per_second", view.copy_mib_per_second);
     text += &optional("cache_mib", view.cache_mib);
+    text += &optional("scan_hours", view.scan_hours);
     text += "[query]\n";
     text += &optional("memory_mib", query.memory_mib);
     text += &optional("hedge", query.hedge);
