@@ -2,7 +2,8 @@
 //!
 //! The local ids in a table are spread over the whole dictionary, so a scan would read a page of it for almost every row. Instead, a
 //! table is divided into *stretches* of up to four rows for each page of the dictionary. The *excerpt* of a stretch has the term ids of
-//! just its rows, and is made in one pass over the dictionary. So the cost of a row does not grow with the segment.
+//! just its rows, and is made in one pass over the dictionary. So the cost of a row grows with the segment only
+//! once the limit on memory shortens the stretches.
 //!
 //! It is not known how far a reader will read. So it reads single pages until these have cost about as much as the pass would (the rule
 //! of ski rental), unless it comes from a stretch with an excerpt. Excerpts and that count are in the segment's caches, so a scan that
@@ -19,7 +20,7 @@ use beam_wire::TermId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// With more, an excerpt takes more memory, and saves little: the pass then costs less than decoding the rows.
+/// So many rows share the cost of each page of the pass. With more, an excerpt takes more memory.
 const ROWS_PER_DICTIONARY_PAGE: usize = 4;
 /// A stretch has at most one row for so many bytes of the limit. Its excerpt then fits the cache even if no two rows share a term.
 const LIMIT_BYTES_PER_ROW: u64 = 512;

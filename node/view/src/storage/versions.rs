@@ -212,7 +212,7 @@ impl Cursor {
         Ok(Start::of(layer, selection)?.and_then(|start| start.live(layer, deletions, selection)))
     }
 
-    /// Reads at most one page.
+    /// Reads at most one page of rows, unless it makes an excerpt of a dictionary that does not fit in memory.
     pub fn step(&mut self) -> Result<Step> {
         Ok(match self.next_row()? {
             Step::Found(((terms, inserted), deleted)) => Step::Found((self.0.restore(terms), inserted, deleted)),
