@@ -215,14 +215,28 @@ fn unpack(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u
     // With the bytes that follow, nearly all values can be read as whole words.
     let bytes = *input;
     input.split_off(..(count * bits).div_ceil(8))?;
-    let word = |at: usize| match bytes.get(at..at + 8) {
-        Some(word) => u64::from_le_bytes(word.try_into().expect("eight bytes")),
+    if bits == 0 {
+        out.resize(out.len() + wanted.len(), lowest);
+        return Some(());
+    }
+    let value = |word: u64, shift: usize| lowest.wrapping_add(word >> shift & ((1 << bits) - 1));
+    let word = |at: usize| match bytes[at..].first_chunk() {
+        Some(word) => u64::from_le_bytes(*word),
         None => bytes[at..].iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)),
     };
-    match bits {
-        0 => out.resize(out.len() + wanted.len(), lowest),
-        _ => out.extend(wanted.map(|i| lowest.wrapping_add(word(i * bits / 8) >> (i * bits % 8) & ((1 << bits) - 1)))),
+    let mut next = wanted.start;
+    // Eight values take `bits` whole bytes, so the words of each eight are at the same places. Within a window, those need no checks.
+    let places: [(usize, usize); 8] = std::array::from_fn(|i| (i * bits / 8 % 64, i * bits % 8));
+    out.reserve(wanted.len());
+    while next.is_multiple_of(8)
+        && next + 8 <= wanted.end
+        && let Some(window) = bytes[next / 8 * bits..].first_chunk::<72>()
+    {
+        let word = |at: usize| u64::from_le_bytes(*window[at..].first_chunk().expect("the window is long enough"));
+        out.extend(places.map(|(at, shift)| value(word(at), shift)));
+        next += 8;
     }
+    out.extend((next..wanted.end).map(|i| value(word(i * bits / 8), i * bits % 8)));
     Some(())
 }
 

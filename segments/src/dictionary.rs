@@ -264,9 +264,10 @@ struct EncodedPage<'a> {
     first: TermId,
     count: usize,
     stored: [u8; PAGE_IDS / 8],
-    /// The number of bytes that each id has beyond the shared ones, and the bits that they take in it.
+    /// The number of bytes that each id has beyond the shared ones.
     own: usize,
-    own_bits: [u8; ID_BYTES],
+    /// The bits that these take in the last 16 bytes of an id.
+    own_bits: u128,
 }
 
 impl EncodedPage<'_> {
@@ -274,16 +275,20 @@ impl EncodedPage<'_> {
     fn new(content: &[u8], first: TermId, count: usize) -> Option<EncodedPage<'_>> {
         let (stored, rest) = content.split_first_chunk()?;
         let own = ID_BYTES.checked_sub(usize::from(*rest.first()?)).filter(|own| *own > 0)?;
-        let own_bits = std::array::from_fn(|i| if i < ID_BYTES - own { 0 } else { 0xff });
+        let own_bits = u128::MAX << (8 * (ID_BYTES - 1).saturating_sub(own));
         (rest.len() == 1 + count * own).then_some(EncodedPage { content, first, count, stored: *stored, own, own_bits })
     }
 
     #[inline]
     fn id(&self, position: usize) -> TermId {
         // The 17 bytes that end with an id's own ones are read at once. The header is long enough to precede the first.
-        let bytes: &[u8; ID_BYTES] =
-            self.content[(position + 1) * self.own..].first_chunk().expect("the length is checked");
-        TermId(std::array::from_fn(|i| bytes[i] & self.own_bits[i] | self.first.0[i] & !self.own_bits[i]))
+        let [kind, rest @ ..]: [u8; ID_BYTES] =
+            *self.content[(position + 1) * self.own..].first_chunk().expect("the length is checked");
+        let TermId([first_kind, first_rest @ ..]) = self.first;
+        let rest = u128::from_le_bytes(rest) & self.own_bits | u128::from_le_bytes(first_rest) & !self.own_bits;
+        let mut id = [if self.own == ID_BYTES { kind } else { first_kind }; ID_BYTES];
+        id[1..].copy_from_slice(&rest.to_le_bytes());
+        TermId(id)
     }
 }
 

@@ -12,6 +12,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 const IDS_PER_WORD: u32 = 5;
 const PAGE_WORDS: usize = 256;
+const PAGE_BYTES: usize = 8 * PAGE_WORDS;
 
 pub(crate) type FilterPage = Box<[u64]>;
 
@@ -79,11 +80,17 @@ impl Segment {
         Ok(())
     }
 
-    /// False if the dictionary does not have the id.
+    /// False if the dictionary does not have the id. It does not ask a page that would have to be read each time, because the page
+    /// of the dictionary costs no more.
     #[inline]
     pub(crate) fn may_have(&self, id: &TermId) -> Result<bool> {
         let hash = xxh3_64(&id.0);
-        Ok(!self.word(position(hash, words(self.ids())))? & bits(hash) == 0)
+        let position = position(hash, words(self.ids()));
+        let is_resident = self.filter[position / PAGE_WORDS].get().is_some();
+        if !is_resident && !self.account.would_keep_filter_page(PAGE_BYTES, self.filter.len()) {
+            return Ok(true);
+        }
+        Ok(!self.word(position)? & bits(hash) == 0)
     }
 
     #[inline(always)]

@@ -135,8 +135,7 @@ impl Account {
         from_file: impl FnOnce() -> Result<P>,
         read: impl FnOnce(&P) -> T,
     ) -> Result<T> {
-        let share = if kind == PageKind::Filter { FILTER_SHARE } else { DICTIONARY_SHARE };
-        if self.memory.resident.load(Relaxed) + bytes as u64 > self.memory.limit / 16 * share {
+        if !self.has_room_for(kind, bytes) {
             return Ok(read(&*self.cached_page(kind, number, bytes, from_file)?));
         }
         let page = from_file()?;
@@ -145,6 +144,17 @@ impl Account {
             self.resident_bytes.fetch_add(bytes as u64, Relaxed);
             page
         })))
+    }
+
+    /// Whether a page can become resident.
+    fn has_room_for(&self, kind: PageKind, bytes: usize) -> bool {
+        let share = if kind == PageKind::Filter { FILTER_SHARE } else { DICTIONARY_SHARE };
+        self.memory.resident.load(Relaxed) + bytes as u64 <= self.memory.limit / 16 * share
+    }
+
+    /// Whether a page of a filter with so many pages is likely to stay in memory once it is read.
+    pub fn would_keep_filter_page(&self, bytes: usize, pages: usize) -> bool {
+        self.has_room_for(PageKind::Filter, bytes) || (bytes * pages) as u64 <= self.memory.limit / 16 * PAGE_SHARE
     }
 
     pub fn cached_page<P: Send + Sync + 'static>(

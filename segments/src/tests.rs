@@ -255,7 +255,7 @@ fn damage_to_any_byte_is_reported() {
     let memory = Memory::new(0);
     let read_all = |file: Vec<u8>| {
         let segment = Segment::open(file, &memory)?;
-        segment.has_term(&TermId::DEFAULT_GRAPH)?;
+        Holders::of([TermId::DEFAULT_GRAPH].into_iter(), [&segment].into_iter())?;
         merge(&[segment], &EveryOther, None, &mut Vec::new())
     };
     read_all(file.clone()).unwrap();
