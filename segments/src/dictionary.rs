@@ -194,12 +194,20 @@ impl Segment {
                 found.push(match pages[i].get(position) {
                     Some(near) if prefix(near) != prefix(&ids[i]) => None,
                     Some(near) if *near == ids[i] => Some((numbers[i] * PAGE_IDS + position) as u32),
+                    None if first.get(numbers[i]).is_some_and(|first| prefix(first) < prefix(&ids[i])) => {
+                        self.local_id_in(numbers[i], &ids[i])?
+                    }
                     _ => self.local_id(&ids[i])?,
                 });
             }
         }
         rest.iter().try_for_each(|id| self.local_id(id).map(|local| found.push(local)))?;
         Ok(found)
+    }
+
+    /// As [`Segment::local_id`], if the page is known in which the id would be.
+    fn local_id_in(&self, number: usize, id: &TermId) -> Result<Option<u32>> {
+        Ok(if self.may_have(id)? { self.search_page(number, id)?.ok() } else { None })
     }
 
     #[inline]
@@ -212,6 +220,10 @@ impl Segment {
         let Some(number) = self.index.dictionary.first.partition_point(|first| first <= id).checked_sub(1) else {
             return Ok(Err(0));
         };
+        self.search_page(number, id)
+    }
+
+    fn search_page(&self, number: usize, id: &TermId) -> Result<std::result::Result<u32, u32>> {
         let local = |i| (number * PAGE_IDS + i) as u32;
         self.with_page(number, |page| page.ids.binary_search(id).map(local).map_err(local))
     }

@@ -54,7 +54,7 @@ mod texts;
 mod tombstones;
 mod tournament;
 
-pub use adjacency::{Adjacency, Edges};
+pub use adjacency::{Adjacency, AdjacencyScan, Edges};
 pub use blocks::Blocks;
 pub use build::Builder;
 pub use error::SegmentError;

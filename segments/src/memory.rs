@@ -42,10 +42,11 @@ pub struct Memory(Arc<Shared>);
 
 struct Shared {
     limit: u64,
+    text_bytes_max: u64,
     resident: AtomicU64,
     opened: AtomicU64,
     pages: FileCache<(PageKind, usize), Arc<dyn Any + Send + Sync>>,
-    texts: FileCache<usize, Arc<TextPage>>,
+    texts: FileCache<TextKey, Arc<TextPage>>,
     rows: FileCache<Prefix, KeyRows>,
     lists: FileCache<ListOf, Arc<dyn Any + Send + Sync>>,
 }
@@ -67,6 +68,15 @@ pub(crate) enum PageKind {
     Misses,
 }
 
+/// What the cache of terms has.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum TextKey {
+    /// The terms of the page with this number.
+    Page(u32),
+    /// Only the term with this local id.
+    Term(u32),
+}
+
 /// What a large list is made from.
 #[derive(Clone, PartialEq, Eq, Hash)]
 enum ListOf {
@@ -78,12 +88,14 @@ impl Memory {
     /// Files keep at most this many bytes. Their indexes, 2 % of their size on disk, are kept even beyond it.
     pub fn new(limit: u64) -> Memory {
         let (share, row_bytes) = (limit / 16, (limit / 32).min(ROW_BYTES_MAX));
+        let text_bytes_max = (TEXT_AND_ROW_SHARE * share).saturating_sub(row_bytes);
         Memory(Arc::new(Shared {
             limit,
+            text_bytes_max,
             resident: AtomicU64::new(0),
             opened: AtomicU64::new(0),
             pages: file_cache(limit >> 14, PAGE_SHARE * share),
-            texts: file_cache(limit >> 14, (TEXT_AND_ROW_SHARE * share).saturating_sub(row_bytes)),
+            texts: file_cache(limit >> 14, text_bytes_max),
             rows: file_cache(row_bytes / ENTRY_BYTES as u64, row_bytes),
             // For so few items it has one shard, so that an item may take most of it.
             lists: file_cache(16, LIST_SHARE * share),
@@ -218,13 +230,19 @@ impl Account {
         self.memory.rows.insert((self.number, prefix), (rows, bytes));
     }
 
-    pub fn text_page(&self, number: usize, from_file: impl FnOnce() -> Result<TextPage>) -> Result<Arc<TextPage>> {
-        if let Some((page, _)) = self.memory.texts.get(&(self.number, number)) {
-            return Ok(page);
-        }
-        let page = Arc::new(from_file()?);
-        self.memory.texts.insert((self.number, number), (page.clone(), self.count_cached(page.memory_bytes())));
-        Ok(page)
+    /// The size of the cache of terms.
+    pub fn text_bytes_max(&self) -> u64 {
+        self.memory.text_bytes_max
+    }
+
+    pub fn texts(&self, key: TextKey) -> Option<Arc<TextPage>> {
+        self.memory.texts.get(&(self.number, key)).map(|(texts, _)| texts)
+    }
+
+    pub fn keep_texts(&self, key: TextKey, texts: TextPage) -> Arc<TextPage> {
+        let texts = Arc::new(texts);
+        self.memory.texts.insert((self.number, key), (texts.clone(), self.count_cached(texts.memory_bytes())));
+        texts
     }
 
     /// Returns the size of an entry with so many bytes of content.

@@ -206,6 +206,35 @@ fn a_scan_in_many_calls_reads_a_dictionary_that_does_not_fit_in_long_runs() {
 }
 
 #[test]
+fn terms_from_all_pages_stay_cached_although_the_pages_do_not_fit() {
+    let (mut builder, mut file) = (Builder::default(), Vec::new());
+    let ids = Vec::from_iter((0..40_000).map(|i| TermId::of(&Term::Iri(format!("urn:{i}")))));
+    ids.iter().for_each(|id| builder.add_term(id, &id.0.repeat(4)));
+    builder.write(&mut file).unwrap();
+    let file = Arc::new(Counted(file, AtomicU64::new(0)));
+    let segment = Segment::open(file.clone(), &Memory::new(1 << 20)).unwrap();
+    let locals = Vec::from_iter((0..segment.ids()).step_by(100));
+    let expected = Vec::from_iter(segment.term_ids(&locals).unwrap().iter().map(|id| id.0.repeat(4)));
+    let reads = ["first", "again"].map(|_| {
+        let (before, mut terms) = (file.1.load(Relaxed), Vec::new());
+        segment.terms_at(&locals, |_, term| terms.push(term.to_vec())).unwrap();
+        assert_eq!(terms, expected);
+        file.1.load(Relaxed) - before
+    });
+    assert!(reads[0] > 100 && reads[1] == 0, "{reads:?}");
+}
+
+#[test]
+fn an_id_is_found_in_one_read_if_the_filter_does_not_fit() {
+    let model = Model::random(&mut StdRng::seed_from_u64(8), 1000, u32::MAX, &mut BTreeSet::new());
+    let file = Arc::new(Counted(model.file(), AtomicU64::new(0)));
+    let segment = Segment::open(file.clone(), &Memory::new(0)).unwrap();
+    let before = file.1.load(Relaxed);
+    assert!(model.terms.keys().all(|id| segment.local_id(id).unwrap().is_some()));
+    assert_eq!(file.1.load(Relaxed) - before, model.terms.len() as u64);
+}
+
+#[test]
 fn one_of_many_versions_of_a_fact_is_found_in_one_page() {
     let (fact, mut builder, mut file) = (fact(&mut StdRng::seed_from_u64(5), 9), Builder::default(), Vec::new());
     (0..100_000).for_each(|i| builder.add_fact(&fact, &[Order::Spog], 2 * i, 2 * i + 1));

@@ -4,10 +4,14 @@
 //! page   size of the rest when decompressed(LEB128)  zstd(for each term: distance from the local id before(LEB128)
 //!        length(LEB128)  bytes)
 //! ```
+//!
+//! The terms that a query needs are spread over all pages. So whole pages are cached only if a good part of them fits. Of a larger segment,
+//! just the terms that were asked for are cached, and the same memory serves twenty times as many.
 
 use crate::column::{read_number, write_number};
 use crate::dictionary::DictionaryReader;
 use crate::error::Result;
+use crate::memory::TextKey;
 use crate::page::{PageReader, PageWriter, Section, damaged};
 use crate::segment::Segment;
 use beam_wire::TermId;
@@ -23,6 +27,9 @@ const PAGE_BYTES: usize = 4 << 10;
 
 /// More than a page with the longest term, so that an invalid size cannot take all memory.
 const PAGE_BYTES_MAX: u64 = 256 << 20;
+
+/// Whole pages are cached if at least one in so many of a segment fits.
+const CACHED_ONE_IN: u64 = 2;
 
 /// Terms are compressed again in every merge.
 const LEVEL: i32 = 1;
@@ -99,6 +106,10 @@ impl TextPage {
         Some(TextPage { bytes, terms })
     }
 
+    fn of_one(local: u32, term: &[u8]) -> TextPage {
+        TextPage { bytes: term.to_vec(), terms: vec![(local, 0..term.len() as u32)] }
+    }
+
     fn find(self: Arc<Self>, segment: &Segment, local: u32) -> Result<Text> {
         Ok(Text { position: self.position(segment, local)?, page: self })
     }
@@ -161,16 +172,26 @@ impl Segment {
 
     /// The term of a local id, if the segment stores it.
     pub fn term_at(&self, local: u32) -> Result<Option<Text>> {
+        if !self.caches_pages() {
+            return self.single_term(&mut TextReader::default(), local);
+        }
         if !self.is_stored(local)? {
             return Ok(None);
         }
-        let number = self.index.texts.page_of(local);
-        let page = self.account.text_page(number, || self.read_text_page(&mut PageReader::default(), number))?;
-        page.find(self, local).map(Some)
+        self.cached_text_page(self.index.texts.page_of(local))?.find(self, local).map(Some)
     }
 
     /// As [`Segment::term_at`] for ascending local ids. `each` gets the position of an id, and its term.
     pub fn terms_at(&self, locals: &[u32], mut each: impl FnMut(usize, &[u8])) -> Result<()> {
+        if !self.caches_pages() {
+            let mut reader = TextReader::default();
+            for (i, local) in locals.iter().enumerate() {
+                if let Some(text) = self.single_term(&mut reader, *local)? {
+                    each(i, &text);
+                }
+            }
+            return Ok(());
+        }
         let (index, mut pages, mut found) = (&self.index.texts, Vec::new(), Vec::with_capacity(locals.len()));
         let mut ids = 0..0;
         for (i, local) in locals.iter().copied().enumerate() {
@@ -179,7 +200,7 @@ impl Segment {
             }
             if !ids.contains(&local) {
                 let number = index.page_of(local);
-                pages.push(self.account.text_page(number, || self.read_text_page(&mut PageReader::default(), number))?);
+                pages.push(self.cached_text_page(number)?);
                 ids = index.first[number]..index.first.get(number + 1).copied().unwrap_or(self.ids());
             }
             // Stored terms are spread evenly.
@@ -200,6 +221,29 @@ impl Segment {
             each(i, page.term(if is_right { guess } else { page.position(self, locals[i])? }));
         }
         Ok(())
+    }
+
+    fn caches_pages(&self) -> bool {
+        (self.index.texts.section.pages() * PAGE_BYTES) as u64 <= CACHED_ONE_IN * self.account.text_bytes_max()
+    }
+
+    fn cached_text_page(&self, number: usize) -> Result<Arc<TextPage>> {
+        let key = TextKey::Page(number as u32);
+        match self.account.texts(key) {
+            Some(page) => Ok(page),
+            None => Ok(self.account.keep_texts(key, self.read_text_page(&mut PageReader::default(), number)?)),
+        }
+    }
+
+    /// Reads a term through the cache, which does not get the rest of its page.
+    fn single_term(&self, reader: &mut TextReader, local: u32) -> Result<Option<Text>> {
+        let key = TextKey::Term(local);
+        let page = match self.account.texts(key) {
+            Some(page) => page,
+            None if !self.is_stored(local)? => return Ok(None),
+            None => self.account.keep_texts(key, TextPage::of_one(local, &reader.term(self, local)?)),
+        };
+        Ok(Some(Text { page, position: 0 }))
     }
 
     fn read_text_page(&self, reader: &mut PageReader, number: usize) -> Result<TextPage> {

@@ -25,6 +25,8 @@ pub enum Access {
     Adjacency,
     /// From a table of all its matches, which the query builds once.
     HashTable,
+    /// From the lists of just its keys, which a view makes in one scan of the predicate.
+    PredicateScan,
     /// By a [fragment](crate::fragment) that runs in the views.
     Fragment,
     /// Not at all: a view knows the number of its facts.
@@ -42,6 +44,7 @@ impl Access {
             Access::Prefetched => "prefetched",
             Access::Adjacency => "adjacency lists",
             Access::HashTable => "hash table",
+            Access::PredicateScan => "predicate scan",
             Access::Fragment => "fragment",
             Access::Counter => "counter",
             Access::GraphIndex => "graph index",
@@ -55,12 +58,18 @@ pub fn choose_access(situation: &Situation) -> Access {
     let Situation { site, slots: [subject, _, object], .. } = *situation;
     let is_whole_predicate = subject == Given::Free && object == Given::Free;
     let can_be_fragment = site.sends_fragments() && !is_by_object_only(situation.slots.map(|slot| slot != Given::Free));
+    let can_scan = site.is_local() && situation.has_rows_for_scan();
     if situation.is_prefetched {
         Access::Prefetched
     } else if site.is_local() && situation.has_keys_for_adjacency() {
         Access::Adjacency
+    } else if can_scan && situation.is_gathered && !matches!(situation.table, TableState::Built) {
+        // A table would take the memory that the further steps need for their batches.
+        Access::PredicateScan
     } else if situation.table_costs().is_some_and(|costs| situation.table.pays(costs)) {
         Access::HashTable
+    } else if can_scan {
+        Access::PredicateScan
     } else if situation.is_star || can_be_fragment && !situation.is_small() {
         Access::Fragment
     } else if site.is_local() && situation.is_only_counted && is_whole_predicate {
@@ -96,6 +105,8 @@ pub struct Situation {
     pub facts: f64,
     /// The rows of the batch. For the choice between a fragment and an index scan, its distinct keys.
     pub rows: usize,
+    /// A join has gathered the batch from several usual ones.
+    pub is_gathered: bool,
     /// The batch binds one of its variables.
     pub has_keys: bool,
     /// The batch is the single empty row with which a query begins, so no other batch follows.
@@ -122,11 +133,15 @@ pub enum Given {
     Free,
 }
 
-/// The keys that a pattern has had in all batches, including this one, and how many it had when the view last refused its lists.
+/// The keys of a pattern that could have adjacency lists.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct KeyCount {
+    /// Those of all batches, including this one.
     pub keys: usize,
+    /// How many it had when its lists were last refused.
     pub refused_at: usize,
+    /// The rows of the last batch for which a predicate scan was refused or given up.
+    pub unscanned_rows: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -191,6 +206,12 @@ impl Situation {
         self.adjacency.is_some_and(|count| count.keys >= keys_min.max(2 * count.refused_at))
     }
 
+    /// Only a pattern that was refused its lists asks for a scan. After a refusal of that, it takes twice as large a batch.
+    fn has_rows_for_scan(&self) -> bool {
+        let rows_min = |count: KeyCount| self.lookup_keys().max(2 * count.unscanned_rows);
+        self.adjacency.is_some_and(|count| count.refused_at > 0 && self.rows >= rows_min(count))
+    }
+
     /// None if a table is out of the question.
     pub fn table_costs(&self) -> Option<TableCosts> {
         let [subject, predicate, object] = self.slots;
@@ -245,7 +266,8 @@ mod tests {
         let start = Situation { rows: 1, is_start: true, table: Spent(0.0), ..start };
         let api = Situation { site: Site::Api { has_fragments: true, has_read_set: false }, ..view };
         let old_views = Site::Api { has_fragments: false, has_read_set: false };
-        let keys = |keys, refused_at| Some(KeyCount { keys, refused_at });
+        let keys = |keys, refused_at| Some(KeyCount { keys, refused_at, unscanned_rows: 0 });
+        let unscanned = |unscanned_rows| Some(KeyCount { keys: 399, refused_at: 200, unscanned_rows });
         let cases = [
             (start, IndexScan),
             (Situation { is_only_counted: true, ..start }, Counter),
@@ -255,7 +277,13 @@ mod tests {
             (Situation { is_counted_by_graph: true, slots: [Free; 3], ..start }, GraphIndex),
             (Situation { adjacency: keys(7, 0), ..view }, IndexScan),
             (Situation { adjacency: keys(8, 0), table: Built, ..view }, Adjacency),
-            (Situation { adjacency: keys(399, 200), ..view }, IndexScan),
+            (Situation { adjacency: keys(399, 200), ..view }, PredicateScan),
+            (Situation { adjacency: keys(399, 200), table: Built, ..view }, HashTable),
+            (Situation { adjacency: keys(399, 200), table: Spent(1e5), ..view }, HashTable),
+            (Situation { adjacency: keys(399, 200), table: Spent(1e5), is_gathered: true, ..view }, PredicateScan),
+            (Situation { adjacency: keys(399, 200), rows: 127, ..view }, IndexScan),
+            (Situation { adjacency: unscanned(100), ..view }, PredicateScan),
+            (Situation { adjacency: unscanned(101), ..view }, IndexScan),
             (Situation { adjacency: keys(400, 200), ..view }, Adjacency),
             // 200 keys cost as much as 6,000 facts in a view.
             (Situation { table: Spent(93_999.0), ..view }, IndexScan),

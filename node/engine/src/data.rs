@@ -34,9 +34,14 @@ pub trait Data: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
-    /// The triples of a predicate in some graphs by subject, or by object if `inverse`; none unless that pays for so many keys.
-    fn indexed(&self, _predicate: Id, _graphs: &Graphs, _inverse: bool, _keys: usize) -> Result<Option<Indexed>> {
+    /// The adjacency lists of a property; none unless they fit into its cache, and pay for so many keys.
+    fn indexed(&self, _property: Property<'_>, _keys: usize) -> Result<Option<Indexed>> {
         Ok(None)
+    }
+
+    /// The adjacency lists of only these keys, from one scan of the property. It ends without them unless that pays.
+    fn scan_lists<'a>(&'a self, _property: Property<'a>, _keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
+        Box::pin(futures::stream::empty())
     }
 
     /// The number of facts in these graphs with a predicate, or with any, if it keeps such numbers. If the graphs are
@@ -75,6 +80,30 @@ pub trait Dictionary: Send + Sync {
 
     /// The term with an id.
     fn term_id(&self, id: Id) -> Result<TermId>;
+}
+
+/// The triples of a predicate in some graphs, by their subjects or by their objects.
+#[derive(Clone, Copy)]
+pub struct Property<'a> {
+    /// Their predicate.
+    pub predicate: Id,
+    /// Their graphs. A triple in several of them counts once.
+    pub graphs: &'a Graphs,
+    /// Keys are objects instead of subjects.
+    pub inverse: bool,
+    /// Triples with other objects than this one may be left out.
+    pub object: Option<Id>,
+}
+
+/// A step of [`Data::scan_lists`].
+pub enum ListScan {
+    /// A bounded amount of work is done.
+    Unfinished {
+        /// The memory that the scan needs by now.
+        bytes: usize,
+    },
+    /// The last step.
+    Finished(Indexed),
 }
 
 /// The facts of a predicate, ready to be joined.

@@ -249,7 +249,7 @@ impl List<'_> {
         let situation = match (&star, &step.action) {
             (Some(star), _) => Some(star.situation(cx, bound, keys)),
             (None, Action::Triple(triple)) => Some(Situation {
-                adjacency: triple.index_key(bound).map(|_| KeyCount { keys, refused_at: 0 }),
+                adjacency: triple.index_key(bound).map(|_| KeyCount { keys, ..KeyCount::default() }),
                 ..Situation::of(cx, triple, bound, keys, &(needed | &join.mentioned_by(&pending.without(first))))
             }),
             _ => None,

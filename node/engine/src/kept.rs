@@ -20,6 +20,7 @@ pub struct Kept {
     pub tables: Entries<TableKey, TableState, HashTable>,
     pub indexes: Entries<IndexKey, KeyCount, Index>,
     largest_scan: AtomicUsize,
+    gathered_rows: AtomicUsize,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -86,6 +87,15 @@ impl Kept {
     /// The most rows that were expected or returned of a fragment without keys.
     pub fn largest_scan(&self) -> usize {
         self.largest_scan.load(Relaxed)
+    }
+
+    /// The rows that joins gather between their steps; 0 as long as usual batches do.
+    pub fn gathered_rows(&self) -> usize {
+        self.gathered_rows.load(Relaxed)
+    }
+
+    pub fn gather_at_least(&self, rows: usize) {
+        self.gathered_rows.fetch_max(rows, Relaxed);
     }
 
     pub fn note_scan(&self, rows: usize) {

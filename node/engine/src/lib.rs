@@ -63,7 +63,7 @@ mod update;
 
 pub use beam_sparql::words;
 pub use context::Options;
-pub use data::{Data, Dictionary, Facts, GraphSizes, Indexed, Read};
+pub use data::{Data, Dictionary, Facts, GraphSizes, Indexed, ListScan, Property, Read};
 pub use dataset::{DefaultGraph, Graphs, includes};
 pub use error::QueryError;
 pub use fragment::{ALL_ID_PREFIXES, execute_fragment, id_prefix};

@@ -28,6 +28,15 @@ pub struct Cluster {
 impl Cluster {
     /// Each partition has a view in two of the datacenters. The first view is also an api node.
     pub fn start(partitions: usize) -> Cluster {
+        Cluster::with_cache(partitions, None)
+    }
+
+    /// Its views have no memory for adjacency lists, or for anything else that they cache.
+    pub fn without_cache(partitions: usize) -> Cluster {
+        Cluster::with_cache(partitions, Some(0))
+    }
+
+    fn with_cache(partitions: usize, cache_mib: Option<u32>) -> Cluster {
         let datacenters = ["a", "b", "c"];
         let mut builder = TopologyBuilder::new(&datacenters)
             .everywhere("log", &[Role::Log, Role::Api])
@@ -37,7 +46,8 @@ impl Cluster {
             let view = builder.node(&format!("view-{i}"), datacenters[i % 3], roles);
             builder = view.partition(i as u32 / 2 + 1, partitions as u32);
         }
-        let (topology, directory) = (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
+        let (mut topology, directory) = (builder.build_on_loopback().unwrap(), tempfile::tempdir().unwrap());
+        topology.view.cache_mib = cache_mib;
         let runtime =
             tokio::runtime::Builder::new_multi_thread().thread_stack_size(STACK_BYTES).enable_all().build().unwrap();
         let sizes = Sizes::tiny();

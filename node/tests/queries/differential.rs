@@ -65,6 +65,43 @@ fn traversals_give_the_results_of_the_oracle_also_at_old_versions() {
 }
 
 #[test]
+fn joins_without_memory_for_adjacency_lists_scan_predicates_for_gathered_keys() {
+    const NODES: usize = 2500;
+    // A scan pays from 20 keys on, which is more than a batch has. A hash table would pay from 84 on.
+    const STARTS: usize = 56;
+    let graph = |moved: usize| -> Dataset {
+        let node = |i: usize| iri(&format!("n{}", i % NODES));
+        let quad = |i, predicate, object| Quad::new(node(i), iri(predicate), object, GraphName::DefaultGraph);
+        let links =
+            (0..NODES).filter(|i| i % 9 != 0).map(|i| quad(i, "p", node(7 * i + usize::from(i % 1000 == moved))));
+        let kinds = (0..NODES).map(|i| quad(i, "is", iri(if i % 5 == 0 { "rare" } else { "usual" })));
+        links.chain(kinds).chain((0..STARTS).map(|i| quad(i, "first", node(i + 1)))).collect()
+    };
+    let patterns = [
+        "?a :first ?b . ?b :p ?c . ?c :p ?d",
+        "?a :first ?b . ?c :p ?b FILTER(?c != :n3)",
+        "?a :first ?b . ?b :is :usual",
+        "?a :first ?b OPTIONAL { ?b :p ?c }",
+        "?a :first ?b FILTER NOT EXISTS { ?b :p ?c }",
+        "?a :first ?b { ?b :p ?c } UNION { ?b :is ?c } ?a :p ?d",
+    ];
+    let ([old, new], mut cluster) = ([20, 40].map(graph), Cluster::without_cache(1));
+    cluster.replace(&old);
+    let before = cluster.version();
+    cluster.replace(&new);
+    for (position, dataset) in [(before, &old), (cluster.position, &new)] {
+        cluster.position = position;
+        for pattern in patterns {
+            let query = format!("SELECT * {{ {pattern} }} ORDER BY ?a");
+            assert_eq!(difference(&query, dataset, &cluster), None);
+            let text = format!("PREFIX : <http://example.com/> {query}");
+            let plan = cluster.runtime.block_on(cluster.client.analyze(&text, position)).unwrap().operators;
+            assert!(plan.iter().any(|operator| operator.label.contains("predicate scan")), "{query}: {plan:#?}");
+        }
+    }
+}
+
+#[test]
 fn keys_with_many_facts_are_read_in_pages_also_at_old_versions_and_under_changes() {
     let spokes = |i: usize| {
         let (node, graph) =

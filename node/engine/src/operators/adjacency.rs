@@ -3,21 +3,28 @@
 //! For `?a :knows ?b` with ?a bound, the id of ?a leads to the list of its ?b without reading a page. It is chosen in a view, for a constant
 //! predicate outside of `GRAPH ?g`, once there were enough keys. The view decodes the lists from its oldest segment and caches them for all queries;
 //! they count against the memory of each query that uses them. Keys that have changed since that segment are read in another way.
+//!
+//! If the lists of all keys are too large, a *predicate scan* makes those of one batch: a semi-join of the predicate's rows with a bitmap of
+//! the keys. A row costs about a hundredth of a key that is found in its page, so that pays for the large batches that a join
+//! [gathers](super::gather). Those lists are held until the batch is joined.
 
 use crate::Result;
 use crate::batch::{Batch, Rows};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
-use crate::data::Indexed;
+use crate::data::{Indexed, ListScan, Property};
 use crate::ids::Id;
-use crate::kept::Index;
-use crate::plan::Triple;
+use crate::kept::{Index, IndexKey};
+use crate::plan::{Slot, Triple};
 use async_fn_stream::try_fn_stream;
+use futures::TryStreamExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The memory of a changed key: its term id, its id, their place in a hash table, and its marks.
 const CHANGED_KEY_BYTES: usize = 96;
+/// A step of a predicate scan counts as the work of so many rows.
+const SCAN_STEP_ROWS: usize = 8192;
 
 /// A set that most keys of a batch are not in. One mark by their low bits rules out nearly all of those.
 pub struct ChangedKeys {
@@ -42,24 +49,51 @@ impl ChangedKeys {
 
 impl Index {
     /// The lists of a pattern by the variable that a batch binds. None if the view refuses them, or they do not fit into memory.
-    pub fn get(cx: Cx<'_>, triple: &Triple, bound: &Bits) -> Result<Option<Arc<Index>>> {
-        let (key @ (_, from), (graphs, predicate)) =
-            triple.index_key(bound).zip(triple.property()).expect("only such patterns have their keys counted");
+    pub fn get(cx: Cx<'_>, triple: &Triple, key @ (_, from): IndexKey) -> Result<Option<Arc<Index>>> {
         let mut indexes = lock(&cx.kept.indexes);
         let (count, index) = indexes.entry(key).or_default();
         if index.is_none() {
-            let facts = cx.data.indexed(predicate, graphs, from == 2, count.keys)?;
-            let bytes = |facts: &Indexed| facts.adjacency.bytes() + CHANGED_KEY_BYTES * facts.changed.len();
-            let Some(facts) = facts.filter(|facts| cx.memory.can_spare(bytes(facts))) else {
-                count.refused_at = count.keys;
-                return Ok(None);
-            };
-            let mut held = cx.memory.hold("its indexes");
-            held.resize(bytes(&facts))?;
-            let changed = ChangedKeys::new(cx.ids.number(facts.changed.iter().copied())?);
-            *index = Some(Arc::new(Index { facts, from, changed, _held: held }));
+            let facts = cx.data.indexed(property(triple, from), count.keys)?;
+            *index = facts.map_or(Ok(None), |facts| Index::hold(cx, facts, from))?;
+        }
+        if index.is_none() {
+            count.refused_at = count.keys;
         }
         Ok(index.clone())
+    }
+
+    /// The lists of only the keys of a batch. None if a scan does not pay for these, or they do not fit into memory.
+    pub async fn scan(cx: Cx<'_>, triple: &Triple, key: IndexKey, batch: &Batch) -> Result<Option<Arc<Index>>> {
+        let (_, from) = key;
+        let keys = triple.slots[from].column(batch);
+        let mut steps = cx.data.scan_lists(property(triple, from), &keys);
+        let mut held = cx.memory.hold("its indexes");
+        let index = loop {
+            let step = steps.try_next().await?;
+            held.resize(0)?;
+            match step {
+                Some(ListScan::Unfinished { bytes }) if cx.memory.can_spare(bytes) => held.resize(bytes)?,
+                Some(ListScan::Finished(facts)) => break Index::hold(cx, facts, from)?,
+                Some(ListScan::Unfinished { .. }) | None => break None,
+            }
+            cx.work(SCAN_STEP_ROWS).await;
+        };
+        if index.is_none() {
+            lock(&cx.kept.indexes).entry(key).or_default().0.unscanned_rows = batch.len;
+        }
+        Ok(index)
+    }
+
+    /// None if the query cannot spare the memory.
+    fn hold(cx: Cx<'_>, facts: Indexed, from: usize) -> Result<Option<Arc<Index>>> {
+        let bytes = facts.adjacency.bytes() + CHANGED_KEY_BYTES * facts.changed.len();
+        if !cx.memory.can_spare(bytes) {
+            return Ok(None);
+        }
+        let mut held = cx.memory.hold("its indexes");
+        held.resize(bytes)?;
+        let changed = ChangedKeys::new(cx.ids.number(facts.changed.iter().copied())?);
+        Ok(Some(Arc::new(Index { facts, from, changed, _held: held })))
     }
 
     /// Takes out the rows whose keys have changed since the lists were written.
@@ -100,4 +134,11 @@ impl Index {
             Ok(())
         }))
     }
+}
+
+/// What a pattern reads by the keys at a position.
+fn property(triple: &Triple, from: usize) -> Property<'_> {
+    let (graphs, predicate) = triple.property().expect("only such patterns have their keys counted");
+    let object = if let Slot::Constant(object) = triple.slots[2] { Some(object) } else { None };
+    Property { predicate, graphs, inverse: from == 2, object }
 }

@@ -5,6 +5,7 @@
 //! of pilots gets its names, then its ages, and is returned before more pilots are read. A later batch may take another order, when the
 //! first ones have shown how many rows each step returns. The join holds a stack with one frame, and so a few batches, for each step.
 
+use super::gather::{gather, in_parts, is_gathered};
 use super::nested::{correlate, part};
 use crate::Result;
 use crate::batch::{Batch, Rows, Var, coalesce, later};
@@ -53,7 +54,11 @@ impl Join {
     pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
         let needed = self.provides(needed);
         let rows = try_fn_stream(move |out| async move {
-            let rows = bindings.into_rows_of(cx.batch_rows);
+            let len = bindings.len;
+            let mut rows = bindings.into_rows_of(cx.batch_rows);
+            if is_gathered(cx, len) && self.has_step_for_gathered(&self.all()) {
+                rows = gather(cx, rows, len);
+            }
             let constants = cx.ids.end();
             let first = Frame {
                 rows,
@@ -122,11 +127,19 @@ impl Join {
                 }
                 (star.join(cx, batch, needed), None)
             }
-            None => (step.run(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
+            None => (step.run_gathered(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
         };
         let first_rows = if cx.reads_all { usize::MAX } else { len };
-        let rows = cx.measure(step.number, narrowed(cx, coalesce(cx, rows, first_rows)));
+        let mut rows = cx.measure(step.number, narrowed(cx, coalesce(cx, rows, first_rows)));
+        if self.has_step_for_gathered(&pending) {
+            rows = gather(cx, rows, len);
+        }
         Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_scan, _held: Some(held) })
+    }
+
+    /// Whether one of some steps gains from gathered batches.
+    fn has_step_for_gathered(&self, steps: &Bits) -> bool {
+        steps.iter().any(|i| self.steps[i].takes_gathered())
     }
 
     /// Fetches a traversal from a step on, if one is planned. Returns whether the step is a pattern whose facts are all here then.
@@ -151,6 +164,21 @@ fn narrowed<'a>(cx: Cx<'a>, rows: Rows<'a>) -> Rows<'a> {
 }
 
 impl Step {
+    fn takes_gathered(&self) -> bool {
+        matches!(self.action, Action::Triple(_) | Action::Correlated { .. })
+    }
+
+    /// As [`Step::run`] for a batch that may have been gathered. It returns usual batches.
+    fn run_gathered<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
+        if !is_gathered(cx, batch.len) {
+            self.run(cx, batch, needed)
+        } else if self.takes_gathered() {
+            self.run(cx, batch, needed).map_ok(|batch| batch.into_rows_of(cx.full_rows())).try_flatten().boxed()
+        } else {
+            in_parts(cx, batch, move |part| self.run(cx, part, needed.clone()))
+        }
+    }
+
     fn run<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
         let on = &batch.vars() & &self.mentions;
         match &self.action {

@@ -4,6 +4,7 @@
 
 mod adjacency;
 mod construct;
+mod gather;
 mod group;
 mod hash_join;
 mod join;

@@ -5,6 +5,7 @@
 //! The step holds the batch as a hash table, and a flag for each key. A sub-select runs for the keys too, or once for a
 //! [hash join](super::hash_join), whichever is cheaper.
 
+use super::gather::is_gathered;
 use crate::Result;
 use crate::access::Access;
 use crate::batch::{Batch, Rows, Var};
@@ -41,6 +42,10 @@ pub fn join_with<'a>(cx: Cx<'a>, mut rows: Rows<'a>, table: Table, needed: Bits)
 /// Runs a pattern once for all keys of a table.
 pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode: Mode, needed: Bits) -> Rows<'a> {
     Box::pin(try_fn_stream(move |out| async move {
+        let mut held = cx.memory.hold("the rows between its steps");
+        if is_gathered(cx, table.rows.len) {
+            held.resize(table.rows.len * Table::ROW_BYTES)?;
+        }
         let is_optional = matches!(mode, Mode::Optional);
         let keys = table.keys();
         let mut matched = vec![false; keys.len];

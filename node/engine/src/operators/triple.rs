@@ -4,6 +4,7 @@
 //! `?s :name ?name` and rows that bind ?s, the distinct values of ?s are read together, and each fact probes a hash table of the batch. It
 //! holds that table. If several graphs are merged, a view returns each triple once, and an api node holds those that it has returned.
 
+use super::gather::{in_parts, is_gathered, note_refusal};
 use super::nested::join_with;
 use crate::Result;
 use crate::access::{Access, Situation, TableState, choose_access};
@@ -22,6 +23,7 @@ use beam_wire::fact::Pattern;
 use foldhash::HashSet;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Bound graphs are read one by one, up to this many. Each multiplies the patterns of a look-up.
@@ -34,7 +36,7 @@ impl Triple {
         self.join_by_choice(cx, batch, needed, true)
     }
 
-    fn join_by_choice<'a>(&'a self, cx: Cx<'a>, mut batch: Batch, needed: Bits, may_use_lists: bool) -> Rows<'a> {
+    fn join_by_choice<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits, may_use_lists: bool) -> Rows<'a> {
         later(async move {
             self.record(cx, &batch)?;
             let bound = batch.vars();
@@ -45,6 +47,7 @@ impl Triple {
             let mut prefetched = cx.traversed.join(self, &batch);
             let mut situation = Situation {
                 is_prefetched: prefetched.is_some(),
+                is_gathered: is_gathered(cx, batch.len),
                 adjacency: index_key.map(|key| cx.kept.count_keys(key, batch.len)),
                 table: cx.kept.table_state(&key),
                 ..Situation::of(cx, self, &bound, batch.len, &needed)
@@ -55,16 +58,21 @@ impl Triple {
                         break (access, prefetched.take().expect("they are prefetched").keep(&needed).into_rows(cx));
                     }
                     access @ Access::Adjacency => {
-                        let Some(index) = Index::get(cx, self, &bound)? else {
-                            situation.adjacency = None;
-                            continue;
-                        };
-                        let changed = index.take_changed(self, &mut batch);
-                        let mut rows = coalesce(cx, index.join(cx, self, batch, needed.clone()), 1);
-                        if changed.len > 0 {
-                            rows = rows.chain(self.join_by_choice(cx, changed, needed, false)).boxed();
+                        let index_key = index_key.expect("its keys are counted");
+                        if let Some(index) = Index::get(cx, self, index_key)? {
+                            break (access, self.join_lists(cx, index, batch, needed));
                         }
-                        break (access, rows);
+                        let count = cx.kept.count_keys(index_key, 0);
+                        note_refusal(cx, count.keys);
+                        situation.adjacency = Some(count);
+                    }
+                    access @ Access::PredicateScan => {
+                        let index_key = index_key.expect("its keys are counted");
+                        if let Some(index) = Index::scan(cx, self, index_key, &batch).await? {
+                            cx.kept.spend(key, situation.table_costs());
+                            break (access, self.join_lists(cx, index, batch, needed));
+                        }
+                        situation.adjacency = None;
                     }
                     access @ Access::HashTable => {
                         let all = || Ok(self.matches(cx, Batch::of(1), key.vars.clone())?.1);
@@ -72,6 +80,11 @@ impl Triple {
                             Some(table) => break (access, table.join(cx, batch, needed)),
                             None => situation.table = TableState::Unavailable,
                         }
+                    }
+                    _ if situation.is_gathered => {
+                        return Ok(in_parts(cx, batch, move |part| {
+                            self.join_by_choice(cx, part, needed.clone(), false)
+                        }));
                     }
                     _ if batch.is_unit() => break self.matches(cx, batch, &needed & &key.vars.with(WEIGHT))?,
                     Access::Fragment | Access::Counter | Access::GraphIndex | Access::IndexScan => {
@@ -85,6 +98,13 @@ impl Triple {
             cx.note_access(access);
             Ok(rows)
         })
+    }
+
+    /// Keys whose lists are out of date are read in another way.
+    fn join_lists<'a>(&'a self, cx: Cx<'a>, index: Arc<Index>, mut batch: Batch, needed: Bits) -> Rows<'a> {
+        let changed = index.take_changed(self, &mut batch);
+        let rows = coalesce(cx, index.join(cx, self, batch, needed.clone()), 1);
+        if changed.len > 0 { rows.chain(self.join_by_choice(cx, changed, needed, false)).boxed() } else { rows }
     }
 
     /// The values of `vars` in the facts of distinct keys, and how these are read. Only now is the number of the keys known.

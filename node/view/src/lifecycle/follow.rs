@@ -67,14 +67,22 @@ enum Work {
 /// when this returns.
 pub async fn follow(
     env: Env,
-    applier: Applier,
+    mut applier: Applier,
     store: Store,
     mut log: impl Stream<Item = Result<Entries, CallError>> + Send + Unpin,
     status: Arc<SharedStatus>,
     crashes: Arc<Crashes>,
 ) -> Result<(), ViewError> {
     if let Some(failed) = crashes.take_failed() {
-        return Err(ViewError::Entries(Box::new(failed)));
+        // The applier has only just read its checkpoint, and need not do that again as after other failures.
+        let pace @ Pace::Singly(_) = failed.pace.after_failure(failed.entries.clone()) else {
+            return Err(ViewError::Entries(Box::new(failed)));
+        };
+        let (first, last) = failed.entries.into_inner();
+        tracing::warn!(
+            "the last process ended while it applied entries {first} to {last}, so these are applied one by one"
+        );
+        applier.set_pace(pace);
     }
     let applied_at_start = applier.applied().progress.applied;
     let mut queue = Queue { next: applier.next(), entries: VecDeque::new(), bytes: 0 };

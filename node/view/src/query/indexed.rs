@@ -2,16 +2,21 @@
 
 use super::{Result, ViewData};
 use crate::storage::{Layer, Selection};
-use beam_engine::{Dictionary, Graphs, Id, Indexed};
+use async_fn_stream::try_fn_stream;
+use beam_engine::{Dictionary, Id, Indexed, ListScan, Property};
 use beam_segments::{Edges, Lifetimes, Order, Segment};
 use beam_wire::command::AccessPath;
 use beam_wire::{LogIndex, TermId};
 use foldhash::HashMap;
+use futures::stream::BoxStream;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 /// Reading this many changed rows is assumed to take as long as finding one key without the lists.
 const CHANGED_PER_KEY: usize = 8;
 const CHANGED_MAX: usize = 1 << 18;
+
+/// The pages in a step of a scan, which take about a millisecond.
+const SCANNED_PAGES: usize = 256;
 
 /// The changes of so many predicates are remembered, if they are so few: 4 MiB in all.
 const KNOWN_PREDICATES_MAX: usize = 256;
@@ -35,10 +40,46 @@ impl KnownChanges {
     }
 }
 
-pub fn indexed(data: &ViewData, predicate: Id, graphs: &Graphs, inverse: bool, keys: usize) -> Result<Option<Indexed>> {
+pub fn indexed(data: &ViewData, property: Property<'_>, keys: usize) -> Result<Option<Indexed>> {
+    let Some((base, edges)) = edges(data, property)? else { return Ok(None) };
+    let adjacency = data.checked(base.segment().adjacency(edges, keys))?;
+    let Some(adjacency) = adjacency.filter(|lists| lists.inserted <= data.at.index.0) else { return Ok(None) };
+    let Some(changed) = changed_keys(data, base, property, keys)? else { return Ok(None) };
+    Ok(Some(Indexed { adjacency, changed, subjects: data.subjects()? }))
+}
+
+pub fn scan<'a>(data: &'a ViewData, property: Property<'a>, keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let Some((base, edges)) = edges(data, property)? else { return Ok(()) };
+        let Some(mut scan) = data.checked(base.segment().scan_adjacency(edges, property.object, keys))? else {
+            return Ok(());
+        };
+        let Some(changed) = changed_keys(data, base, property, keys.len())? else { return Ok(()) };
+        for page in 0.. {
+            let has_more = data.checked(scan.read_page())?;
+            if page % SCANNED_PAGES == 0 || !has_more {
+                out.emit(ListScan::Unfinished { bytes: scan.bytes() }).await;
+            }
+            if !has_more {
+                break;
+            }
+        }
+        let adjacency = Arc::new(scan.finish());
+        if adjacency.inserted <= data.at.index.0 {
+            out.emit(ListScan::Finished(Indexed { adjacency, changed, subjects: data.subjects()? })).await;
+        }
+        Ok(())
+    }))
+}
+
+/// The base, and its rows of a property without those of cleared graphs. None if lists cannot serve.
+fn edges<'a>(data: &'a ViewData, property: Property<'_>) -> Result<Option<(&'a Layer, Edges)>> {
+    let Property { predicate, graphs, inverse, .. } = property;
     let (Some(base), None) = (&data.base, data.range) else { return Ok(None) };
-    let (at, deletions) = (data.at.index, data.snapshot.deletions(base, Order::Posg));
-    let Some(cleared) = deletions.cleared_graphs(at).filter(|_| predicate < data.ids()) else { return Ok(None) };
+    let deletions = data.snapshot.deletions(base, Order::Posg);
+    let Some(cleared) = deletions.cleared_graphs(data.at.index).filter(|_| predicate < data.ids()) else {
+        return Ok(None);
+    };
     let mut edges =
         Edges { predicate, graphs: data.graph_ids(graphs)?, in_other_graphs: graphs.listed().is_none(), inverse };
     for graph in cleared {
@@ -48,16 +89,13 @@ pub fn indexed(data: &ViewData, predicate: Id, graphs: &Graphs, inverse: bool, k
             _ => {}
         }
     }
-    if !edges.in_other_graphs && edges.graphs.is_empty() {
-        return Ok(None);
-    }
-    let adjacency = data.checked(base.segment().adjacency(edges, keys))?;
-    let Some(adjacency) = adjacency.filter(|lists| lists.inserted <= at.0) else { return Ok(None) };
+    Ok((edges.in_other_graphs || !edges.graphs.is_empty()).then_some((base, edges)))
+}
 
-    let changes_max = CHANGED_MAX.min(keys * CHANGED_PER_KEY);
-    let Some(changes) = changes(data, base, data.term_id(predicate)?, changes_max)? else { return Ok(None) };
-    let changed = changes.ends.iter().map(|ends| ends[usize::from(inverse)]).collect();
-    Ok(Some(Indexed { adjacency, changed, subjects: data.subjects()? }))
+/// The keys whose lists are out of date. None if reading them does not pay for so many keys.
+fn changed_keys(data: &ViewData, base: &Layer, property: Property<'_>, keys: usize) -> Result<Option<Vec<TermId>>> {
+    let changes = changes(data, base, data.term_id(property.predicate)?, CHANGED_MAX.min(keys * CHANGED_PER_KEY))?;
+    Ok(changes.map(|changes| changes.ends.iter().map(|ends| ends[usize::from(property.inverse)]).collect()))
 }
 
 /// None if they are more than `most`.

@@ -19,8 +19,8 @@ pub use statistics::Statistics;
 use crate::lookup::{LookupError, check_version, facts_at};
 use crate::serve::service::ViewService;
 use crate::storage::{Layer, Selection, Snapshot, StorageError};
-use beam_engine::QueryError;
 use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, Facts, GraphSizes, Graphs, Id, Ids, Indexed, Read};
+use beam_engine::{ListScan, Property, QueryError};
 use beam_segments::{Order, Segment};
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
@@ -167,8 +167,12 @@ impl Data for ViewData {
         facts::read(self, ids, read)
     }
 
-    fn indexed(&self, predicate: Id, graphs: &Graphs, inverse: bool, keys: usize) -> Result<Option<Indexed>> {
-        indexed::indexed(self, predicate, graphs, inverse, keys)
+    fn indexed(&self, property: Property<'_>, keys: usize) -> Result<Option<Indexed>> {
+        indexed::indexed(self, property, keys)
+    }
+
+    fn scan_lists<'a>(&'a self, property: Property<'a>, keys: &'a [Id]) -> BoxStream<'a, Result<ListScan>> {
+        indexed::scan(self, property, keys)
     }
 
     fn count<'a>(

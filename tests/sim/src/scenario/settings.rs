@@ -26,6 +26,7 @@ pub struct Settings {
     history: u64,
     checkpoint: u64,
     block_bytes: u32,
+    view_cache_bytes: u64,
 }
 
 impl Settings {
@@ -55,6 +56,7 @@ impl Settings {
             history: chance.scaled(100..=10_000),
             checkpoint: chance.scaled(8..=100),
             block_bytes: chance.scaled(1 << 10..=64 << 10) as u32,
+            view_cache_bytes: chance.scaled(8 << 10..=1 << 20),
         }
     }
 
@@ -73,5 +75,6 @@ impl Settings {
         }
         view.sizes = self.sizes.clone();
         view.block_bytes = self.block_bytes;
+        view.cache_bytes = self.view_cache_bytes;
     }
 }
