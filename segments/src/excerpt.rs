@@ -107,7 +107,7 @@ impl Segment {
     fn has_missed_enough(&self, stretch: Stretch, misses: u64) -> Result<bool> {
         // The misses themselves evict the count of a stretch that is read only now and then.
         let key = stretch.number * Table::COUNT + stretch.table;
-        let count = self.account.cached_page(PageKind::Misses, key, 0, || Ok(AtomicU64::new(0)))?;
+        let count = self.account.cached_page(PageKind::Misses, key, |_| 0, || Ok(AtomicU64::new(0)))?;
         let is_enough = count.fetch_add(misses, Relaxed) + misses >= (self.dictionary.len() / PAGES_PER_READ) as u64;
         if is_enough {
             count.store(0, Relaxed);

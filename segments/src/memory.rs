@@ -64,6 +64,8 @@ pub(crate) enum PageKind {
     Dictionary,
     Filter,
     Tombstones,
+    /// Of a segment whose terms are cached singly. It is kept for the neighbours of a term, which often follow.
+    Texts,
     /// No page of the file, but the number of dictionary pages that were read for a stretch.
     Misses,
 }
@@ -148,7 +150,7 @@ impl Account {
         read: impl FnOnce(&P) -> T,
     ) -> Result<T> {
         if !self.has_room_for(kind, bytes) {
-            return Ok(read(&*self.cached_page(kind, number, bytes, from_file)?));
+            return Ok(read(&*self.cached_page(kind, number, |_| bytes, from_file)?));
         }
         let page = from_file()?;
         Ok(read(slot.get_or_init(|| {
@@ -173,7 +175,7 @@ impl Account {
         &self,
         kind: PageKind,
         number: usize,
-        bytes: usize,
+        bytes_of: impl FnOnce(&P) -> usize,
         from_file: impl FnOnce() -> Result<P>,
     ) -> Result<Arc<P>> {
         if let Some((page, _)) = self.memory.pages.get(&(self.number, (kind, number))) {
@@ -183,7 +185,7 @@ impl Account {
             self.dictionary_misses.fetch_add(1, Relaxed);
         }
         let page = Arc::new(from_file()?);
-        self.memory.pages.insert((self.number, (kind, number)), (page.clone(), self.count_cached(bytes)));
+        self.memory.pages.insert((self.number, (kind, number)), (page.clone(), self.count_cached(bytes_of(&page))));
         Ok(page)
     }
 

@@ -222,6 +222,11 @@ fn terms_from_all_pages_stay_cached_although_the_pages_do_not_fit() {
         file.1.load(Relaxed) - before
     });
     assert!(reads[0] > 100 && reads[1] == 0, "{reads:?}");
+
+    let before = file.1.load(Relaxed);
+    assert!((0..1000).all(|local| segment.term_at(local).unwrap().is_some()));
+    let reads = file.1.load(Relaxed) - before;
+    assert!(reads < 100, "{reads} reads for neighbours that are asked for one by one");
 }
 
 #[test]

@@ -11,7 +11,7 @@
 use crate::column::{read_number, write_number};
 use crate::dictionary::DictionaryReader;
 use crate::error::Result;
-use crate::memory::TextKey;
+use crate::memory::{PageKind, TextKey};
 use crate::page::{PageReader, PageWriter, Section, damaged};
 use crate::segment::Segment;
 use beam_wire::TermId;
@@ -173,7 +173,11 @@ impl Segment {
     /// The term of a local id, if the segment stores it.
     pub fn term_at(&self, local: u32) -> Result<Option<Text>> {
         if !self.caches_pages() {
-            return self.single_term(&mut TextReader::default(), local);
+            return self.single_term(local, || {
+                let number = self.index.texts.page_of(local);
+                let from_file = || self.read_text_page(&mut PageReader::default(), number);
+                self.account.cached_page(PageKind::Texts, number, TextPage::memory_bytes, from_file)?.find(self, local)
+            });
         }
         if !self.is_stored(local)? {
             return Ok(None);
@@ -186,7 +190,7 @@ impl Segment {
         if !self.caches_pages() {
             let mut reader = TextReader::default();
             for (i, local) in locals.iter().enumerate() {
-                if let Some(text) = self.single_term(&mut reader, *local)? {
+                if let Some(text) = self.single_term(*local, || reader.term(self, *local))? {
                     each(i, &text);
                 }
             }
@@ -235,13 +239,13 @@ impl Segment {
         }
     }
 
-    /// Reads a term through the cache, which does not get the rest of its page.
-    fn single_term(&self, reader: &mut TextReader, local: u32) -> Result<Option<Text>> {
+    /// Reads a term through the cache of terms, which does not get the rest of its page.
+    fn single_term(&self, local: u32, from_page: impl FnOnce() -> Result<Text>) -> Result<Option<Text>> {
         let key = TextKey::Term(local);
         let page = match self.account.texts(key) {
             Some(page) => page,
             None if !self.is_stored(local)? => return Ok(None),
-            None => self.account.keep_texts(key, TextPage::of_one(local, &reader.term(self, local)?)),
+            None => self.account.keep_texts(key, TextPage::of_one(local, &from_page()?)),
         };
         Ok(Some(Text { page, position: 0 }))
     }

@@ -133,13 +133,18 @@ impl Tombstones {
     fn page(&self, group: &TombstoneGroup, of_group: usize) -> Result<Arc<Page>> {
         let (number, rows) =
             (group.first_page + of_group, (group.count as usize - of_group * PAGE_ROWS).min(PAGE_ROWS));
-        self.account.cached_page(PageKind::Tombstones, number, 16 * rows, || {
-            PageReader::default().read(&*self.file, &self.index.section, number, |mut content| {
-                let mut page = Page::default();
-                page.iter_mut().try_for_each(|values| column::decode(&mut content, rows, 0..rows, values))?;
-                Some(page)
-            })
-        })
+        self.account.cached_page(
+            PageKind::Tombstones,
+            number,
+            |_| 16 * rows,
+            || {
+                PageReader::default().read(&*self.file, &self.index.section, number, |mut content| {
+                    let mut page = Page::default();
+                    page.iter_mut().try_for_each(|values| column::decode(&mut content, rows, 0..rows, values))?;
+                    Some(page)
+                })
+            },
+        )
     }
 }
 

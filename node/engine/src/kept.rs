@@ -6,7 +6,7 @@ use crate::context::lock;
 use crate::data::Indexed;
 use crate::dataset::Graphs;
 use crate::memory::Held;
-use crate::operators::ChangedKeys;
+use crate::operators::{ChangedKeys, Gathering};
 use crate::table::Table;
 use foldhash::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -19,8 +19,8 @@ type Entries<Key, State, Built> = Mutex<HashMap<Key, (State, Option<Arc<Built>>)
 pub struct Kept {
     pub tables: Entries<TableKey, TableState, HashTable>,
     pub indexes: Entries<IndexKey, KeyCount, Index>,
+    pub gathering: Gathering,
     largest_scan: AtomicUsize,
-    gathered_rows: AtomicUsize,
 }
 
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -87,15 +87,6 @@ impl Kept {
     /// The most rows that were expected or returned of a fragment without keys.
     pub fn largest_scan(&self) -> usize {
         self.largest_scan.load(Relaxed)
-    }
-
-    /// The rows that joins gather between their steps; 0 as long as usual batches do.
-    pub fn gathered_rows(&self) -> usize {
-        self.gathered_rows.load(Relaxed)
-    }
-
-    pub fn gather_at_least(&self, rows: usize) {
-        self.gathered_rows.fetch_max(rows, Relaxed);
     }
 
     pub fn note_scan(&self, rows: usize) {

@@ -1,6 +1,7 @@
 //! Clusters give the results of the oracle.
 
 use crate::cluster::Cluster;
+use beam_client::{Scope, Statement};
 use beam_engine::testing::differential::{compare, difference, iri};
 use beam_engine::testing::{Database, Memory};
 use beam_wire::env::Size;
@@ -99,6 +100,33 @@ fn joins_without_memory_for_adjacency_lists_scan_predicates_for_gathered_keys() 
             assert!(plan.iter().any(|operator| operator.label.contains("predicate scan")), "{query}: {plan:#?}");
         }
     }
+}
+
+#[test]
+fn gathering_neither_exhausts_the_memory_of_a_streamed_query_nor_delays_its_limit() {
+    const NODES: usize = 1500;
+    let quad = |i, predicate, object: usize| {
+        Quad::new(iri(&format!("n{i}")), iri(predicate), iri(&format!("n{object}")), GraphName::DefaultGraph)
+    };
+    let mut cluster = Cluster::without_cache(1);
+    cluster.replace(&(0..NODES).flat_map(|i| [quad(i, "p", (i + 1) % NODES), quad(i, "q", i % 10)]).collect());
+    let ask = |query: String| {
+        let scope = Scope { memory_bytes: Some(1 << 20), ..Scope::default() };
+        let statement = Statement::new(format!("PREFIX : <http://example.com/> {query}")).scope(scope);
+        let asked = async { cluster.client.query_statement(&statement, cluster.position).await?.all().await };
+        cluster.runtime.block_on(asked).unwrap()
+    };
+    // Many keys are read for each row of the union.
+    let rare = "{ ?a :p ?b . ?b :q ?c FILTER(STRENDS(CONCAT(STR(?c), STR(?a)), '00')) } UNION { ?a :p :none }";
+    let [first, all] =
+        ["LIMIT 1", ""].map(|limit| ask(format!("SELECT * {{ {rare} OPTIONAL {{ ?a :q ?d }} }} {limit}")));
+    assert_eq!((first.rows.len(), all.rows.len()), (1, 14));
+    let facts = [first, all].map(|result| result.summary.facts_fetched);
+    assert!(facts[0] + NODES as u64 / 2 < facts[1], "{facts:?}");
+    // Together, the computed terms are three times as large as the memory.
+    let long = "x".repeat(2000);
+    let computed = ask(format!("SELECT ?x {{ ?a :p ?b . ?b :q ?c BIND(CONCAT(STR(?b), STR(?c), '{long}') AS ?x) }}"));
+    assert_eq!(computed.rows.len(), NODES);
 }
 
 #[test]

@@ -1,28 +1,49 @@
 //! Gathers the batches between two steps of a join, so that a [predicate scan](super::adjacency) serves many keys at once.
 //!
 //! With 20 million facts of `:name`, one scan takes as long as finding 150,000 keys, but a usual batch has a tenth of that. So once a
-//! view has refused the adjacency lists for a full batch of keys, all joins of the query pass on larger batches. They grow with the
-//! keys that were read, so that a LIMIT still ends the query early. They take only memory that the query can spare.
+//! view has refused the adjacency lists for half a batch of keys, all joins of the query pass on larger batches. They take only memory
+//! that the query can spare. Unless the query needs all rows, they grow with what the step has returned, so that a LIMIT ends it early.
 //!
 //! Only patterns, and steps that hand their keys to a pattern, run for a gathered batch. All other steps get it in usual parts, and so does
 //! whatever reads the join.
 
 use crate::batch::{Batch, Rows};
 use crate::context::Cx;
+use crate::ids::Id;
 use crate::table::Table;
 use async_fn_stream::try_fn_stream;
 use futures::{StreamExt, TryStreamExt};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 /// A gathered batch has a row for so many bytes of the query's memory at most: a million rows by default.
 const MEMORY_BYTES_PER_ROW: usize = 512;
-/// Batches grow to this many times the keys that a pattern has had.
+/// A batch has up to this many times the rows of all earlier ones of its step.
 const GROWTH: usize = 4;
+
+/// Whether the joins of a query gather batches, and how large.
+pub struct Gathering {
+    is_on: AtomicBool,
+    /// For more rows, the terms that the steps compute would take too much memory.
+    rows_max: AtomicUsize,
+}
+
+impl Default for Gathering {
+    fn default() -> Gathering {
+        Gathering { is_on: AtomicBool::new(false), rows_max: AtomicUsize::new(usize::MAX) }
+    }
+}
 
 /// Notes that a pattern has had so many keys, and still has no adjacency lists.
 pub fn note_refusal(cx: Cx<'_>, keys: usize) {
     if keys >= cx.full_rows() / 2 {
-        let wanted = if cx.reads_all { usize::MAX } else { GROWTH * keys };
-        cx.kept.gather_at_least(wanted.min(cx.memory.max / MEMORY_BYTES_PER_ROW));
+        cx.kept.gathering.is_on.store(true, Relaxed);
+    }
+}
+
+/// Notes that the query's terms come from so many rows of its first step. Those of one batch should stay within `bytes_max`.
+pub fn note_terms(cx: Cx<'_>, rows: usize, bytes_max: usize) {
+    if rows > 0 {
+        cx.kept.gathering.rows_max.store(bytes_max / cx.ids.bytes().div_ceil(rows).max(1), Relaxed);
     }
 }
 
@@ -37,14 +58,19 @@ pub fn gather<'a>(cx: Cx<'a>, mut rows: Rows<'a>, input_rows: usize) -> Rows<'a>
     if !cx.site.is_local() || cx.batch_rows < cx.full_rows() {
         return rows;
     }
-    // Most steps return about as many rows as they get. If they end before the next step begins, their memory is free for that.
-    let least = if is_gathered(cx, input_rows) { 2 * input_rows } else { 0 };
     Box::pin(try_fn_stream(move |out| async move {
-        let mut united = Batch::default();
+        let (mut united, mut returned) = (Batch::default(), 0);
         while let Some(batch) = rows.try_next().await? {
+            // Rows that bind different variables widen each other. Those of one pattern never do, so no batch of a scan waits here
+            // while the join releases ids.
+            let widens = united.len > 0 && united.vars() != batch.vars();
+            if widens && !can_hold(cx, united.len + batch.len, united.columns.len() + batch.columns.len()) {
+                returned += united.len;
+                out.emit(std::mem::take(&mut united)).await;
+            }
             united.append(batch);
-            let is_full = united.len >= least.max(cx.kept.gathered_rows());
-            if is_full || !cx.memory.can_spare(united.bytes() + united.len * Table::ROW_BYTES) {
+            if united.len >= wanted_rows(cx, input_rows, returned) || !can_hold(cx, united.len, united.columns.len()) {
+                returned += united.len;
                 out.emit(std::mem::take(&mut united)).await;
             }
         }
@@ -53,6 +79,23 @@ pub fn gather<'a>(cx: Cx<'a>, mut rows: Rows<'a>, input_rows: usize) -> Rows<'a>
         }
         Ok(())
     }))
+}
+
+/// Whether the query can spare the memory for a batch and its table.
+fn can_hold(cx: Cx<'_>, rows: usize, columns: usize) -> bool {
+    cx.memory.can_spare(rows * (columns * size_of::<Id>() + Table::ROW_BYTES))
+}
+
+/// The size of a step's next batch, given the rows of its input and of its earlier batches.
+fn wanted_rows(cx: Cx<'_>, input_rows: usize, returned: usize) -> usize {
+    let Gathering { is_on, rows_max } = &cx.kept.gathering;
+    if !is_on.load(Relaxed) {
+        return 0;
+    }
+    let grown = if cx.reads_all { usize::MAX } else { GROWTH * returned };
+    let wanted = grown.min(rows_max.load(Relaxed)).min(cx.memory.max / MEMORY_BYTES_PER_ROW);
+    // Most steps return about as many rows as they get. If they end before the next step begins, their memory is free for that.
+    if is_gathered(cx, input_rows) { wanted.max(2 * input_rows) } else { wanted }
 }
 
 /// Runs something for each usual part of a gathered batch.

@@ -5,7 +5,7 @@
 //! of pilots gets its names, then its ages, and is returned before more pilots are read. A later batch may take another order, when the
 //! first ones have shown how many rows each step returns. The join holds a stack with one frame, and so a few batches, for each step.
 
-use super::gather::{gather, in_parts, is_gathered};
+use super::gather::{gather, in_parts, is_gathered, note_terms};
 use super::nested::{correlate, part};
 use crate::Result;
 use crate::batch::{Batch, Rows, Var, coalesce, later};
@@ -37,6 +37,8 @@ struct Frame<'a> {
     /// None if its rows say nothing about a single step.
     input: Option<Input>,
     returned: usize,
+    /// Of those, the rows whose ids were released.
+    released: usize,
     /// It holds no ids between its batches.
     is_scan: bool,
     /// The memory of its input.
@@ -66,6 +68,7 @@ impl Join {
                 pending: self.all(),
                 input: None,
                 returned: 0,
+                released: 0,
                 is_scan: false,
                 _held: None,
             };
@@ -78,10 +81,15 @@ impl Join {
                 }
                 // Between two batches of the first step, only the constants are in use. So a scan of any length can forget all other ids.
                 let is_between_scans = depth == 2 && frame.is_scan;
-                if self.releases && is_between_scans && cx.ids.bytes() > cx.memory.max / RELEASE_FRACTION {
-                    cx.kept.clear();
-                    cx.traversed.clear()?;
-                    cx.ids.release(constants)?;
+                if self.releases && is_between_scans {
+                    let bytes_max = cx.memory.max / RELEASE_FRACTION;
+                    note_terms(cx, frame.returned - frame.released, bytes_max);
+                    if cx.ids.bytes() > bytes_max {
+                        cx.kept.clear();
+                        cx.traversed.clear()?;
+                        cx.ids.release(constants)?;
+                        frame.released = frame.returned;
+                    }
                 }
                 let Some(batch) = frame.rows.try_next().await? else {
                     if let Some(input) = &frame.input {
@@ -134,7 +142,7 @@ impl Join {
         if self.has_step_for_gathered(&pending) {
             rows = gather(cx, rows, len);
         }
-        Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_scan, _held: Some(held) })
+        Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, released: 0, is_scan, _held: Some(held) })
     }
 
     /// Whether one of some steps gains from gathered batches.

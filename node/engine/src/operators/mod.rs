@@ -14,6 +14,7 @@ mod sort;
 mod triple;
 
 pub use adjacency::ChangedKeys;
+pub use gather::Gathering;
 pub use group::weights;
 pub use nested::join_with;
 
