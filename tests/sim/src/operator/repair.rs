@@ -157,8 +157,10 @@ async fn rebuild_log(site: &Site, machine: &Rc<Machine>) -> Result<()> {
 async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
     let (operator, topology) = (&site.operator, site.topology());
     let machine = |node: &Name| site.machine(node).with_context(|| format!("there is no node {node}"));
-    // Some warnings have their remedy in their own text.
-    if let Cause::LogNodeWarning { node, warning } = &finding.cause {
+    // Some warnings have their remedy in their own text. A node that waits for others quotes their errors, with their remedies.
+    if let Cause::LogNodeWarning { node, warning } = &finding.cause
+        && !warning.starts_with("not initialized")
+    {
         if warning.contains("beam log rebuild") {
             rebuild_damaged_log(site, &machine(node)?).await;
             return Ok(());
