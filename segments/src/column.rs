@@ -226,6 +226,7 @@ fn unpack(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u
     };
     let mut next = wanted.start;
     // Eight values take `bits` whole bytes, so the words of each eight are at the same places. Within a window, those need no checks.
+    // `% 64` changes no place, but shows the compiler that each word ends within the 72 bytes.
     let places: [(usize, usize); 8] = std::array::from_fn(|i| (i * bits / 8 % 64, i * bits % 8));
     out.reserve(wanted.len());
     while next.is_multiple_of(8)

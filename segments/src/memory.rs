@@ -2,9 +2,9 @@
 //!
 //! Pages of filters and dictionaries are read at random, up to four times a row, and a cache with locks would take most of the
 //! time of a scan. So such a page becomes *resident* when it is first read, if there is room, and stays until its segment is
-//! closed. The others share a cache with the pages of tombstones. Decompressed terms and the rows of single keys have a cache
-//! each, and adjacency lists share one with excerpts of dictionaries. Everything else is read from the page cache of the
-//! operating system each time.
+//! closed. The others share a cache with the pages of tombstones, and with the last pages from which single terms were taken.
+//! Decompressed terms and the rows of single keys have a cache each, and adjacency lists share one with excerpts of dictionaries.
+//! Everything else is read from the page cache of the operating system each time.
 
 use crate::adjacency::{Adjacency, Edges};
 use crate::blocks::{KeyRows, Prefix};

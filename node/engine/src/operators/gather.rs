@@ -15,7 +15,8 @@ use async_fn_stream::try_fn_stream;
 use futures::{StreamExt, TryStreamExt};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
-/// A gathered batch has a row for so many bytes of the query's memory at most: a million rows by default.
+/// Batches grow to a row for so many bytes of the query's memory: a million rows by default. A step that gets a gathered batch may
+/// unite twice its rows, beyond that.
 const MEMORY_BYTES_PER_ROW: usize = 512;
 /// A batch has up to this many times the rows of all earlier ones of its step.
 const GROWTH: usize = 4;
