@@ -13,6 +13,7 @@ use crate::page::{PageReader, PageWriter, Section, damaged};
 use crate::segment::{Index, Segment};
 use beam_wire::TermId;
 use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
 
 const PAGE_IDS: usize = 128;
 /// Binary searches that take their steps in turn, so that the processor waits for their memory at once.
@@ -183,6 +184,8 @@ impl Segment {
     /// As [`Segment::local_id`] for many.
     pub fn search_all(&self, ids: &[TermId]) -> Result<Vec<Option<u32>>> {
         let mut found = Vec::with_capacity(ids.len());
+        // For ids that would be in a page that is not resident: its number, and their position.
+        let mut postponed = Vec::new();
         let (groups, rest) = ids.as_chunks::<SEARCHES>();
         for ids in groups {
             let first = &self.index.dictionary.first;
@@ -195,19 +198,40 @@ impl Segment {
                     Some(near) if prefix(near) != prefix(&ids[i]) => None,
                     Some(near) if *near == ids[i] => Some((numbers[i] * PAGE_IDS + position) as u32),
                     None if first.get(numbers[i]).is_some_and(|first| prefix(first) < prefix(&ids[i])) => {
-                        self.local_id_in(numbers[i], &ids[i])?
+                        postponed.extend(self.may_have(&ids[i])?.then_some((numbers[i], found.len())));
+                        None
                     }
                     _ => self.local_id(&ids[i])?,
                 });
             }
         }
         rest.iter().try_for_each(|id| self.local_id(id).map(|local| found.push(local)))?;
+        self.search_by_page(postponed, ids, &mut found)?;
         Ok(found)
     }
 
-    /// As [`Segment::local_id`], if the page is known in which the id would be.
-    fn local_id_in(&self, number: usize, id: &TermId) -> Result<Option<u32>> {
-        Ok(if self.may_have(id)? { self.search_page(number, id)?.ok() } else { None })
+    /// Searches the ids at some positions, each in the page with a given number. It reads each page once, in the order of the file.
+    ///
+    /// A page that cannot become resident is searched as the file has it, past the cache: many ids rarely meet cached pages, and
+    /// decoding and caching a page costs half as much as reading it.
+    fn search_by_page(&self, mut wanted: Vec<(usize, usize)>, ids: &[TermId], found: &mut [Option<u32>]) -> Result<()> {
+        wanted.sort_unstable();
+        let mut reader = PageReader::default();
+        for of_page in wanted.chunk_by(|a, b| a.0 == b.0) {
+            let (number, positions) = (of_page[0].0, of_page.iter().map(|(_, i)| *i));
+            if self.account.has_room_for(PageKind::Dictionary, PAGE_IDS * ID_BYTES) {
+                for i in positions {
+                    found[i] = self.search_page(number, &ids[i])?.ok();
+                }
+                continue;
+            }
+            self.read_encoded_page(&mut reader, number, |page| {
+                for i in positions {
+                    found[i] = page.position_of(&ids[i]).map(|position| (number * PAGE_IDS + position) as u32);
+                }
+            })?;
+        }
+        Ok(())
     }
 
     #[inline]
@@ -289,6 +313,19 @@ impl EncodedPage<'_> {
         let own = ID_BYTES.checked_sub(usize::from(*rest.first()?)).filter(|own| *own > 0)?;
         let own_bits = u128::MAX << (8 * (ID_BYTES - 1).saturating_sub(own));
         (rest.len() == 1 + count * own).then_some(EncodedPage { content, first, count, stored: *stored, own, own_bits })
+    }
+
+    fn position_of(&self, id: &TermId) -> Option<usize> {
+        let mut candidates = 0..self.count;
+        while !candidates.is_empty() {
+            let middle = candidates.start.midpoint(candidates.end);
+            match self.id(middle).cmp(id) {
+                Ordering::Less => candidates.start = middle + 1,
+                Ordering::Equal => return Some(middle),
+                Ordering::Greater => candidates.end = middle,
+            }
+        }
+        None
     }
 
     #[inline]

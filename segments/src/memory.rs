@@ -161,7 +161,7 @@ impl Account {
     }
 
     /// Whether a page can become resident.
-    fn has_room_for(&self, kind: PageKind, bytes: usize) -> bool {
+    pub fn has_room_for(&self, kind: PageKind, bytes: usize) -> bool {
         let share = if kind == PageKind::Filter { FILTER_SHARE } else { DICTIONARY_SHARE };
         self.memory.resident.load(Relaxed) + bytes as u64 <= self.memory.limit / 16 * share
     }

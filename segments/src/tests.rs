@@ -240,6 +240,19 @@ fn an_id_is_found_in_one_read_if_the_filter_does_not_fit() {
 }
 
 #[test]
+fn many_ids_are_found_in_fewer_reads_than_the_dictionary_has_pages() {
+    let model = Model::random(&mut StdRng::seed_from_u64(9), 3000, u32::MAX, &mut BTreeSet::new());
+    let file = Arc::new(Counted(model.file(), AtomicU64::new(0)));
+    let segment = Segment::open(file.clone(), &Memory::new(0)).unwrap();
+    let locals = Vec::from_iter((0..3200).map(|i| i * 7919 % segment.ids()));
+    let ids = segment.term_ids(&locals).unwrap();
+    let before = file.1.load(Relaxed);
+    assert!(segment.search_all(&ids).unwrap().into_iter().eq(locals.into_iter().map(Some)));
+    let (reads, pages) = (file.1.load(Relaxed) - before, segment.ids().div_ceil(128));
+    assert!(reads <= u64::from(pages), "{reads} reads of {pages} pages");
+}
+
+#[test]
 fn one_of_many_versions_of_a_fact_is_found_in_one_page() {
     let (fact, mut builder, mut file) = (fact(&mut StdRng::seed_from_u64(5), 9), Builder::default(), Vec::new());
     (0..100_000).for_each(|i| builder.add_fact(&fact, &[Order::Spog], 2 * i, 2 * i + 1));

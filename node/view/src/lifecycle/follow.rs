@@ -239,6 +239,7 @@ fn log_disk_space(is_full: bool, next: LogIndex) {
 fn serve_when(status: &SharedStatus, caught_up: bool) {
     if caught_up && status.state() == ViewState::Booting {
         status.set_state(ViewState::Serving);
+        tracing::info!("this view serves, and has applied entry {}", status.reply().applied);
     }
 }
 
