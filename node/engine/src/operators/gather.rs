@@ -18,6 +18,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 /// Batches grow to a row for so many bytes of the query's memory: a million rows by default. A step that gets a gathered batch may
 /// unite twice its rows, beyond that.
 const MEMORY_BYTES_PER_ROW: usize = 512;
+/// No memory limit makes a batch wait for more rows than these, because its table is built without a pause.
+const ROWS_MAX: usize = 1 << 22;
 /// A batch has up to this many times the rows of all earlier ones of its step.
 const GROWTH: usize = 4;
 
@@ -96,7 +98,8 @@ fn wanted_rows(cx: Cx<'_>, input_rows: usize, returned: usize) -> usize {
     let grown = if cx.reads_all { usize::MAX } else { GROWTH * returned };
     let wanted = grown.min(rows_max.load(Relaxed)).min(cx.memory.max / MEMORY_BYTES_PER_ROW);
     // Most steps return about as many rows as they get. If they end before the next step begins, their memory is free for that.
-    if is_gathered(cx, input_rows) { wanted.max(2 * input_rows) } else { wanted }
+    let wanted = if is_gathered(cx, input_rows) { wanted.max(2 * input_rows) } else { wanted };
+    wanted.min(ROWS_MAX)
 }
 
 /// Runs something for each usual part of a gathered batch.
