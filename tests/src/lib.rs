@@ -58,6 +58,8 @@ pub struct SimCluster {
     pub formats: BTreeMap<Name, u16>,
     /// Replaces the measurement of the room on the disks of views, from which their budget follows.
     pub room: Option<fn(&Path) -> u64>,
+    /// Changes the options that nodes start with.
+    pub adjust: fn(&mut NodeOptions),
     clients: u8,
     joined: u8,
 }
@@ -100,6 +102,7 @@ impl SimCluster {
             lifetime: CERTIFICATE_LIFETIME,
             certs: None,
             room: None,
+            adjust: |_| {},
             clients: 0,
             joined: 0,
             authority,
@@ -179,7 +182,7 @@ impl SimCluster {
         if let Some(certs) = &certs {
             credentials.save(certs)?;
         }
-        Ok(NodeOptions {
+        let mut options = NodeOptions {
             topology: self.topology.clone(),
             name: name.clone(),
             credentials,
@@ -193,7 +196,9 @@ impl SimCluster {
             view_directory: self.view_directory(name),
             view_store: self.store_options(),
             reset_key,
-        })
+        };
+        (self.adjust)(&mut options);
+        Ok(options)
     }
 
     /// The certificate authority.

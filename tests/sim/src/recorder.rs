@@ -4,7 +4,7 @@ use crate::check::log::Logs;
 use crate::check::{Checker, Violation};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimWorld;
-use beam_wire::message::log::Entry;
+use beam_wire::message::log::{Entry, SCAN_FOUND_DAMAGE};
 use beam_wire::probe::{self, Branch, Bug, Observer};
 use beam_wire::{Epoch, LogIndex, Name, Role};
 use serde::{Deserialize, Serialize};
@@ -128,7 +128,7 @@ impl Recorder {
     }
 
     fn logged(&self, text: String) {
-        if text.starts_with("a scan has found damage") {
+        if text.starts_with(SCAN_FOUND_DAMAGE) {
             self.check_damage(Role::Log, "its log damaged");
         }
         self.note(current_host(), text);

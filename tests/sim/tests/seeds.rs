@@ -70,6 +70,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 34005 --twice",
     // A node of a new epoch refused a write, and one of the old majority said that it was not committed, but committed it later.
     "--seeds 37833",
+    // The only log that had survived a disaster had a rotten entry, and the status advised restarts and new voters in a loop.
+    "--seeds 61087",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

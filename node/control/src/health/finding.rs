@@ -260,6 +260,15 @@ pub enum Remedy {
     ReplaceVoter(Name),
     /// Wait until a voter has archived its outdated log, or run `beam log rebuild`.
     RebuildLog(Name),
+    /// Run `beam log rebuild` on a node whose log is damaged. It then copies the log of the leader.
+    RebuildDamagedLog {
+        /// The node.
+        node: Name,
+        /// The voter that must become the leader before that, because the log of the present one is damaged.
+        new_leader: Option<Name>,
+    },
+    /// Run `beam log rebuild` on a node whose log is damaged, and then `beam log recover`: the other voters cannot replace that log.
+    RebuildAndRecoverLog(Name),
     /// Check why a voter receives no entries from the leader, then restart it.
     CheckVoter(Name),
     /// Repair or replace the disk of a log node, then restart it.

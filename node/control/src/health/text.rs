@@ -280,6 +280,22 @@ impl fmt::Display for Remedy {
                 "wait while {node} archives its log and is replaced; if that does not begin, stop it, and before you start \
                  it again: beam log rebuild --data DIR"
             ),
+            Remedy::RebuildDamagedLog { node, new_leader } => {
+                if let Some(leader) = new_leader {
+                    writeln!(f, "first make a voter with a sound log the leader: beam log lead {leader}")?;
+                }
+                write!(
+                    f,
+                    "stop {node}, run beam log rebuild --data DIR on its machine, and start it; it copies the log"
+                )
+            }
+            Remedy::RebuildAndRecoverLog(node) => write!(
+                f,
+                "the other voters cannot replace the log of {node}: stop the writers, and wait until the views have \
+                 applied the log\n\
+                 stop {node}, run beam log rebuild --data DIR on its machine, and start it; then: beam log recover\n\
+                 see \"A log node reports damage\" in docs/recovery.md"
+            ),
             Remedy::CheckVoter(node) => write!(
                 f,
                 "check the network between {node} and the leader, and the disk and log output of {node}; then restart it\n\
@@ -353,6 +369,7 @@ impl Remedy {
     /// The commands that help, in order, ready to run but for `DIR` and `INDEX`.
     pub fn commands(&self) -> Vec<String> {
         use crate::coverage::Remedy as Replicas;
+        const REBUILD_LOG: &str = "beam log rebuild --data DIR";
         match self {
             Remedy::Replicas(Replicas::Start(nodes))
             | Remedy::StartLogNodes { nodes, has_quorum: true }
@@ -367,7 +384,12 @@ impl Remedy {
                 add.iter().map(|node| format!("beam log add {node}")).chain(promotion).collect()
             }
             Remedy::ReplaceVoter(node) => vec![format!("beam log replace {node}")],
-            Remedy::RebuildLog(_) => vec!["beam log rebuild --data DIR".to_owned()],
+            Remedy::RebuildLog(_) => vec![REBUILD_LOG.to_owned()],
+            Remedy::RebuildDamagedLog { new_leader, .. } => {
+                let transfer = new_leader.iter().map(|leader| format!("beam log lead {leader}"));
+                transfer.chain([REBUILD_LOG.to_owned()]).collect()
+            }
+            Remedy::RebuildAndRecoverLog(_) => vec![REBUILD_LOG.to_owned(), "beam log recover".to_owned()],
             Remedy::RecoverLog => vec!["beam log recover".to_owned()],
             Remedy::Replicas(Replicas::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {
                 vec![format!("beam views repartition {partitions}")]

@@ -2,6 +2,7 @@
 
 use beam_disk::DiskSpace;
 use beam_wire::ids::Name;
+use beam_wire::message::log::DAMAGED_LOG;
 use std::io;
 
 /// Why a log does not open, or can no longer be used.
@@ -18,8 +19,9 @@ pub enum StoreError {
     #[error("the log was closed while its disk was full ({space}): pending writes were dropped")]
     Full { space: DiskSpace },
     #[error(
-        "{file}: {why}. A damaged log is not served. Rebuild it from the other log nodes: stop this node, run \
-         `beam log rebuild --data DIR` on its machine, and start it again (`beam log verify` lists all damage)"
+        "{file}: {why}. {DAMAGED_LOG}. If the other voters are a majority, stop this node, run \
+         `beam log rebuild --data DIR` on its machine, and start it again (`beam log verify` lists all damage). \
+         Otherwise see \"A log node reports damage\" in docs/recovery.md"
     )]
     Corrupt { file: String, why: String },
     #[error("there is no log in this directory")]

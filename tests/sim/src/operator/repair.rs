@@ -157,18 +157,12 @@ async fn rebuild_log(site: &Site, machine: &Rc<Machine>) -> Result<()> {
 async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
     let (operator, topology) = (&site.operator, site.topology());
     let machine = |node: &Name| site.machine(node).with_context(|| format!("there is no node {node}"));
-    // Some warnings have their remedy in their own text. A node that waits for others quotes their errors, with their remedies.
+    // The warning about timers has its remedy in its own text.
     if let Cause::LogNodeWarning { node, warning } = &finding.cause
-        && !warning.starts_with("not initialized")
+        && warning.contains("Restart this node")
     {
-        if warning.contains("beam log rebuild") {
-            rebuild_damaged_log(site, &machine(node)?).await;
-            return Ok(());
-        }
-        if warning.contains("Restart this node") {
-            site.recorder.note("operator", format!("restarts {node}"));
-            machine(node)?.stop();
-        }
+        site.recorder.note("operator", format!("restarts {node}"));
+        machine(node)?.stop();
     }
     let Some(remedy) = &finding.remedy else { return Ok(()) };
     site.recorder.note("operator", format!("follows the remedy: {remedy}").replace('\n', " "));
@@ -183,6 +177,14 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
             machine(node)?.stop()
         }
         Remedy::RebuildLog(node) => rebuild_log(site, &machine(node)?).await?,
+        Remedy::RebuildDamagedLog { node, new_leader } => {
+            if let Some(leader) = new_leader {
+                operator.change(site, Change::Lead { node: leader.clone() }).await?;
+            }
+            rebuild_damaged_log(site, &machine(node)?).await;
+        }
+        // The status asks for the recovery when the node has started.
+        Remedy::RebuildAndRecoverLog(node) => rebuild_damaged_log(site, &machine(node)?).await,
         Remedy::ReplaceVoter(node) => operator.change(site, Change::Replace { node: node.clone() }).await?,
         Remedy::RecoverLog => recover(site, &[]).await?,
         Remedy::ReturnDatacenter(datacenter) => {

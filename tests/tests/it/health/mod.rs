@@ -2,6 +2,7 @@
 //!
 //! The list below names the finding of each story. It does not compile while a kind of cause or of remedy has no story.
 
+mod damage;
 mod operator;
 mod site;
 mod stories;
@@ -23,7 +24,7 @@ macro_rules! stories {
             };
             with_large_stack(move || {
                 SimWorld::run(35, |world| async move {
-                    let mut site = Box::pin(stories::$story(Setup { world, is_expected })).await?;
+                    let mut site = Box::pin(stories::$story(Setup { world, is_expected, adjust: |_| {} })).await?;
                     Box::pin(operator::repair(&mut site)).await
                 })
             });
@@ -54,6 +55,12 @@ stories! {
     a_voter_loses_its_disk: Cause::VoterLostDisk { has_older_disk: false, .. } => Some(Remedy::ReplaceVoter(_)),
     a_voter_returns_with_an_older_disk: Cause::VoterLostDisk { .. } => Some(Remedy::RebuildLog(_)),
     a_log_disk_fails: Cause::LogNodeWarning { .. } => Some(Remedy::RepairLogDisk(_)),
+    the_log_of_the_leader_rots:
+        Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: Some(_), .. }),
+    a_log_rots_while_a_voter_is_down:
+        Cause::LogNodeUnreachable { .. } => Some(Remedy::StartLogNodes { has_quorum: true, .. }),
+    the_only_log_rots: Cause::LogNodeWarning { .. } => Some(Remedy::RebuildAndRecoverLog(_)),
+    the_only_log_is_out_of_service: Cause::NoLeader { .. } => Some(Remedy::RebuildAndRecoverLog(_)),
     a_voter_does_not_advance: Cause::VoterLagging { .. } => Some(Remedy::CheckVoter(_)),
     a_log_disk_is_full: Cause::LogDiskFull { .. } => Some(Remedy::FreeDisk(_)),
     a_log_node_was_never_added: Cause::LogNodeWarning { .. } => Some(Remedy::AddMembers { .. }),

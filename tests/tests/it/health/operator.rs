@@ -98,10 +98,13 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             site.change(Change::Return { datacenter: datacenter.clone() }, false).await?;
         }
         Remedy::FreeDisk(node) => site.cluster.disk(node).context("its disk")?.set_capacity(None),
-        Remedy::RebuildLog(node) => {
-            site.cluster.kill_node(node, Loss::Nothing).await;
-            rebuild(&*site.cluster.disk(node).context("its disk")?, false)?;
-            site.cluster.start_node(node).await?;
+        // The status asks for the recovery when the node has started.
+        Remedy::RebuildLog(node) | Remedy::RebuildAndRecoverLog(node) => rebuild_log(site, node).await?,
+        Remedy::RebuildDamagedLog { node, new_leader } => {
+            if let Some(leader) = new_leader {
+                site.change(Change::Lead { node: leader.clone() }, false).await?;
+            }
+            rebuild_log(site, node).await?;
         }
         Remedy::RepairLogDisk(node) => {
             site.cluster.disk(node).context("its disk")?.fail_syncs(false);
@@ -179,4 +182,10 @@ async fn restore_views(site: &mut Site) -> Result<()> {
         site.cluster.start_node(&view.name).await?;
     }
     Ok(())
+}
+
+async fn rebuild_log(site: &mut Site, node: &Name) -> Result<()> {
+    site.cluster.kill_node(node, Loss::Nothing).await;
+    rebuild(&*site.cluster.disk(node).context("its disk")?, false)?;
+    site.cluster.start_node(node).await
 }

@@ -6,6 +6,7 @@ use beam_control::expiry::Expiring;
 use beam_control::health::{Finding, Health, Reports, diagnose};
 use beam_disk::sim::Loss;
 use beam_node::demo::checks;
+use beam_node::node::NodeOptions;
 use beam_remote::log::RemoteLog;
 use beam_testbed::{eventually, name, partition};
 use beam_tests::SimCluster;
@@ -36,6 +37,8 @@ pub struct Setup {
     pub world: SimWorld,
     /// Recognizes the finding that the story is about.
     pub is_expected: fn(&Finding) -> bool,
+    /// Changes the options of all nodes.
+    pub adjust: fn(&mut NodeOptions),
 }
 
 pub struct Site {
@@ -71,6 +74,7 @@ impl Setup {
         })?;
         let (env, files, home) = (cluster.env(), tempfile::tempdir()?, name("va"));
         cluster.certs = Some(files.path().to_owned());
+        cluster.adjust = self.adjust;
         for node in cluster.topology.clone().nodes.iter() {
             cluster.start_node(&node.name).await?;
         }

@@ -20,7 +20,9 @@ use beam_wire::topology::{Node, Topology};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-const LOG: [&str; 3] = ["log-va", "log-or", "log-ie"];
+pub use super::damage::*;
+
+pub const LOG: [&str; 3] = ["log-va", "log-or", "log-ie"];
 const VIEWS: [&str; 4] = ["view-va-1a", "view-va-1b", "view-or-1a", "view-or-1b"];
 
 /// The datacenters that cannot be lost.
@@ -35,7 +37,7 @@ fn without(node: &'static str) -> impl FnOnce(&mut Topology) {
     }
 }
 
-fn wipe_log(site: &mut Site, node: &str) {
+pub fn wipe_log(site: &mut Site, node: &str) {
     site.cluster.set_disk(&name(node), SimDisk::new(&site.env, SimDiskOptions::default()));
 }
 

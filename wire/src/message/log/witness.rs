@@ -35,6 +35,10 @@ call!(LogWitness -> LogWitnessReply);
 
 /// The beginning of the [warning](LogStatusReply::warnings) of a node that has less than it has promised. It never changes.
 pub const OLDER_DISK: &str = "its disk is an older copy";
+/// The beginning of the warning of a node that still works, but has a damaged entry. It never changes.
+pub const SCAN_FOUND_DAMAGE: &str = "a scan has found damage";
+/// A part of the warning and of the refusals of a node that is out of service because its log is damaged. It never changes.
+pub const DAMAGED_LOG: &str = "A damaged log is not served";
 
 impl LogStatusReply {
     /// Whether the node has less than it has promised. It then counts for no quorum.

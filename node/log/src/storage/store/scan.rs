@@ -7,6 +7,7 @@
 
 use super::LogStore;
 use crate::storage::error::StoreError;
+use beam_wire::message::log::SCAN_FOUND_DAMAGE;
 use std::time::Duration;
 
 const SLICE_BYTES: usize = 1 << 20;
@@ -67,7 +68,7 @@ impl LogStore {
 fn warning(error: StoreError) -> String {
     match error {
         StoreError::Corrupt { file, why } => format!(
-            "a scan has found damage in {file}: {why}. This node fails once it needs these entries, which may be at its \
+            "{SCAN_FOUND_DAMAGE} in {file}: {why}. This node fails once it needs these entries, which may be at its \
              next start. If the other voters are a majority and have no warning, stop it, run `beam log rebuild --data DIR` \
              on its machine, and start it again. Otherwise see \"A log node reports damage\" in docs/recovery.md"
         ),

@@ -3,6 +3,8 @@
 //! What a log node says of its own membership may be long out of date. So each is judged by the members that the leader knows: it is a
 //! voter only if the leader lists its Raft id, in its epoch.
 
+mod damage;
+
 use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
 use beam_wire::message::api::{ApiStatusReply, NodeStatus};
@@ -47,8 +49,12 @@ pub fn standing(reports: &Reports<'_>, node: &Name) -> Standing {
 
 /// Log nodes report their problems as sentences.
 pub(super) fn is_disk_fault(text: &str) -> bool {
-    let is_about_data = text.starts_with("not initialized") || text.starts_with(OLDER_DISK);
-    text.contains(" disk ") && !is_about_data
+    text.contains(" disk ") && !quotes_others(text) && !text.starts_with(OLDER_DISK)
+}
+
+/// A node that waits for others repeats what they say.
+fn quotes_others(text: &str) -> bool {
+    text.starts_with("not initialized")
 }
 
 fn leads(info: &LogInfoReply) -> bool {
@@ -94,12 +100,20 @@ impl<'a> Log<'a> {
         self.paces.iter().find(|(other, _)| other == node).map(|(_, pace)| *pace)
     }
 
-    /// What a node says if its disk hangs or has failed: in a warning, or as the reason for which it refuses calls.
-    fn disk_fault(&self, node: &Name) -> Option<&'a String> {
+    /// A node's warnings, and the reason for which it refuses calls.
+    fn complaints(&self, node: &Name) -> impl Iterator<Item = &'a String> {
         let warnings = self.details(node).into_iter().flat_map(|details| &details.warnings);
-        let refusals = self.status.log.iter().filter(|known| known.node == *node);
-        let mut texts = warnings.chain(refusals.filter_map(|known| known.status.as_ref().err()));
-        texts.find(|text| is_disk_fault(text))
+        let reported = self.status.log.iter().find(|known| known.node == *node);
+        warnings.chain(reported.and_then(|known| known.status.as_ref().err()))
+    }
+
+    /// What a node says if its disk hangs or has failed, or if damage has taken it out of service.
+    fn disk_fault(&self, node: &Name) -> Option<&'a String> {
+        self.complaints(node).find(|text| is_disk_fault(text))
+    }
+
+    fn remedy_for_disk_fault(&self, node: &Name) -> Option<Remedy> {
+        if self.is_damaged(node) { self.remedy_for_damage(node) } else { Some(Remedy::RepairLogDisk(node.clone())) }
     }
 
     /// Api nodes name a leader only if a majority has confirmed it.
@@ -183,29 +197,25 @@ impl<'a> Log<'a> {
         let mut views = self.status.views.iter().filter_map(|view| view.status.as_ref().ok());
         let had_log = quorum.is_some() || views.any(|view| view.applied > LogIndex(0));
         let remedy = match quorum.and_then(|quorum| quorum.spare()) {
-            None if !to_start.is_empty() => Remedy::StartLogNodes { nodes: to_start, has_quorum: false },
-            None if !faulty.is_empty() => Remedy::RepairLogDisk(faulty[0].clone()),
-            None if had_log => Remedy::RecoverLog,
-            _ => Remedy::AwaitElection,
+            None if !to_start.is_empty() => Some(Remedy::StartLogNodes { nodes: to_start, has_quorum: false }),
+            None if !faulty.is_empty() => faulty.iter().find_map(|node| self.remedy_for_disk_fault(node)),
+            None if had_log => Some(Remedy::RecoverLog),
+            _ => Some(Remedy::AwaitElection),
         };
-        Some(Finding {
-            severity: Severity::Unavailable,
-            cause: Cause::NoLeader { quorum, silent },
-            remedy: Some(remedy),
-        })
+        Some(Finding { severity: Severity::Unavailable, cause: Cause::NoLeader { quorum, silent }, remedy })
     }
 
     fn of_node(&self, reported: &NodeStatus<LogInfoReply>) -> Vec<Finding> {
         let node = reported.node.clone();
         if let Some(warning) = self.disk_fault(&node) {
-            let remedy = Remedy::RepairLogDisk(node.clone());
-            return vec![Finding::degraded(Cause::LogNodeWarning { node, warning: warning.clone() }, Some(remedy))];
+            let remedy = self.remedy_for_disk_fault(&node);
+            return vec![Finding::degraded(Cause::LogNodeWarning { node, warning: warning.clone() }, remedy)];
         }
         if let Err(error) = &reported.status {
             return vec![self.unreachable(&node, &reported.datacenter, error)];
         }
-        // Without a leader, the finding about that says what to do first.
-        let if_led = |remedy: Remedy| self.has_leader().then_some(remedy);
+        // Without a leader whose log can be copied, the finding about that says what to do first.
+        let if_led = |remedy: Remedy| self.has_sound_leader().then_some(remedy);
         match self.standing(&node) {
             Standing::Superseded => {
                 vec![Finding::degraded(Cause::LogNodeSuperseded { node }, if_led(Remedy::RecoverLog))]
@@ -265,8 +275,11 @@ impl<'a> Log<'a> {
 
     fn warnings(&self, node: &Name, remedy: Option<Remedy>) -> Vec<Finding> {
         let warnings = self.details(node).into_iter().flat_map(|details| &details.warnings);
-        let cause = |warning: &String| Cause::LogNodeWarning { node: node.clone(), warning: warning.clone() };
-        warnings.map(|warning| Finding::degraded(cause(warning), remedy.clone())).collect()
+        let finding = |warning: &String| {
+            let remedy = if damage::is_reported_in(warning) { self.remedy_for_damage(node) } else { remedy.clone() };
+            Finding::degraded(Cause::LogNodeWarning { node: node.clone(), warning: warning.clone() }, remedy)
+        };
+        warnings.map(finding).collect()
     }
 
     fn full_disks(&self) -> Vec<Finding> {
@@ -314,6 +327,6 @@ impl<'a> Log<'a> {
         };
         let promote: Vec<Name> = new.iter().map(|node| node.node.clone()).collect();
         let add = promote.iter().filter(|node| self.standing(node) == Standing::Outsider).cloned().collect();
-        (self.has_leader() && !promote.is_empty()).then_some(Remedy::AddMembers { add, promote })
+        (self.has_sound_leader() && !promote.is_empty()).then_some(Remedy::AddMembers { add, promote })
     }
 }

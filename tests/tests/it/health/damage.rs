@@ -1,0 +1,83 @@
+//! Stories of log nodes with a rotten entry.
+
+use super::site::{PATIENCE, Setup, Site, text};
+use super::stories::{LOG, wipe_log};
+use anyhow::{Context, Result, ensure};
+use beam_control::health::{Health, Remedy};
+use beam_node::node::NodeOptions;
+use beam_testbed::name;
+use beam_tests::recover::recover;
+use std::time::Duration;
+
+/// A healthy cluster whose logs are scanned often, and whose first segments are sealed and not cached.
+async fn with_old_entries(setup: Setup) -> Result<Site> {
+    let adjust = |options: &mut NodeOptions| {
+        let log = &mut options.log_store;
+        (log.segment_bytes, log.journal_bytes, log.cache_bytes) = (600, 0, 600);
+        log.scan_every = Duration::from_secs(2);
+    };
+    let site = Setup { adjust, ..setup }.healthy().await?;
+    for _ in 0..20 {
+        site.write(1).await?;
+    }
+    Ok(site)
+}
+
+/// Damages the first write in the log of a node, and waits until its scan has found that.
+async fn rot_log(site: &Site, node: &str) -> Result<Health> {
+    let (disk, file) = (site.cluster.disk(&name(node)).context("its disk")?, "segment-000000000000");
+    let bytes = disk.bytes(file).context("its first segment")?;
+    // Unused pages may have the entry, too.
+    for (at, _) in (0..).zip(bytes.windows(5)).filter(|(_, bytes)| bytes == b"urn:a") {
+        disk.corrupt(file, at)?;
+    }
+    site.until(|health| text(health).contains("a scan has found damage")).await
+}
+
+fn remedies(health: &Health) -> Vec<&Remedy> {
+    health.findings.iter().filter_map(|finding| finding.remedy.as_ref()).collect()
+}
+
+pub async fn the_log_of_the_leader_rots(setup: Setup) -> Result<Site> {
+    let site = with_old_entries(setup).await?;
+    let status = site.client.status().await?;
+    let leader = status.log.iter().find_map(|node| node.status.as_ref().ok()?.leader.clone());
+    rot_log(&site, leader.context("a leader")?.as_str()).await?;
+    Ok(site)
+}
+
+/// Rebuilding it now would leave one voter of three.
+pub async fn a_log_rots_while_a_voter_is_down(setup: Setup) -> Result<Site> {
+    let mut site = with_old_entries(setup).await?;
+    site.kill(&["log-ie"]).await;
+    site.diagnosed().await?;
+    let health = rot_log(&site, "log-or").await?;
+    ensure!(matches!(remedies(&health)[..], [Remedy::StartLogNodes { .. }]), "{}", text(&health));
+    Ok(site)
+}
+
+/// After a recovery, the other log nodes return empty. Adding them would take the only voter out of service.
+pub async fn the_only_log_rots(setup: Setup) -> Result<Site> {
+    let mut site = with_old_entries(setup).await?;
+    site.kill(&LOG[1..]).await;
+    site.env.sleep(Duration::from_secs(11)).await;
+    recover(&mut site.cluster, &name("va"), PATIENCE).await?;
+    rot_log(&site, "log-va").await?;
+    LOG[1..].iter().for_each(|node| wipe_log(&mut site, node));
+    site.start(&LOG[1..]).await?;
+    let health = site.diagnosed().await?;
+    ensure!(remedies(&health) == [&Remedy::RebuildAndRecoverLog(name("log-va"))], "{}", text(&health));
+    Ok(site)
+}
+
+pub async fn the_only_log_is_out_of_service(setup: Setup) -> Result<Site> {
+    let mut site = with_old_entries(setup).await?;
+    rot_log(&site, "log-va").await?;
+    site.kill(&LOG[1..]).await;
+    LOG[1..].iter().for_each(|node| wipe_log(&mut site, node));
+    site.start(&LOG[1..]).await?;
+    site.env.sleep(Duration::from_secs(11)).await;
+    let failed = recover(&mut site.cluster, &name("va"), Duration::from_secs(10)).await;
+    ensure!(failed.is_err(), "the others cannot copy its log");
+    Ok(site)
+}
