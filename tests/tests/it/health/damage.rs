@@ -7,6 +7,7 @@ use beam_control::health::{Health, Remedy};
 use beam_node::node::NodeOptions;
 use beam_testbed::name;
 use beam_tests::recover::recover;
+use beam_wire::Name;
 use std::time::Duration;
 
 /// A healthy cluster whose logs are scanned often, and whose first segments are sealed and not cached.
@@ -38,20 +39,30 @@ fn remedies(health: &Health) -> Vec<&Remedy> {
     health.findings.iter().filter_map(|finding| finding.remedy.as_ref()).collect()
 }
 
+async fn leader(site: &Site) -> Result<Name> {
+    let status = site.client.status().await?;
+    status.log.iter().find_map(|node| node.status.as_ref().ok()?.leader.clone()).context("a leader")
+}
+
+pub async fn the_log_of_a_follower_rots(setup: Setup) -> Result<Site> {
+    let site = with_old_entries(setup).await?;
+    let leader = leader(&site).await?;
+    rot_log(&site, LOG.into_iter().find(|node| *node != leader.as_str()).context("a follower")?).await?;
+    Ok(site)
+}
+
 pub async fn the_log_of_the_leader_rots(setup: Setup) -> Result<Site> {
     let site = with_old_entries(setup).await?;
-    let status = site.client.status().await?;
-    let leader = status.log.iter().find_map(|node| node.status.as_ref().ok()?.leader.clone());
-    rot_log(&site, leader.context("a leader")?.as_str()).await?;
+    rot_log(&site, leader(&site).await?.as_str()).await?;
     Ok(site)
 }
 
 /// Rebuilding it now would leave one voter of three.
 pub async fn a_log_rots_while_a_voter_is_down(setup: Setup) -> Result<Site> {
     let mut site = with_old_entries(setup).await?;
-    site.kill(&["log-ie"]).await;
+    site.kill(&["log-or"]).await;
     site.diagnosed().await?;
-    let health = rot_log(&site, "log-or").await?;
+    let health = rot_log(&site, "log-ie").await?;
     ensure!(matches!(remedies(&health)[..], [Remedy::StartLogNodes { .. }]), "{}", text(&health));
     Ok(site)
 }

@@ -55,6 +55,8 @@ stories! {
     a_voter_loses_its_disk: Cause::VoterLostDisk { has_older_disk: false, .. } => Some(Remedy::ReplaceVoter(_)),
     a_voter_returns_with_an_older_disk: Cause::VoterLostDisk { .. } => Some(Remedy::RebuildLog(_)),
     a_log_disk_fails: Cause::LogNodeWarning { .. } => Some(Remedy::RepairLogDisk(_)),
+    the_log_of_a_follower_rots:
+        Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: None, .. }),
     the_log_of_the_leader_rots:
         Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: Some(_), .. }),
     a_log_rots_while_a_voter_is_down:
