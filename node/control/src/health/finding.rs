@@ -267,8 +267,8 @@ pub enum Remedy {
         /// The voter that must become the leader before that, because the log of the present one is damaged.
         new_leader: Option<Name>,
     },
-    /// Run `beam log rebuild` on a node whose log is damaged, and then `beam log recover`: the other voters cannot replace that log.
-    RebuildAndRecoverLog(Name),
+    /// Run `beam log rebuild` on all nodes whose logs are damaged, and then `beam log recover`: the other voters cannot replace them.
+    RebuildAndRecoverLog(Vec<Name>),
     /// Check why a voter receives no entries from the leader, then restart it.
     CheckVoter(Name),
     /// Repair or replace the disk of a log node, then restart it.

@@ -289,12 +289,12 @@ impl fmt::Display for Remedy {
                     "stop {node}, run beam log rebuild --data DIR on its machine, and start it; it copies the log"
                 )
             }
-            Remedy::RebuildAndRecoverLog(node) => write!(
+            Remedy::RebuildAndRecoverLog(nodes) => write!(
                 f,
-                "the other voters cannot replace the log of {node}: stop the writers, and wait until the views have \
-                 applied the log\n\
-                 stop {node}, run beam log rebuild --data DIR on its machine, and start it; then: beam log recover\n\
-                 see \"A log node reports damage\" in docs/recovery.md"
+                "no majority of sound logs is left: stop the writers, and export the database first; see \"A log node \
+                 reports damage\" in docs/recovery.md\n\
+                 stop {}, run beam log rebuild --data DIR there, and start again; then: beam log recover",
+                list(nodes, "and")
             ),
             Remedy::CheckVoter(node) => write!(
                 f,

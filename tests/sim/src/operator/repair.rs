@@ -183,8 +183,12 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
             }
             rebuild_damaged_log(site, &machine(node)?).await;
         }
-        // The status asks for the recovery when the node has started.
-        Remedy::RebuildAndRecoverLog(node) => rebuild_damaged_log(site, &machine(node)?).await,
+        // The status asks for the recovery when the nodes have started.
+        Remedy::RebuildAndRecoverLog(nodes) => {
+            for node in nodes {
+                rebuild_damaged_log(site, &machine(node)?).await;
+            }
+        }
         Remedy::ReplaceVoter(node) => operator.change(site, Change::Replace { node: node.clone() }).await?,
         Remedy::RecoverLog => recover(site, &[]).await?,
         Remedy::ReturnDatacenter(datacenter) => {

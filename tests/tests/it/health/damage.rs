@@ -32,7 +32,7 @@ async fn rot_log(site: &Site, node: &str) -> Result<Health> {
     for (at, _) in (0..).zip(bytes.windows(5)).filter(|(_, bytes)| bytes == b"urn:a") {
         disk.corrupt(file, at)?;
     }
-    site.until(|health| text(health).contains("a scan has found damage")).await
+    site.until(|health| text(health).contains(&format!("{node}: a scan has found damage"))).await
 }
 
 fn remedies(health: &Health) -> Vec<&Remedy> {
@@ -57,6 +57,18 @@ pub async fn the_log_of_the_leader_rots(setup: Setup) -> Result<Site> {
     Ok(site)
 }
 
+/// Rebuilding both at once would lose the majority.
+pub async fn the_logs_of_two_followers_rot(setup: Setup) -> Result<Site> {
+    let mut site = with_old_entries(setup).await?;
+    let leader = leader(&site).await?;
+    for follower in LOG.into_iter().filter(|node| *node != leader.as_str()) {
+        rot_log(&site, follower).await?;
+    }
+    let health = site.diagnosed().await?;
+    ensure!(health.findings.len() == 2 && remedies(&health).len() == 1, "{}", text(&health));
+    Ok(site)
+}
+
 /// Rebuilding it now would leave one voter of three.
 pub async fn a_log_rots_while_a_voter_is_down(setup: Setup) -> Result<Site> {
     let mut site = with_old_entries(setup).await?;
@@ -77,7 +89,7 @@ pub async fn the_only_log_rots(setup: Setup) -> Result<Site> {
     LOG[1..].iter().for_each(|node| wipe_log(&mut site, node));
     site.start(&LOG[1..]).await?;
     let health = site.diagnosed().await?;
-    ensure!(remedies(&health) == [&Remedy::RebuildAndRecoverLog(name("log-va"))], "{}", text(&health));
+    ensure!(remedies(&health) == [&Remedy::RebuildAndRecoverLog(vec![name("log-va")])], "{}", text(&health));
     Ok(site)
 }
 

@@ -57,6 +57,7 @@ stories! {
     a_log_disk_fails: Cause::LogNodeWarning { .. } => Some(Remedy::RepairLogDisk(_)),
     the_log_of_a_follower_rots:
         Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: None, .. }),
+    the_logs_of_two_followers_rot: Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { .. }),
     the_log_of_the_leader_rots:
         Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: Some(_), .. }),
     a_log_rots_while_a_voter_is_down:

@@ -98,8 +98,13 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             site.change(Change::Return { datacenter: datacenter.clone() }, false).await?;
         }
         Remedy::FreeDisk(node) => site.cluster.disk(node).context("its disk")?.set_capacity(None),
-        // The status asks for the recovery when the node has started.
-        Remedy::RebuildLog(node) | Remedy::RebuildAndRecoverLog(node) => rebuild_log(site, node).await?,
+        Remedy::RebuildLog(node) => rebuild_log(site, node).await?,
+        // The status asks for the recovery when the nodes have started.
+        Remedy::RebuildAndRecoverLog(nodes) => {
+            for node in nodes {
+                rebuild_log(site, node).await?;
+            }
+        }
         Remedy::RebuildDamagedLog { node, new_leader } => {
             if let Some(leader) = new_leader {
                 site.change(Change::Lead { node: leader.clone() }, false).await?;

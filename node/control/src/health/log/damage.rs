@@ -27,23 +27,44 @@ impl Log<'_> {
         self.authority.and_then(|authority| authority.leader.as_ref()).is_some_and(|leader| self.is_damaged(leader))
     }
 
-    /// None if the remedy of another finding comes first, because that may make a recovery needless.
+    /// None if the remedy of another finding comes first. Logs are rebuilt one at a time, and a recovery is the last resort.
     pub(super) fn remedy_for_damage(&self, node: &Name) -> Option<Remedy> {
-        let others = || self.status.log.iter().map(|known| &known.node).filter(|other| *other != node);
-        let votes = |other: &&Name| self.standing(other) == Standing::Voter && self.disk_fault(other).is_none();
-        let source = others().filter(votes).find(|other| !self.is_damaged(other));
-        if source.is_some() && others().filter(votes).count() >= self.quorum_size() {
-            let new_leader = source.filter(|_| self.has_damaged_leader()).cloned();
-            return Some(Remedy::RebuildDamagedLog { node: node.clone(), new_leader });
+        let mut damaged: Vec<&Name> = self.names().filter(|node| self.is_damaged(node)).collect();
+        // Stopping a node that no longer votes costs nothing.
+        damaged.sort_by_key(|node| self.votes(node));
+        let source = self.names().find(|node| self.votes(node) && !self.is_damaged(node));
+        if let Some(source) = source
+            && let Some(first) = damaged.iter().find(|node| self.has_quorum_without(node))
+        {
+            let new_leader = self.has_damaged_leader().then(|| source.clone());
+            return (*first == node).then(|| Remedy::RebuildDamagedLog { node: node.clone(), new_leader });
         }
-        let may_vote_again = |other: &Name| match self.standing(other) {
-            _ if self.is_damaged(other) => false,
-            Standing::Silent => true,
-            Standing::Voter => self.disk_fault(other).is_some(),
+        let is_last_resort = !self.names().any(|node| self.may_add_a_vote(node));
+        is_last_resort.then(|| Remedy::RebuildAndRecoverLog(damaged.into_iter().cloned().collect()))
+    }
+
+    fn names(&self) -> impl Iterator<Item = &Name> {
+        self.status.log.iter().map(|known| &known.node)
+    }
+
+    fn votes(&self, node: &Name) -> bool {
+        self.standing(node) == Standing::Voter && self.disk_fault(node).is_none()
+    }
+
+    fn has_quorum_without(&self, node: &Name) -> bool {
+        self.names().filter(|other| *other != node && self.votes(other)).count() >= self.quorum_size()
+    }
+
+    /// Whether a node that does not vote now may do so after the remedy of its own finding.
+    fn may_add_a_vote(&self, node: &Name) -> bool {
+        match self.standing(node) {
+            _ if self.is_damaged(node) => false,
+            // If no node knows the members, any may be a voter.
+            Standing::Silent => self.is_listed_as_voter(node) || self.members().is_empty(),
+            Standing::Voter => self.disk_fault(node).is_some(),
             Standing::LostDisk | Standing::Learner | Standing::Outsider | Standing::Superseded => {
                 self.has_sound_leader()
             }
-        };
-        (!others().any(may_vote_again)).then(|| Remedy::RebuildAndRecoverLog(node.clone()))
+        }
     }
 }
