@@ -213,7 +213,7 @@ impl Segment {
     /// Searches the ids at some positions, each in the page with a given number. It reads each page once, in the order of the file.
     ///
     /// A page that cannot become resident is searched as the file has it, past the cache: many ids rarely meet cached pages, and
-    /// decoding and caching a page costs half as much as reading it.
+    /// decoding and caching a page that is used once is wasted work.
     fn search_by_page(&self, mut wanted: Vec<(usize, usize)>, ids: &[TermId], found: &mut [Option<u32>]) -> Result<()> {
         wanted.sort_unstable();
         let mut reader = PageReader::default();
