@@ -11,6 +11,7 @@ use crate::types::{LogTypes, WatchSender};
 use beam_wire::env::Env;
 use beam_wire::error::{CallError, Code};
 use beam_wire::message::Kind;
+use beam_wire::message::log::DAMAGED_LOG;
 use openraft::async_runtime::{WatchReceiver, WatchSender as _};
 use openraft::type_config::TypeConfigExt;
 use std::fmt::Display;
@@ -89,9 +90,11 @@ pub(super) async fn supervise(role: Env, store: LogStore, outage: Arc<Outage>) -
 
 /// The answer of a log role whose disk has failed.
 pub(super) fn out_of_service(why: impl Display) -> CallError {
+    let why = why.to_string();
+    // A restart cures no damage, whose error has its own remedy.
+    let remedy = if why.contains(DAMAGED_LOG) { "" } else { ". Restart the node when its disk works" };
     let message = format!(
-        "the log role is out of service: {why}. This node neither votes nor serves the log; its other roles go on. \
-         Restart the node when its disk works"
+        "the log role is out of service: {why}. This node neither votes nor serves the log; its other roles go on{remedy}"
     );
     CallError::elsewhere(Code::Unavailable, message)
 }

@@ -267,6 +267,8 @@ pub enum Remedy {
         /// The voter that must become the leader before that, because the log of the present one is damaged.
         new_leader: Option<Name>,
     },
+    /// Make this voter the leader: other nodes have to join, and cannot copy the damaged log of the present leader.
+    TransferLeadership(Name),
     /// Run `beam log rebuild` on all nodes whose logs are damaged, and then `beam log recover`: the other voters cannot replace them.
     RebuildAndRecoverLog(Vec<Name>),
     /// Check why a voter receives no entries from the leader, then restart it.

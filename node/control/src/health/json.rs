@@ -154,6 +154,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::RebuildDamagedLog { node, new_leader } => json!({
             "kind": "rebuild_damaged_log", "node": node.as_str(), "new_leader": new_leader.as_ref().map(Name::as_str),
         }),
+        Remedy::TransferLeadership(node) => json!({ "kind": "transfer_leadership", "node": node.as_str() }),
         Remedy::RebuildAndRecoverLog(nodes) => json!({ "kind": "rebuild_and_recover_log", "nodes": names(nodes) }),
         Remedy::CheckVoter(node) => json!({ "kind": "check_voter", "node": node.as_str() }),
         Remedy::RecoverLog => json!({ "kind": "recover_log" }),

@@ -289,6 +289,9 @@ impl fmt::Display for Remedy {
                     "stop {node}, run beam log rebuild --data DIR on its machine, and start it; it copies the log"
                 )
             }
+            Remedy::TransferLeadership(leader) => {
+                write!(f, "make a voter with a sound log the leader, so that others can join: beam log lead {leader}")
+            }
             Remedy::RebuildAndRecoverLog(nodes) => write!(
                 f,
                 "no majority of sound logs is left: stop the writers, and export the database first; see \"A log node \
@@ -389,6 +392,7 @@ impl Remedy {
                 let transfer = new_leader.iter().map(|leader| format!("beam log lead {leader}"));
                 transfer.chain([REBUILD_LOG.to_owned()]).collect()
             }
+            Remedy::TransferLeadership(leader) => vec![format!("beam log lead {leader}")],
             Remedy::RebuildAndRecoverLog(_) => vec![REBUILD_LOG.to_owned(), "beam log recover".to_owned()],
             Remedy::RecoverLog => vec!["beam log recover".to_owned()],
             Remedy::Replicas(Replicas::Repartition(partitions)) | Remedy::FinishRepartition(partitions) => {

@@ -183,6 +183,7 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
             }
             rebuild_damaged_log(site, &machine(node)?).await;
         }
+        Remedy::TransferLeadership(node) => operator.change(site, Change::Lead { node: node.clone() }).await?,
         // The status asks for the recovery when the nodes have started.
         Remedy::RebuildAndRecoverLog(nodes) => {
             for node in nodes {

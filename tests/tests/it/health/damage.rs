@@ -79,6 +79,32 @@ pub async fn a_log_rots_while_a_voter_is_down(setup: Setup) -> Result<Site> {
     Ok(site)
 }
 
+/// Rebuilding it now would stop the writes.
+pub async fn a_log_rots_while_another_disk_is_full(setup: Setup) -> Result<Site> {
+    let mut site = with_old_entries(setup).await?;
+    let leader = leader(&site).await?;
+    let followers: Vec<&str> = LOG.into_iter().filter(|node| *node != leader.as_str()).collect();
+    let disk = site.cluster.disk(&name(followers[0])).context("its disk")?;
+    disk.set_capacity(Some(disk.used()));
+    site.write(1).await?;
+    site.diagnosed().await?;
+    let health = rot_log(&site, followers[1]).await?;
+    ensure!(matches!(remedies(&health)[..], [Remedy::FreeDisk(_)]), "{}", text(&health));
+    Ok(site)
+}
+
+/// One sound log is left, so a recovery is not needed.
+pub async fn the_log_of_the_leader_rots_while_a_voter_is_empty(setup: Setup) -> Result<Site> {
+    let mut site = with_old_entries(setup).await?;
+    let leader = leader(&site).await?;
+    let follower = LOG.into_iter().find(|node| *node != leader.as_str()).context("a follower")?;
+    site.kill(&[follower]).await;
+    wipe_log(&mut site, follower);
+    rot_log(&site, leader.as_str()).await?;
+    site.start(&[follower]).await?;
+    Ok(site)
+}
+
 /// After a recovery, the other log nodes return empty. Adding them would take the only voter out of service.
 pub async fn the_only_log_rots(setup: Setup) -> Result<Site> {
     let mut site = with_old_entries(setup).await?;
@@ -102,5 +128,7 @@ pub async fn the_only_log_is_out_of_service(setup: Setup) -> Result<Site> {
     site.env.sleep(Duration::from_secs(11)).await;
     let failed = recover(&mut site.cluster, &name("va"), Duration::from_secs(10)).await;
     ensure!(failed.is_err(), "the others cannot copy its log");
+    let advice = text(&site.health().await?);
+    ensure!(!advice.contains("when its disk works"), "{advice}");
     Ok(site)
 }

@@ -62,6 +62,9 @@ stories! {
         Cause::LogNodeWarning { .. } => Some(Remedy::RebuildDamagedLog { new_leader: Some(_), .. }),
     a_log_rots_while_a_voter_is_down:
         Cause::LogNodeUnreachable { .. } => Some(Remedy::StartLogNodes { has_quorum: true, .. }),
+    a_log_rots_while_another_disk_is_full: Cause::LogDiskFull { .. } => Some(Remedy::FreeDisk(_)),
+    the_log_of_the_leader_rots_while_a_voter_is_empty:
+        Cause::LogNodeWarning { .. } => Some(Remedy::TransferLeadership(_)),
     the_only_log_rots: Cause::LogNodeWarning { .. } => Some(Remedy::RebuildAndRecoverLog(_)),
     the_only_log_is_out_of_service: Cause::NoLeader { .. } => Some(Remedy::RebuildAndRecoverLog(_)),
     a_voter_does_not_advance: Cause::VoterLagging { .. } => Some(Remedy::CheckVoter(_)),

@@ -111,6 +111,7 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             }
             rebuild_log(site, node).await?;
         }
+        Remedy::TransferLeadership(node) => site.change(Change::Lead { node: node.clone() }, false).await?,
         Remedy::RepairLogDisk(node) => {
             site.cluster.disk(node).context("its disk")?.fail_syncs(false);
             site.cluster.kill_node(node, Loss::Unsynced).await;

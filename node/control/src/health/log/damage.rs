@@ -24,7 +24,11 @@ impl Log<'_> {
     }
 
     fn has_damaged_leader(&self) -> bool {
-        self.authority.and_then(|authority| authority.leader.as_ref()).is_some_and(|leader| self.is_damaged(leader))
+        self.names().any(|node| self.is_leader(node) && self.is_damaged(node))
+    }
+
+    fn is_leader(&self, node: &Name) -> bool {
+        self.authority.is_some_and(|authority| authority.leader.as_ref() == Some(node))
     }
 
     /// None if the remedy of another finding comes first. Logs are rebuilt one at a time, and a recovery is the last resort.
@@ -39,16 +43,18 @@ impl Log<'_> {
             let new_leader = self.has_damaged_leader().then(|| source.clone());
             return (*first == node).then(|| Remedy::RebuildDamagedLog { node: node.clone(), new_leader });
         }
+        if let Some(source) = source
+            && self.has_damaged_leader()
+            && self.names().any(|node| self.could_join(node))
+        {
+            return self.is_leader(node).then(|| Remedy::TransferLeadership(source.clone()));
+        }
         let is_last_resort = !self.names().any(|node| self.may_add_a_vote(node));
         is_last_resort.then(|| Remedy::RebuildAndRecoverLog(damaged.into_iter().cloned().collect()))
     }
 
     fn names(&self) -> impl Iterator<Item = &Name> {
         self.status.log.iter().map(|known| &known.node)
-    }
-
-    fn votes(&self, node: &Name) -> bool {
-        self.standing(node) == Standing::Voter && self.disk_fault(node).is_none()
     }
 
     fn has_quorum_without(&self, node: &Name) -> bool {
@@ -61,10 +67,13 @@ impl Log<'_> {
             _ if self.is_damaged(node) => false,
             // If no node knows the members, any may be a voter.
             Standing::Silent => self.is_listed_as_voter(node) || self.members().is_empty(),
-            Standing::Voter => self.disk_fault(node).is_some(),
-            Standing::LostDisk | Standing::Learner | Standing::Outsider | Standing::Superseded => {
-                self.has_sound_leader()
-            }
+            Standing::Voter => !self.votes(node),
+            _ => self.has_sound_leader(),
         }
+    }
+
+    /// Whether a node would become a voter by copying the log of a sound leader.
+    fn could_join(&self, node: &Name) -> bool {
+        !self.is_damaged(node) && !matches!(self.standing(node), Standing::Silent | Standing::Voter)
     }
 }

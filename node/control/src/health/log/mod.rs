@@ -9,7 +9,7 @@ use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
 use beam_wire::message::api::{ApiStatusReply, NodeStatus};
 use beam_wire::message::health::Pace;
-use beam_wire::message::log::{LogInfoReply, LogStatusReply, Member, OLDER_DISK};
+use beam_wire::message::log::{DAMAGED_LOG, LogInfoReply, LogStatusReply, Member, OLDER_DISK};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Name};
 use std::collections::BTreeSet;
@@ -49,7 +49,7 @@ pub fn standing(reports: &Reports<'_>, node: &Name) -> Standing {
 
 /// Log nodes report their problems as sentences.
 pub(super) fn is_disk_fault(text: &str) -> bool {
-    text.contains(" disk ") && !quotes_others(text) && !text.starts_with(OLDER_DISK)
+    (text.contains(" disk ") || text.contains(DAMAGED_LOG)) && !quotes_others(text) && !text.starts_with(OLDER_DISK)
 }
 
 /// A node that waits for others repeats what they say.
@@ -163,13 +163,15 @@ impl<'a> Log<'a> {
 
     /// The datacenter of each voter that would acknowledge an entry now.
     pub fn sound_voters(&self) -> Vec<&'a Name> {
-        let is_sound = |voter: &&Member| {
-            let is_in_step = self.has_leader() && self.pace(&voter.node).is_none();
-            let is_full = self.details(&voter.node).is_some_and(|details| details.full);
-            let has_good_disk = !is_full && self.disk_fault(&voter.node).is_none();
-            self.standing(&voter.node) == Standing::Voter && is_in_step && has_good_disk
-        };
+        let is_sound = |voter: &&Member| self.has_leader() && self.votes(&voter.node);
         self.voting().into_iter().filter(is_sound).map(|voter| &voter.datacenter).collect()
+    }
+
+    /// Whether a node is a voter that is in step, and can store another entry.
+    fn votes(&self, node: &Name) -> bool {
+        let is_full = self.details(node).is_some_and(|details| details.full);
+        let has_good_disk = !is_full && self.disk_fault(node).is_none();
+        self.standing(node) == Standing::Voter && self.pace(node).is_none() && has_good_disk
     }
 
     pub fn findings(&self) -> Vec<Finding> {
