@@ -53,17 +53,17 @@ suite("the editor", () => {
     assert.equal(await tab.sees("#source"), `${PREFIX}ASK { ?s :capital`);
   });
 
-  story("shares a query by a link, and keeps a history", "#/query", async (tab) => {
+  story("shares a query by a link, and keeps the recent ones", "#/query", async (tab) => {
     await run(tab, 'SELECT ("earlier" AS ?x) {}');
     await tab.choose("#at", "recent");
     await tab.fill("#source", 'SELECT ("a+b & 100% #ü" AS ?x) {}');
     await tab.load(await copyLink(tab));
     assert.equal(await tab.sees("#result td"), "a+b & 100% #ü");
     assert.equal(await tab.sees("#at"), "recent");
-    await tab.click("#history li:nth-child(2) a");
+    await tab.click("#recent-queries li:nth-child(2) a");
     await tab.sees("#result td", /earlier/);
-    await tab.click("#clear-history");
-    await tab.misses("#history a");
+    await tab.click("#clear-recent");
+    await tab.misses("#recent-queries a");
   });
 
   const fact = "<urn:test:link> <urn:test:ran> true";

@@ -141,7 +141,7 @@ export class Tab {
     return this.evaluate(choose, selector, value);
   }
 
-  /** Steps between page and gateway. `decide` returns "pass", "hold", "fail", or a status to answer with. */
+  /** Steps between page and gateway. `decide` returns "pass", "hold", "fail", or a status or JSON to answer with. */
   async intercept(urlPattern, decide) {
     this.on("Fetch.requestPaused", ({ requestId, request }) => {
       // The page may have cancelled the request meanwhile.
@@ -149,10 +149,15 @@ export class Tab {
       const decision = decide(request);
       if (decision === "pass") reply("Fetch.continueRequest");
       else if (decision === "fail") reply("Fetch.failRequest", { errorReason: "ConnectionRefused" });
+      else if (typeof decision === "object") reply("Fetch.fulfillRequest", jsonResponse(decision));
       else if (decision !== "hold") reply("Fetch.fulfillRequest", { responseCode: decision, body: "" });
     });
     await this.send("Fetch.enable", { patterns: [{ urlPattern }] });
   }
+}
+
+function jsonResponse(document) {
+  return { responseCode: 200, body: Buffer.from(JSON.stringify(document)).toString("base64") };
 }
 
 function describe({ exception, text }) {

@@ -89,7 +89,7 @@ suite("the workbench", () => {
       const has = (value) => ask(`GRAPH <urn:test:upload> { ?s ?p ${value} }`);
       const turtle = (value) => `@prefix up: <http://upload.example/a/> . up:s <http://upload.example/b/p> ${value} .`;
       await files.drop("bad.ttl", "<urn:s> <urn:p> .");
-      await tab.fill("[name=graph]", "urn:test:upload");
+      await tab.fill("#upload [name=graph]", "urn:test:upload");
       await tab.click("#upload-send");
       await tab.sees("#upload .problem", /bad\.ttl/);
       await tab.click("#upload-cancel");

@@ -1,7 +1,7 @@
 // The browse page: what the data says about one resource and what refers to it, or the resources that a search finds.
 
 import { copy } from "./clipboard.js";
-import { changes } from "./database.js";
+import { changes, info } from "./database.js";
 import { byId, fill, html } from "./dom.js";
 import { downloadGraph } from "./download.js";
 import { count, number } from "./format.js";
@@ -12,7 +12,7 @@ import { FACTS_MAX, factsPattern, neighbours } from "./neighbours.js";
 import { knownPrefixes, prefixedName } from "./prefixes.js";
 import { problemView } from "./problem.js";
 import { select } from "./result.js";
-import { queryLink } from "./routes.js";
+import { historyLink, queryLink } from "./routes.js";
 import { hitView } from "./search-box.js";
 import { search } from "./search.js";
 import { iriRef } from "./syntax.js";
@@ -61,7 +61,10 @@ async function showHits(words, signal, show) {
 
 async function resourceView(iri, signal) {
   const name = iriRef(iri);
-  const download = html("button", { class: "small", onclick: () => downloadGraph(iri) }, "Download");
+  const graphActions = [
+    html("a", { href: historyLink({ graph: iri }) }, "History of the graph"),
+    html("button", { class: "small", onclick: () => downloadGraph(iri) }, "Download"),
+  ];
   const [{ outgoing, incoming, links }, asPredicate, asGraph] = await Promise.all([
     neighbours(iri, signal),
     uses("As a predicate", ["subject", "object"], `?subject ${name} ?object`, signal),
@@ -70,14 +73,14 @@ async function resourceView(iri, signal) {
       ["subject", "predicate", "object"],
       `GRAPH ${name} { ?subject ?predicate ?object }`,
       signal,
-      download,
+      graphActions,
     ),
   ]);
   const rows = [...outgoing, ...incoming];
   const resource = { type: "uri", value: iri };
   await loadLabelsOf([resource, ...rows.flatMap(({ predicate, other, graph }) => [predicate, other, graph])]);
   const isOneGraph = new Set(rows.map(({ graph }) => graph?.value)).size === 1;
-  const header = headerView(resource, isOneGraph && rows[0].graph);
+  const header = headerView(resource, isOneGraph && rows[0].graph, outgoing[0]?.graph);
   const sections = [
     facts("Properties", outgoing, factsPattern(iri, "outgoing"), !isOneGraph),
     facts("Referenced by", incoming, factsPattern(iri, "incoming"), !isOneGraph),
@@ -90,15 +93,22 @@ async function resourceView(iri, signal) {
   return [header, sections.length > 0 && columns, asPredicate, asGraph];
 }
 
-/** @param {import("./terms.js").Term | false} graph the named graph that has all of its facts */
-function headerView(resource, graph) {
+/**
+ * @param {import("./terms.js").Term} resource
+ * @param {import("./terms.js").Term | false} graph the named graph that has all of its facts
+ * @param {import("./terms.js").Term} [firstGraph] the named graph of its first property
+ */
+function headerView(resource, graph, firstGraph) {
   const iri = resource.value;
   const prefixes = knownPrefixes();
   const outward = { href: iri, target: "_blank", rel: "noopener noreferrer" };
+  // A token that may read only some graphs sees the history of one graph at a time.
+  const filter = { graph: info.read && firstGraph?.value, subject: iri };
   const details = [
     prefixedName(iri, prefixes) && html("code", {}, prefixedName(iri, prefixes)),
     /^https?:\/\//i.test(iri) ? html("a", outward, `${iri} ↗`) : html("span", {}, iri),
     html("button", { class: "small", onclick: () => copy(iri, "IRI") }, "Copy IRI"),
+    html("a", { href: historyLink(filter) }, "History"),
     graph && html("span", {}, "in the graph ", nameView(graph, prefixes)),
   ];
   const title = html("h1", {}, html("bdi", {}, displayName(resource)));

@@ -10,6 +10,7 @@ import { iriRef } from "./syntax.js";
 
 const LISTED_MAX = 10;
 const COUNT_TIMEOUT_S = 3;
+const UNDO = "You can revert this on the History page, for as long as the database keeps that history.";
 const NAMES = { default: "The default graph", named: "All named graphs", matched: "The named graphs that match" };
 
 /**
@@ -27,7 +28,7 @@ export async function mayEmpty(emptied, { title, verb }, signal) {
   if (losses.length + others === 0) return true;
   const content = [
     html("ul", { class: "sizes" }, losses.map(lossView), others > 0 && html("li", {}, count(others, "more graph"))),
-    html("p", { class: "muted" }, "Deleted facts cannot be brought back."),
+    html("p", { class: "muted" }, UNDO),
     html(
       "div",
       { class: "buttons" },

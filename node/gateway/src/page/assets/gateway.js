@@ -7,6 +7,18 @@ import { askForToken, token } from "./token.js";
  * @typedef {{text: string, type: string, version: string | null, isTruncated: boolean}} Answer
  * @typedef {{text: string, at: string, union?: boolean}} Request Without `union`, the database's setting decides.
  * @typedef {{at?: string, union?: boolean, accept?: string, format?: string, timeoutS?: number, signal?: AbortSignal}} Options
+ * @typedef {{after: string, until: string, graph?: string, subject?: string}} Span The changes between two versions.
+ * @typedef {"refuse" | "skip" | "force"} OnConflict
+ */
+
+/**
+ * @typedef {object} Reverted What a revert has changed, or would change.
+ * @property {string | null} committed its version; null for a plan, and if there was nothing to undo
+ * @property {number} inserted
+ * @property {number} deleted
+ * @property {number} conflicts
+ * @property {number} late_conflicts those of the conflicts that came after the last check, and count as forced
+ * @property {import("./difference.js").Change[]} listed_conflicts the first ones, with the late ones before the others
  */
 
 /** Of one response: some 30,000 rows of three IRIs, which parse without a noticeable pause. */
@@ -93,6 +105,37 @@ export async function upload(files, { graph, replaces, onProgress, signal }) {
   const doubt = " If all of the upload was sent, it may have committed.";
   const request = { method: replaces ? "PUT" : "POST", headers: REPORT, body, signal, onProgress, doubt };
   return outcomeOf(await send(path, request, fetchWithProgress));
+}
+
+/**
+ * @param {import("./history-filter.js").Filter & {until?: string, limit: number}} wanted
+ * @param {AbortSignal} signal
+ * @returns {Promise<{transactions: import("./transaction.js").Transaction[], more_until: string | null}>}
+ */
+export function transactions(wanted, signal) {
+  return get(address("api/history", wanted), signal);
+}
+
+/**
+ * @param {Span & {limit: number}} wanted
+ * @param {AbortSignal} signal
+ * @returns {Promise<{changes: import("./difference.js").Change[], complete: boolean}>}
+ */
+export function difference(wanted, signal) {
+  return get(address("api/difference", wanted), signal);
+}
+
+/** @type {(span: Span, conflicts: OnConflict, signal: AbortSignal) => Promise<Reverted>} Changes nothing. */
+export async function planRevert(span, conflicts, signal) {
+  return (await send(address("api/revert", { ...span, conflicts, plan: true }), { method: "POST", signal })).json();
+}
+
+/** @type {(span: Span, conflicts: OnConflict) => Promise<Reverted>} */
+export async function revert(span, conflicts) {
+  const request = { method: "POST", doubt: " The revert may have committed. It is safe to revert again." };
+  const outcome = await (await send(address("api/revert", { ...span, conflicts }), request)).json();
+  written = outcome.committed ?? written;
+  return outcome;
 }
 
 /** @type {(text: string, isUpdate: boolean, signal: AbortSignal) => Promise<void>} */

@@ -1,4 +1,4 @@
-// Earlier queries and updates, kept in this browser.
+// The recent queries and updates, kept in this browser. The database's history is in `history-page.js`.
 
 import { byId, fill, html } from "./dom.js";
 import { clip, moment } from "./format.js";
@@ -13,7 +13,7 @@ const CHARACTERS_MAX = 30_000;
 const entries = stored("localStorage", "history", /** @type {{text: string, at: string, timeMs: number}[]} */ ([]));
 
 export function startHistory() {
-  byId("clear-history").addEventListener("click", () => {
+  byId("clear-recent").addEventListener("click", () => {
     entries.set([]);
     draw();
   });
@@ -34,6 +34,6 @@ function draw() {
     const gist = html("code", {}, clip(text.slice(operation(text)?.start).replace(/\s+/g, " "), 120));
     return html("li", {}, html("a", { href: queryLink(text, at, union) }, gist, html("small", {}, moment(timeMs))));
   });
-  fill(byId("history"), items.length > 0 ? items : html("li", { class: "muted" }, "Nothing has run yet."));
-  byId("clear-history").hidden = items.length === 0;
+  fill(byId("recent-queries"), items.length > 0 ? items : html("li", { class: "muted" }, "Nothing has run yet."));
+  byId("clear-recent").hidden = items.length === 0;
 }

@@ -9,6 +9,7 @@ import { dataPage } from "./data-page.js";
 import { changes, info, readSettings } from "./database.js";
 import { byId, fill } from "./dom.js";
 import { get } from "./gateway.js";
+import { historyPage } from "./history-page.js";
 import { offerLanguages, startLanguageMenu } from "./language-menu.js";
 import { sleep } from "./poll.js";
 import { setStandardPrefixes } from "./prefixes.js";
@@ -38,6 +39,7 @@ const pages = {
   data: dataPage(),
   query: queryPage(),
   browse: browsePage(),
+  history: historyPage(),
   running: runningPage(),
   cluster: clusterPage(),
 };

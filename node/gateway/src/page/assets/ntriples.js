@@ -14,6 +14,11 @@ export function parseTriples(text) {
     .map((line) => triple(line.matchAll(TERM)));
 }
 
+/** @type {(text: string) => Term} */
+export function parseTerm(text) {
+  return term(text.matchAll(TERM));
+}
+
 function triple(matches) {
   return { subject: term(matches), predicate: term(matches), object: term(matches) };
 }

@@ -3,10 +3,11 @@
 import { html } from "./dom.js";
 
 export class Problem extends Error {
-  /** @param {{title: string, detail?: string, line?: number, column?: number, status?: number}} document */
-  constructor({ title, detail, line, column, status }) {
+  /** @param {{title: string, detail?: string, code?: string, line?: number, column?: number, status?: number}} document */
+  constructor({ title, detail, code, line, column, status }) {
     super(detail || title);
     this.name = title;
+    this.code = code;
     this.line = line;
     this.column = column;
     this.status = status;

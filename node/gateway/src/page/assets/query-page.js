@@ -240,7 +240,7 @@ function show({ summary, draw }) {
 }
 
 function currentRequest() {
-  const at = byId("at").value === "exact" ? byId("version").value : byId("at").value;
+  const at = byId("at").value === "exact" ? byId("version").value.trim() : byId("at").value;
   return { text: editor.text, at, union: linkedUnion ?? chosenUnion.get() ?? undefined };
 }
 

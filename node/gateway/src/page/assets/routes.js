@@ -1,8 +1,10 @@
 // The URLs of the pages. They are fragments, which browsers do not send, so no server logs a shared query.
 
+const ROUTE = /^#\/(data|query|browse|history|running|cluster)(?:\?(.*))?$/;
+
 /** @returns {{page: string, parameters: URLSearchParams}} */
 export function currentRoute() {
-  const [, page = "data", search] = /^#\/(data|query|browse|running|cluster)(?:\?(.*))?$/.exec(location.hash) ?? [];
+  const [, page = "data", search] = ROUTE.exec(location.hash) ?? [];
   return { page, parameters: new URLSearchParams(search) };
 }
 
@@ -20,6 +22,12 @@ export function queryLink(text, at = "latest", union = undefined) {
 /** @param {string} iri */
 export function resourceLink(iri) {
   return `#/browse?${new URLSearchParams({ iri })}`;
+}
+
+/** @param {import("./history-filter.js").Filter} filter */
+export function historyLink(filter) {
+  const given = Object.entries(filter).filter(([, value]) => value);
+  return given.length > 0 ? `#/history?${new URLSearchParams(given)}` : "#/history";
 }
 
 /** @param {string} words */

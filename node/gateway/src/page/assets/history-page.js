@@ -1,0 +1,87 @@
+// The history page: the transactions that have changed facts, newest first.
+
+import { changes } from "./database.js";
+import { byId, fill, html } from "./dom.js";
+import { count } from "./format.js";
+import { transactions } from "./gateway.js";
+import { drawFilter, isFiltered, readFilter, startFilter } from "./history-filter.js";
+import { problemView } from "./problem.js";
+import { transactionView } from "./transaction.js";
+
+/** @typedef {import("./history-filter.js").Filter} Filter */
+
+const TRANSACTIONS_PER_REQUEST = 50;
+
+/** Ends the requests of a list that another one replaces. */
+let listing = new AbortController();
+
+/** @returns {import("./main.js").Page} */
+export function historyPage() {
+  startFilter();
+  return (parameters, left) => {
+    const filter = readFilter(parameters);
+    drawFilter(filter);
+    fill(byId("transactions"));
+    byId("history-list").hidden = true;
+    const reload = () => list(filter, undefined, left);
+    for (const type of ["data", "language"]) changes.addEventListener(type, reload, { signal: left });
+    reload();
+  };
+}
+
+/**
+ * Appends the transactions up to the version `until`. Without a version, it replaces the list by the newest ones.
+ * @type {(filter: Filter, until: string | undefined, left: AbortSignal) => Promise<void>}
+ */
+async function list(filter, until, left) {
+  listing.abort();
+  listing = new AbortController();
+  const signal = AbortSignal.any([left, listing.signal]);
+  fill(byId("history-problem"));
+  fill(byId("history-status"), "Loading…");
+  if (!until) fill(byId("history-more"));
+  try {
+    const answer = await transactions({ ...filter, until, limit: TRANSACTIONS_PER_REQUEST }, signal);
+    const items = answer.transactions.map((transaction) => transactionView(transaction, filter, left));
+    if (until) append(items);
+    else replace(items);
+    drawEnd(answer.more_until, filter, left);
+  } catch (error) {
+    if (signal.aborted) return;
+    fill(byId("history-status"));
+    fill(byId("history-problem"), problemView(error));
+  }
+}
+
+/** The button Older may go away, so the focus moves to what it has loaded. */
+function append(items) {
+  byId("transactions").append(...items);
+  items[0]?.querySelector("summary").focus();
+}
+
+/** Open transactions stay open. If the list had the focus, as after a revert, its first transaction gets it. */
+function replace(items) {
+  const element = byId("transactions");
+  const hadFocus = element.contains(document.activeElement);
+  const opened = new Set([...element.querySelectorAll("details[open]")].map(({ dataset }) => dataset.version));
+  fill(element, items);
+  for (const details of element.querySelectorAll("details")) details.open = opened.has(details.dataset.version);
+  if (hadFocus) element.querySelector("summary")?.focus();
+}
+
+function drawEnd(moreUntil, filter, left) {
+  const listed = byId("transactions").childElementCount;
+  byId("history-list").hidden = listed === 0;
+  fill(byId("history-status"), listed > 0 ? listedText(listed, moreUntil) : emptyView(filter));
+  fill(byId("history-more"), moreUntil && html("button", { onclick: () => list(filter, moreUntil, left) }, "Older"));
+}
+
+function listedText(listed, hasMore) {
+  const size = count(listed, "transaction");
+  return hasMore ? `The newest ${size}.` : `${size}. The history has no older ones.`;
+}
+
+function emptyView(filter) {
+  const facts = isFiltered(filter) ? "facts that match this filter" : "any facts";
+  return html("p", { class: "card empty" }, `No transaction in the history has changed ${facts}.`);
+}
