@@ -1,4 +1,5 @@
-//! One file as a load, and as one large transaction, which is then replaced, deleted fact by fact, and dropped.
+//! One file as a load, and as one large transaction, which is then replaced, deleted fact by fact, and dropped. The loaded
+//! facts are dropped, too, and brought back by a revert.
 //!
 //! Meanwhile a client writes one fact and reads it at `Latest`, again and again. The figure of its waits is the longest one.
 
@@ -9,7 +10,7 @@ use crate::loaded::Beam;
 use crate::logs::three_logs;
 use crate::usage::now;
 use anyhow::{Result, ensure};
-use beam_client::Position;
+use beam_client::{LogIndex, OnConflict, Position, Revert, Subset, Version};
 use beam_rdf::read::{Quad, open};
 use futures::future::try_join;
 use std::cell::Cell;
@@ -55,6 +56,8 @@ pub fn run(args: Args) -> Result<Figures> {
     runtime.block_on(async {
         let beam = Beam::empty(args.partitions, three_logs()).await?;
         let load = observe(&beam, beam.load(&dataset.file())).await?;
+        let revert = drop_and_revert(&beam).await?;
+        expect_facts(&beam, dataset.facts).await?;
         drop(beam);
         let mut report = |row, seen: &Seen, facts: u64| {
             figures.add_to_row(
@@ -69,6 +72,7 @@ pub fn run(args: Args) -> Result<Figures> {
             figures.add_to_row(row, "views grow by", seen.bytes / facts as f64, "B/fact", None);
         };
         report("load", &load, dataset.facts);
+        report("revert its drop", &revert, dataset.facts);
         let (beam, mut left) = (Beam::empty(args.partitions, three_logs()).await?, dataset.facts);
         let changes = [
             ("one transaction", Change::Insert),
@@ -88,6 +92,14 @@ pub fn run(args: Args) -> Result<Figures> {
         expect_facts(&beam, 0).await
     })?;
     Ok(figures)
+}
+
+/// Observes the revert. The small writes have a graph of their own, which is not dropped.
+async fn drop_and_revert(beam: &Beam) -> Result<Seen> {
+    let until = beam.client.update("DROP DEFAULT").await?.version;
+    let after = Version { index: LogIndex(until.index.0 - 1), ..until };
+    let revert = Revert { after, until, subset: Subset::default(), on_conflict: OnConflict::Refuse };
+    observe(beam, async { Ok(beam.client.revert(&revert, drop).await.map(drop)?) }).await
 }
 
 /// Returns the number of facts that the transaction has.

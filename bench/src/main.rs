@@ -76,7 +76,7 @@ enum Bench {
     Repartition(repartition::Args),
     /// Copy, delete and clear millions of facts in one update each, while queries go on
     Bulk(bulk::Args),
-    /// Write a file as one transaction, then replace, delete and drop it, compared with loading it
+    /// Write a file as one transaction, then replace, delete and drop it, and revert a drop, compared with loading it
     Large(large::Args),
     /// Read, list, replace and drop small graphs among many, compared with single facts
     Graphs(graphs::Args),

@@ -87,6 +87,8 @@ pub struct Client {
     ends: Option<Instant>,
     /// The query or update that the calls of this clone belong to.
     request: Option<Arc<Request>>,
+    /// The user for whom this clone writes.
+    pub(crate) user: Option<Name>,
 }
 
 pub(crate) struct Inner {
@@ -152,7 +154,7 @@ impl Client {
             newest,
             certificate: Mutex::default(),
         };
-        Ok(Client { inner: Arc::new(inner), timeout, text_bytes: 0, ends: None, request: None })
+        Ok(Client { inner: Arc::new(inner), timeout, text_bytes: 0, ends: None, request: None, user: None })
     }
 
     /// The same client with another timeout per call, which includes all retries. It shares the connections.
@@ -168,6 +170,12 @@ impl Client {
     /// ```
     pub fn within(&self, timeout: Duration) -> Client {
         Client { timeout, ..self.clone() }
+    }
+
+    /// The same client for the writes of one user. The [history](Client::history) names that user beside the client's certificate. It
+    /// shares the connections.
+    pub fn on_behalf_of(&self, user: Name) -> Client {
+        Client { user: Some(user), ..self.clone() }
     }
 
     /// A clone for a call that consists of several requests, which share one timeout.

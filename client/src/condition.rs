@@ -52,7 +52,8 @@ impl Client {
         condition: &Condition,
         counted: bool,
     ) -> Result<(Version, Option<Effect>), ClientError> {
-        let request = ApiUpdateWith { condition: Some(condition.clone()), ..statement.as_update(id, None, counted) };
+        let request =
+            ApiUpdateWith { condition: Some(condition.clone()), ..self.as_update(statement, id, None, counted) };
         let reads_everything = condition.reads.contains(&AccessPath::Everything.hash());
         match self.for_one_call().send_update(Kind::ApiUpdateWith, &request, &Copies::default()).await {
             Ok(updated) => {

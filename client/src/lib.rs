@@ -33,6 +33,8 @@
 //! | query the union of all graphs | [`Statement::union_default_graph`], [`Client::set_union_default_graph`] |
 //! | read settings and prefixes | [`Client::settings`] |
 //! | follow changes | [`Client::watch`] |
+//! | read the database as it was at a time | [`Client::version_at`], and [`Position::Exact`] |
+//! | see who changed what, and undo it | [`Client::history`], [`Client::difference`], [`Client::revert`] |
 //!
 //! # Guarantees
 //!
@@ -65,12 +67,14 @@ mod copies;
 mod elsewhere;
 mod error;
 mod exposure;
+mod history;
 mod load;
 mod nodes;
 mod pace;
 mod query;
 mod reach;
 mod request;
+mod revert;
 mod running;
 mod session;
 mod settings;
@@ -85,6 +89,7 @@ pub use client::{Client, ClientOptions};
 pub use config::{ClientBuilder, ClientConfig};
 pub use elsewhere::FactsElsewhere;
 pub use error::{ClientError, ConfigError, ErrorKind};
+pub use history::Difference;
 pub use load::{FACTS_PER_TRANSACTION, LOADS_IN_FLIGHT, LoadError, LoadEvent, LoadOptions, LoadProgress, batches};
 pub use running::NodeQueries;
 pub use session::Session;
@@ -97,12 +102,13 @@ pub use watch::{ChangeSet, Watch};
 pub use self::{answer::Everything, load::Loaded, watch::Changed};
 
 pub use beam_wire as wire;
-pub use beam_wire::command::{Builder, TooLarge};
+pub use beam_wire::command::{Builder, TooLarge, Writer};
 pub use beam_wire::ids::{Epoch, LogIndex, Position, TransactionId, Version};
 pub use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, Effect, FactChange, Outcome, Shape, TransactReply};
 pub use beam_wire::message::condition::{Condition, Receipt};
 pub use beam_wire::message::contain::{Incident, QueryText, Suspect};
 pub use beam_wire::message::health::ApiHealthReply;
+pub use beam_wire::message::history::{History, OnConflict, Past, Revert, Reverted, Subset, TransactionRecord};
 pub use beam_wire::message::log::Place;
 pub use beam_wire::message::options::RequestOptions;
 pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
@@ -111,6 +117,7 @@ pub use beam_wire::quic::TraceContext;
 pub use beam_wire::settings::{DEFAULT_GRAPH, PrefixError, SETTINGS_GRAPH, UNION_GRAPH};
 pub use beam_wire::term::Term;
 pub use beam_wire::text::{TEXT_BYTES_MAX, TextTooLong};
+pub use beam_wire::time::{Timestamp, When};
 pub use beam_wire::topology::TopologyDns;
 
 use beam_wire::message::view::{ViewState, ViewStatusReply};

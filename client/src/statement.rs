@@ -63,7 +63,8 @@ impl Statement {
         self
     }
 
-    /// Names the user for whom it is run. The statements of one tenant get only a share of each api node.
+    /// Names the user for whom it is run. The statements of one tenant get only a share of each api node, and the history names
+    /// it as the writer.
     pub fn tenant(mut self, tenant: Name) -> Statement {
         self.options.tenant = Some(tenant);
         self

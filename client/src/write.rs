@@ -22,9 +22,10 @@ use beam_wire::message::Kind;
 use beam_wire::message::api::{
     ApiCommitted, ApiTransact, ApiUpdateCounted, CommittedReply, CountedOutcome, Effect, Outcome, TransactReply,
 };
+use beam_wire::message::history::ApiTransactFor;
 use beam_wire::message::options::ApiUpdateWith;
 use beam_wire::message::scope::ApiUpdateScoped;
-use beam_wire::{Code, Epoch, Position, TransactionId, Version};
+use beam_wire::{Code, Epoch, Name, Position, TransactionId, Version};
 use bytes::Bytes;
 
 impl Client {
@@ -130,11 +131,11 @@ impl Client {
         counted: bool,
     ) -> Result<(Outcome, Option<Effect>), ClientError> {
         let copies = Copies::default();
-        let request = statement.as_update(key.id(), at_least, counted);
+        let request = self.as_update(statement, key.id(), at_least, counted);
         // Newer calls come first. Each later one is tried if no api node knows those before it.
         let needs_settings = statement.needs_settings();
         let kinds = [
-            (Kind::ApiUpdateWith, needs_settings || statement.has_options()),
+            (Kind::ApiUpdateWith, needs_settings || statement.has_options() || self.user.is_some()),
             (Kind::ApiUpdateScoped, !needs_settings && statement.is_scoped()),
             (Kind::ApiUpdateCounted, !needs_settings && !statement.is_scoped() && counted),
             (Kind::ApiUpdate, !needs_settings && !statement.is_scoped()),
@@ -166,6 +167,19 @@ impl Client {
         let committed = if only_request { None } else { self.claim(key.id(), outcome.version).await? };
         let effect = effect.filter(|_| committed.is_none());
         Ok((Outcome { version: committed.unwrap_or(outcome.version), attempts: 1 }, effect))
+    }
+
+    /// The request for an update. Unless the statement names a tenant, that is the user of this client.
+    pub(crate) fn as_update(
+        &self,
+        statement: &Statement,
+        id: TransactionId,
+        at_least: Option<Version>,
+        counted: bool,
+    ) -> ApiUpdateWith {
+        let mut request = statement.as_update(id, at_least, counted);
+        request.options.tenant = request.options.tenant.or_else(|| self.user.clone());
+        request
     }
 
     /// Sends an update as a call of this kind, which carries as much of the request as it can.
@@ -317,12 +331,27 @@ impl Client {
         copies: &Copies,
         wait: impl Fn() -> bool + Send + Sync,
     ) -> Result<TransactReply, ClientError> {
-        let reply = self
-            .anywhere(Kind::ApiTransact, Changes::Same(id), |peer, deadline| {
-                let request = ApiTransact { command: command.clone(), wait: wait() };
-                Box::pin(copies.send(async move { peer.ask(&request, deadline).await }))
+        let send = |user: Option<Name>| {
+            let (command, wait) = (&command, &wait);
+            let kind = if user.is_some() { Kind::ApiTransactFor } else { Kind::ApiTransact };
+            self.anywhere(kind, Changes::Same(id), move |peer, deadline| {
+                let (transact, user) = (ApiTransact { command: command.clone(), wait: wait() }, user.clone());
+                Box::pin(copies.send(async move {
+                    match user {
+                        Some(user) => peer.ask(&ApiTransactFor { transact, user }, deadline).await,
+                        None => peer.ask(&transact, deadline).await,
+                    }
+                }))
             })
-            .await?;
+        };
+        let mut user = self.user.clone();
+        let reply = loop {
+            match send(user.clone()).await {
+                // Such api nodes record no writers.
+                Err(ClientError::NodeTooOld { .. }) if user.is_some() => user = None,
+                reply => break reply?,
+            }
+        };
         // The version of a duplicate is that of the first request, which may be old.
         if !matches!(reply.verdict, Some(Verdict::Duplicate { .. })) {
             self.observe(reply.version);

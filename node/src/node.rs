@@ -23,7 +23,7 @@ use beam_quarantine as quarantine;
 use beam_quarantine::{HUNG_AFTER, WatchOptions};
 use beam_remote::log::RemoteLog;
 use beam_view::storage::StoreOptions;
-use beam_view::{ClusterContext, ViewOptions, ViewRole};
+use beam_view::{ClusterContext, History, ViewOptions, ViewRole};
 use beam_wire::command::{Command, FORMAT, Genesis, NewEpoch};
 use beam_wire::env::Env;
 use beam_wire::message::metrics::NodeMetricsReply;
@@ -324,12 +324,23 @@ pub fn log_options(topology: &Topology, node: &topology::Node) -> LogOptions {
 /// View settings of the topology, else the view's defaults.
 fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf, store: StoreOptions) -> ViewOptions {
     let mut options = ViewOptions::new(topology.cluster.clone(), node.serves.clone(), directory);
-    let topology::View { history, checkpoint, copy_mib_per_second, scan_hours, calls, cache_mib } = topology.view;
+    let topology::View {
+        history,
+        history_time,
+        history_bytes,
+        checkpoint,
+        copy_mib_per_second,
+        scan_hours,
+        calls,
+        cache_mib,
+    } = topology.view;
     let cache_bytes = cache_mib.map_or(store.cache_bytes, |mib| u64::from(mib) << 20);
     // Heartbeats of the log must not wait for a view.
     options.reads_inline = !node.has_role(Role::Log);
     options.store = StoreOptions { cache_bytes, ..store };
-    options.history = history.unwrap_or(options.history);
+    options.history = history.map(History::Entries).or(history_time.map(History::Time)).unwrap_or(options.history);
+    options.history_bytes = history_bytes.unwrap_or(options.history_bytes);
+    options.timeline = topology.log.retained_for().unwrap_or_default();
     options.checkpoint_indexes = checkpoint.unwrap_or(options.checkpoint_indexes);
     if let Some(hours) = scan_hours {
         options.scan_every = (hours > 0).then(|| Duration::from_secs(u64::from(hours) * 3600));

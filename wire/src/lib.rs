@@ -25,6 +25,7 @@ pub mod settings;
 pub mod space;
 pub mod term;
 pub mod text;
+pub mod time;
 pub mod topology;
 
 pub use error::{CallError, Code, Retry};
@@ -34,6 +35,7 @@ pub use ids::{Epoch, LogIndex, Name, Origin, Position, TransactionId, Version};
 pub use set_hash::SetHash;
 pub use space::{Point, Range, Space};
 pub use term::{Term, TermId};
+pub use time::Timestamp;
 
 /// The old name of [`SetHash`].
 #[deprecated(note = "renamed to `SetHash`")]

@@ -138,6 +138,7 @@ impl Cluster {
     async fn is_healthy(&self, site: &Site) -> Result<()> {
         let (status, (node, load)) = tokio::try_join!(site.client.status(), site.client.api_load())?;
         let reports = Reports {
+            past: None,
             status: &status,
             load: Some((&node, &load)),
             checks: None,

@@ -5,25 +5,24 @@
 //! the transaction has a conflict, they expire in the log.
 
 use crate::settings::{Settings, SettingsWrite};
-use crate::transact::{Preconditions, Transactions, judge, too_large};
+use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
 use crate::version::resolve::reason_by;
 use beam_engine::{FactMap, Large, QueryError, includes};
 use beam_fanout::snapshot::{Wanted, facts, graph_facts};
 use beam_fanout::{Question, Tally, Topic};
-use beam_remote::view::{Asking, Views};
-use beam_wire::command::{BULK_FORMAT, Builder, Bulk, Command, PartBuilder, Verdict};
+use beam_remote::view::Asking;
+use beam_wire::command::{Builder, Bulk, Command, PartBuilder, Verdict, Writer};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::api::Effect;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::options::ApiUpdateWith;
-use beam_wire::message::view::{Counts, ViewCount, ViewRules, ViewRulesReply};
+use beam_wire::message::view::{Counts, ViewCount};
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Code, Fact, LogIndex, Range, Space, Term, TermId, TransactionId, Version};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -36,9 +35,6 @@ const PART_BYTES: usize = BODY_BYTES_MAX - 1024;
 /// Parts that wait for the log: 4 MB.
 const PARTS_IN_FLIGHT: usize = 4;
 
-/// How long a view may take to report the format in force.
-const FORMAT_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// How long cleared graphs may take to count.
 const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -46,55 +42,18 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(500);
 
 impl Transactions {
-    /// Whether large transactions can be written: the cluster may still have an older command format in force. None if no view tells.
-    pub(super) async fn takes_bulks(&self) -> Option<bool> {
-        if self.bulk_in_force.load(Ordering::Relaxed) {
-            return Some(true);
-        }
-        // A view that is still being built may not have reached the upgrade.
-        for view in self.fanout.views().table().iter().filter(|view| view.status.state.answers()) {
-            let mut asking =
-                self.fanout.views().call(view, Asking::Verdict, ViewRules, self.env.now() + FORMAT_TIMEOUT);
-            let in_force = match self.env.timeout(FORMAT_TIMEOUT, asking.next()).await {
-                Ok(Some(Ok(ViewRulesReply { format: Some(format), .. }))) => format >= BULK_FORMAT,
-                // It runs a release without large transactions.
-                Ok(Some(Err(error))) if error.code == Code::UnknownKind => false,
-                _ => continue,
-            };
-            self.bulk_in_force.fetch_or(in_force, Ordering::Relaxed);
-            return Some(in_force);
-        }
-        None
-    }
-
-    /// Refuses a large transaction unless it is known that all views can apply it.
-    pub(super) async fn check_takes_bulks(&self) -> Result<(), CallError> {
-        match self.takes_bulks().await {
-            Some(true) => Ok(()),
-            Some(false) => {
-                let message =
-                    "a transaction of this size needs command format 2: run `beam log upgrade 2`, or split it";
-                Err(CallError::never(Code::TooLarge, message))
-            }
-            None => {
-                let message =
-                    "no view has answered which command format is in force, which a large transaction depends on";
-                Err(CallError::later(Code::Unavailable, 500, message))
-            }
-        }
-    }
-
     /// Commits the changes of an update that was planned at the version `read`. With `counted`, also returns how many facts it changes, unless
     /// the cleared graphs take too long to count.
     pub(super) async fn commit_large(
         &self,
         request: &ApiUpdateWith,
+        writer: &Writer,
         read: Version,
         large: Large,
         mut reads: Vec<u64>,
         deadline: Instant,
     ) -> Result<(Version, Option<Effect>), CallError> {
-        self.check_takes_bulks().await?;
+        self.format.check_takes_bulks().await?;
         let (id, counted) = (request.update.id, request.counted);
         let Large { planned, maps } = large;
         // The rights of the update have been checked.
@@ -133,7 +92,7 @@ impl Transactions {
         let preconditions = Preconditions { blind: false, ..Preconditions::of(&transact) };
         let bulk = Bulk { transact, clears: planned.clears, parts };
         bulk.check_size().map_err(too_large)?;
-        match self.commit(preconditions, Command::Bulk(bulk).encode(), true, deadline).await? {
+        match self.commit(preconditions, Command::Bulk(bulk).encode(), writer, true, deadline).await? {
             // What an earlier request has changed is unknown.
             (version, Some(verdict @ Verdict::Duplicate { .. })) => Ok((judge(version, verdict)?, None)),
             (version, Some(verdict)) => Ok((judge(version, verdict)?, effect)),
@@ -146,19 +105,19 @@ impl Transactions {
         &self,
         preconditions: Preconditions,
         body: Bytes,
-        is_admin: bool,
+        Sender { writer, is_admin }: &Sender,
         deadline: Instant,
     ) -> Result<(Version, Option<Verdict>), CallError> {
         let Ok(Command::Bulk(bulk)) = Command::decode(&body) else { unreachable!("the command has been checked") };
         if !is_admin {
             self.settings.check(self.write_of_pieces(&bulk, deadline).await?, false).await?;
         }
-        if let Some(outcome) = self.commit_as_deletes(&bulk, deadline).await? {
+        if let Some(outcome) = self.commit_as_deletes(&bulk, writer, deadline).await? {
             return Ok(outcome);
         }
         if !Settings::are_swept(&bulk.clears) {
             drop(bulk);
-            return self.commit(preconditions, body, true, deadline).await;
+            return self.commit(preconditions, body, writer, true, deadline).await;
         }
         let is_blind = bulk.transact.reads.is_empty();
         loop {
@@ -172,7 +131,7 @@ impl Transactions {
                 bulk.transact.read_index = read.index;
             }
             bulk.check_size().map_err(too_large)?;
-            match self.commit(preconditions, Command::Bulk(bulk).encode(), true, deadline).await? {
+            match self.commit(preconditions, Command::Bulk(bulk).encode(), writer, true, deadline).await? {
                 // The client has read nothing, so the conflict is none of its own.
                 (_, Some(Verdict::Conflict { .. })) if is_blind && self.env.now() + PAUSE < deadline => {
                     self.env.sleep(PAUSE).await;
@@ -192,7 +151,7 @@ impl Transactions {
         loop {
             let appended = async {
                 self.versions.hold_back().await?;
-                self.commit(preconditions, body.clone(), false, deadline).await
+                self.append(preconditions, body.clone(), false, deadline).await
             };
             match appended.await {
                 Ok((version, Some(verdict))) => return Ok(judge(version, verdict)?.index),
@@ -289,7 +248,7 @@ impl Question for CountAll {
 }
 
 /// The parts of a transaction.
-struct Parts<'a> {
+pub(crate) struct Parts<'a> {
     transactions: &'a Transactions,
     id: TransactionId,
     read: Version,
@@ -302,14 +261,14 @@ struct Parts<'a> {
 }
 
 impl<'a> Parts<'a> {
-    fn new(transactions: &'a Transactions, id: TransactionId, read: Version, deadline: Instant) -> Parts<'a> {
+    pub fn new(transactions: &'a Transactions, id: TransactionId, read: Version, deadline: Instant) -> Parts<'a> {
         let (builder, appending) = (PartBuilder::new(), FuturesOrdered::new());
         let effect = Effect { inserted: 0, deleted: 0, exact: false };
         Parts { transactions, id, read, deadline, builder, appending, appended: Vec::new(), effect }
     }
 
     /// Adds a fact to insert or to delete.
-    async fn add<'t>(
+    pub async fn add<'t>(
         &mut self,
         insert: bool,
         fact: &Fact,
@@ -349,7 +308,7 @@ impl<'a> Parts<'a> {
     }
 
     /// The entries of all parts.
-    async fn finish(mut self) -> Result<Vec<Vec<LogIndex>>, CallError> {
+    pub async fn finish(mut self) -> Result<Vec<Vec<LogIndex>>, CallError> {
         if !self.builder.is_empty() {
             self.send().await?;
         }

@@ -6,6 +6,7 @@
 //! A write becomes one entry of the log ([`transact`], [`update`]), or several if it is large ([`bulk`]), and any view can say whether it
 //! was committed ([`committed`]).
 //! [`settings`] reads and guards the settings of the database. [`watch`] streams the changes of each version, [`graph`] a whole graph.
+//! [`history`] finds versions by their time, says who changed what, and undoes it.
 //!
 //! The way in is [`ApiRole::start`]. It shows which parts each operation gets; [`serve`] hands each call to its operation.
 //!
@@ -24,7 +25,9 @@
 mod admit;
 mod bulk;
 mod committed;
+mod format;
 mod graph;
+mod history;
 mod query;
 mod serve;
 mod settings;
@@ -86,6 +89,7 @@ pub struct ApiRole {
     transactions: Arc<transact::Transactions>,
     graphs: graph::Graphs,
     watches: watch::Watches,
+    history: history::Past,
     versions: Arc<version::Versions>,
     status: status::Status,
     requests: Arc<Requests>,
@@ -109,12 +113,13 @@ impl ApiRole {
         log: RemoteLog,
     ) -> Arc<ApiRole> {
         let views = RemoteViews::for_queries(env, peers.clone(), directory.clone(), datacenter.clone());
-        let truncating = truncate::truncate_regularly(env.clone(), log.clone(), views.clone(), options.truncate);
-        let truncation = env.tasks().serve("api.truncate", truncating);
         let quarantine = guard.quarantine.clone();
         let requests = Requests::new(env, peers.clone(), directory.clone(), guard);
         let admission = Arc::new(Admission::new(env, options.admit));
         let fanout = Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
+        let log_keep = options.truncate.keep;
+        let truncating = truncate::truncate_regularly(env.clone(), log.clone(), fanout.clone(), options.truncate);
+        let truncation = env.tasks().serve("api.truncate", truncating);
         let versions =
             Arc::new(version::Versions::new(env, datacenter.clone(), log.clone(), views.clone(), admission.clone()));
         let sources = Arc::new(source::Sources {
@@ -140,7 +145,7 @@ impl ApiRole {
             log: log.clone(),
             searches: committed::limit(),
             fanout: fanout.clone(),
-            bulk_in_force: false.into(),
+            format: format::FormatInForce::new(env, views.clone()),
         });
         Arc::new(ApiRole {
             env: env.clone(),
@@ -159,6 +164,15 @@ impl ApiRole {
                 requests: requests.clone(),
                 transactions: transactions.clone(),
                 settings,
+            },
+            history: history::Past {
+                env: env.clone(),
+                versions: versions.clone(),
+                sources: sources.clone(),
+                transactions: transactions.clone(),
+                log: log.clone(),
+                log_keep,
+                limit: history::limit(),
             },
             transactions,
             graphs: graph::Graphs {

@@ -2,6 +2,7 @@
 
 use crate::ApiRole;
 use crate::settings::adding_prefixes;
+use crate::transact::Sender;
 use crate::watch::WatchCall;
 use beam_fanout::exposure::Origin;
 use beam_wire::env::Control;
@@ -13,13 +14,14 @@ use beam_wire::message::api::{
 use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
 use beam_wire::message::health::ApiHealth;
+use beam_wire::message::history::{ApiHistory, ApiPast, ApiRevert, ApiTransactFor, ApiVersionAt};
 use beam_wire::message::log::Place;
 use beam_wire::message::metrics::ApiMetrics;
 use beam_wire::message::options::{ApiAddPrefixes, ApiExplainWith, ApiQueryWith, ApiUpdateWith, RequestOptions};
 use beam_wire::message::query::ApiExplain;
 use beam_wire::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
 use beam_wire::quic::Incoming;
-use beam_wire::{CallError, ClientRole, Code, Identity};
+use beam_wire::{CallError, Code};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,7 +40,8 @@ impl ApiRole {
         let origin = Origin::of(&call, deadline, control.clone());
         let trace = call.trace.trace;
         let env = api.env.clone();
-        let is_admin = matches!(call.peer.identity, Identity::Client { role: ClientRole::Admin, .. });
+        let peer = call.peer.clone();
+        let sender = move |user| Sender::new(&peer.identity, user);
         let answering = Box::pin(async move {
             // A refusal must cost next to nothing. The future of the call itself is large, and is boxed after it.
             let _admitted = api.admit(call.kind, deadline)?;
@@ -73,34 +76,62 @@ impl ApiRole {
                     let mut call = call.open::<ApiUpdate>()?;
                     let request = without_options(&call.request, false, &Scope::default());
                     let CountedOutcome { outcome, .. } =
-                        Box::pin(api.updates.update(&request, is_admin, origin)).await?;
+                        Box::pin(api.updates.update(&request, &sender(None), origin)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiUpdateCounted => {
                     let mut call = call.open::<ApiUpdateCounted>()?;
                     let request = without_options(&call.request.update, true, &Scope::default());
-                    call.reply(&Box::pin(api.updates.update(&request, is_admin, origin)).await?).await
+                    call.reply(&Box::pin(api.updates.update(&request, &sender(None), origin)).await?).await
                 }
                 Kind::ApiUpdateScoped => {
                     let mut call = call.open::<ApiUpdateScoped>()?;
                     let request = without_options(&call.request.update, call.request.counted, &call.request.scope);
-                    call.reply(&Box::pin(api.updates.update(&request, is_admin, origin)).await?).await
+                    call.reply(&Box::pin(api.updates.update(&request, &sender(None), origin)).await?).await
                 }
                 Kind::ApiUpdateWith => {
                     let mut call = call.open::<ApiUpdateWith>()?;
-                    let outcome = Box::pin(api.updates.update(&call.request, is_admin, origin)).await?;
+                    let sender = sender(call.request.options.tenant.clone());
+                    let outcome = Box::pin(api.updates.update(&call.request, &sender, origin)).await?;
                     call.reply(&outcome).await
                 }
                 Kind::ApiAddPrefixes => {
                     let mut call = call.open::<ApiAddPrefixes>()?;
                     // The text is this node's own, so it may write the settings for any writer.
                     let request = adding_prefixes(&call.request);
-                    call.reply(&Box::pin(api.updates.update(&request, true, origin)).await?).await
+                    let sender = Sender { is_admin: true, ..sender(None) };
+                    call.reply(&Box::pin(api.updates.update(&request, &sender, origin)).await?).await
                 }
                 Kind::ApiTransact => {
                     let mut call = call.open::<ApiTransact>()?;
-                    let reply = Box::pin(api.transactions.transact(call.request.clone(), is_admin, deadline)).await?;
+                    let reply =
+                        Box::pin(api.transactions.transact(call.request.clone(), &sender(None), deadline)).await?;
                     call.reply(&reply).await
+                }
+                Kind::ApiTransactFor => {
+                    let mut call = call.open::<ApiTransactFor>()?;
+                    let ApiTransactFor { transact, user } = call.request.clone();
+                    let reply = Box::pin(api.transactions.transact(transact, &sender(Some(user)), deadline)).await?;
+                    call.reply(&reply).await
+                }
+                Kind::ApiVersionAt => {
+                    let mut call = call.open::<ApiVersionAt>()?;
+                    call.reply(&Box::pin(api.history.version_at(call.request.time, deadline)).await?).await
+                }
+                Kind::ApiPast => {
+                    let mut call = call.open::<ApiPast>()?;
+                    call.reply(&Box::pin(api.history.past(deadline)).await?).await
+                }
+                Kind::ApiHistory => {
+                    let mut call = call.open::<ApiHistory>()?;
+                    let history = Box::pin(api.history.list(&call.request, deadline)).await?;
+                    call.reply(&history).await
+                }
+                Kind::ApiDifference => Box::pin(api.history.difference(call.open()?, deadline)).await,
+                Kind::ApiRevert => {
+                    let call = call.open::<ApiRevert>()?;
+                    let writer = sender(call.request.user.clone()).writer;
+                    Box::pin(api.history.revert(call, &writer, deadline)).await
                 }
                 Kind::ApiRetry => {
                     let mut call = call.open::<ApiRetry>()?;
@@ -117,7 +148,7 @@ impl ApiRole {
                 Kind::ApiQuarantine => {
                     let mut call = call.open::<ApiQuarantine>()?;
                     let mut suspects = api.quarantine.quarantined();
-                    if !is_admin {
+                    if !sender(None).is_admin {
                         suspects.iter_mut().for_each(|suspect| suspect.query.beginning.clear());
                     }
                     call.reply(&NodeSuspects { suspects }).await
@@ -155,10 +186,10 @@ impl ApiRole {
         }
         match kind {
             _ if is_update => self.admission.write().map(Some),
-            ApiTransact | ApiCommitted => self.admission.write().map(Some),
-            ApiPlace => self.admission.version().map(Some),
+            ApiTransact | ApiTransactFor | ApiCommitted => self.admission.write().map(Some),
+            ApiPlace | ApiVersionAt => self.admission.version().map(Some),
             ApiProgress => self.inquiries.enter().map(Some),
-            ApiQueries | ApiLoad | ApiStatus | ApiHealth | ApiMetrics => self.status_calls.enter().map(Some),
+            ApiQueries | ApiLoad | ApiStatus | ApiHealth | ApiMetrics | ApiPast => self.status_calls.enter().map(Some),
             _ => Ok(None),
         }
     }

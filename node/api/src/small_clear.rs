@@ -7,7 +7,7 @@
 use crate::transact::{Preconditions, Transactions};
 use beam_engine::Source;
 use beam_fanout::snapshot::{self, Batch, Wanted};
-use beam_wire::command::{AccessPath, Builder, Bulk, Command, FactRef, READS_MAX, Transact, Verdict};
+use beam_wire::command::{AccessPath, Builder, Bulk, Command, FactRef, READS_MAX, Transact, Verdict, Writer};
 use beam_wire::env::Size;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::log::BODY_BYTES_MAX;
@@ -30,6 +30,7 @@ impl Transactions {
     pub(super) async fn commit_as_deletes(
         &self,
         bulk: &Bulk,
+        writer: &Writer,
         deadline: Instant,
     ) -> Result<Option<(Version, Option<Verdict>)>, CallError> {
         let Some(graphs) = few_named_graphs(bulk) else { return Ok(None) };
@@ -51,7 +52,7 @@ impl Transactions {
                     break;
                 }
             };
-            match self.commit(preconditions, body, true, deadline).await? {
+            match self.commit(preconditions, body, writer, true, deadline).await? {
                 (refused, Some(Verdict::Conflict { .. })) => at = refused,
                 outcome => return Ok(Some(outcome)),
             }

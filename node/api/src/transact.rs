@@ -1,23 +1,25 @@
 //! Everything that a transaction does: check it, append it, and get its verdict.
 
 use crate::admit::Limit;
+use crate::format::FormatInForce;
 use crate::settings::{Settings, SettingsWrite};
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
 use beam_fanout::{Fanout, Question, Tally, Topic};
 use beam_remote::log::{Appender, RemoteLog};
 use beam_remote::view::{Asking, RemoteViews};
-use beam_wire::command::{Command, Rejection, TRIPLE_TERMS_MAX, TooLarge, Transact, Verdict};
+use beam_wire::command::{Command, Rejection, Stamp, TRIPLE_TERMS_MAX, TooLarge, Transact, Verdict, Writer};
 use beam_wire::env::Env;
 use beam_wire::error::Retry;
 use beam_wire::message::api::{ApiTransact, TransactReply};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::view::ViewVerdict;
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{CallError, Code, Epoch, LogIndex, Range, TransactionId, Version};
+use beam_wire::{
+    CallError, ClientRole, Code, Epoch, Identity, LogIndex, Name, Range, Timestamp, TransactionId, Version,
+};
 use bytes::Bytes;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -46,6 +48,20 @@ impl Preconditions {
     }
 }
 
+/// The client that sends a write.
+pub(crate) struct Sender {
+    pub writer: Writer,
+    pub is_admin: bool,
+}
+
+impl Sender {
+    /// `user` is the one for whom the client says it writes.
+    pub fn new(client: &Identity, user: Option<Name>) -> Sender {
+        let is_admin = client.client_role() == Some(ClientRole::Admin);
+        Sender { writer: Writer { client: client.name().clone(), user }, is_admin }
+    }
+}
+
 /// What writes need: the log to append to and to search, and views for verdicts.
 pub(crate) struct Transactions {
     pub env: Env,
@@ -55,8 +71,7 @@ pub(crate) struct Transactions {
     pub searches: Limit,
     pub settings: Arc<Settings>,
     pub fanout: Arc<Fanout<RemoteViews>>,
-    /// Whether the command format in force has large transactions. It is never undone.
-    pub bulk_in_force: AtomicBool,
+    pub format: FormatInForce,
 }
 
 impl Transactions {
@@ -64,18 +79,18 @@ impl Transactions {
     pub(super) async fn transact(
         &self,
         request: ApiTransact,
-        is_admin: bool,
+        sender: &Sender,
         deadline: Instant,
     ) -> Result<TransactReply, CallError> {
         if is_planted(Bug::TaskLeaked) {
             self.env.tasks().serve("api.leak", std::future::pending()).detach();
         }
         let (checked, write) = check(&request.command)?;
-        self.settings.check(write, is_admin).await?;
+        self.settings.check(write, sender.is_admin).await?;
         self.versions.hold_back().await?;
         let recent = self.versions.recent(deadline).await?;
         if !matches!(checked, Checked::Whole(_)) {
-            self.check_takes_bulks().await?;
+            self.format.check_takes_bulks().await?;
         }
         let preconditions = match checked {
             Checked::Whole(preconditions) => preconditions,
@@ -92,8 +107,11 @@ impl Transactions {
             still_known(preconditions.id, recent.index, window)?;
         }
         let (version, verdict) = match checked {
-            Checked::Bulk(_) => Box::pin(self.commit_bulk(preconditions, request.command, is_admin, deadline)).await?,
-            _ => self.commit(preconditions, request.command, request.wait, deadline).await?,
+            Checked::Bulk(_) => Box::pin(self.commit_bulk(preconditions, request.command, sender, deadline)).await?,
+            Checked::Whole(_) => {
+                self.commit(preconditions, request.command, &sender.writer, request.wait, deadline).await?
+            }
+            Checked::Part(_) => self.append(preconditions, request.command, request.wait, deadline).await?,
         };
         match verdict {
             Some(verdict) => Ok(TransactReply { version: judge(version, verdict)?, verdict: Some(verdict) }),
@@ -101,18 +119,33 @@ impl Transactions {
         }
     }
 
-    /// Appends the transaction, and asks for its verdict unless that is certain.
+    /// As [`Transactions::append`], for the entry that commits a transaction. It gets a stamp, whose time the log sets again.
     pub(super) async fn commit(
+        &self,
+        preconditions: Preconditions,
+        mut body: Bytes,
+        writer: &Writer,
+        wait: bool,
+        deadline: Instant,
+    ) -> Result<(Version, Option<Verdict>), CallError> {
+        if self.format.has_stamps(preconditions.epoch).await {
+            body = Stamp { time: Timestamp::from_unix(self.env.unix_time()), writer: writer.clone() }.put_on(&body);
+        }
+        self.append(preconditions, body, wait, deadline).await
+    }
+
+    /// Appends an entry, and asks for its verdict unless that is certain.
+    pub(super) async fn append(
         &self,
         preconditions: Preconditions,
         body: Bytes,
         wait: bool,
         deadline: Instant,
     ) -> Result<(Version, Option<Verdict>), CallError> {
-        if body.len() > BODY_BYTES_MAX {
+        let bytes = Stamp::strip(&body).len();
+        if bytes > BODY_BYTES_MAX {
             let message = format!(
-                "the transaction has {} bytes, but an entry of the log holds {BODY_BYTES_MAX} at most: split it into several transactions",
-                body.len()
+                "the transaction has {bytes} bytes, but an entry of the log holds {BODY_BYTES_MAX} at most: split it into several transactions"
             );
             return Err(CallError::never(Code::TooLarge, message));
         }
@@ -186,6 +219,9 @@ enum Checked {
 /// Decodes a transaction, and keeps only its [`Preconditions`] while it waits for the log. Decoded, a transaction may take sixteen times the memory
 /// of its entry, and many wait at once.
 fn check(body: &[u8]) -> Result<(Checked, SettingsWrite), CallError> {
+    if Stamp::split(body).is_some() {
+        return Err(CallError::never(Code::Denied, "only the cluster stamps a transaction with its time and writer"));
+    }
     if Command::has_too_many_triple_terms(body) {
         let message = format!("the transaction has more than {TRIPLE_TERMS_MAX} triple terms: split it");
         return Err(CallError::never(Code::TooLarge, message));
@@ -346,6 +382,8 @@ mod tests {
         let part = Command::Part(PartBuilder::new().build(id));
         assert!(matches!(copied(check(&part.encode())), Ok(Checked::Part(of)) if of == id));
         assert_eq!(copied(check(&Command::Upgrade(1).encode())).err(), Some(Code::Denied));
+        let forged = Stamp { time: Timestamp(0), writer: Writer { client: "another".parse().unwrap(), user: None } };
+        assert_eq!(copied(check(&forged.put_on(&blind.encode()))).err(), Some(Code::Denied));
         assert_eq!(copied(check(&[1, 0, 0])).err(), Some(Code::Invalid));
         // It compresses well on disk, but is sent uncompressed to readers.
         let mut long = PartBuilder::new();

@@ -4,12 +4,14 @@
 
 use beam_control::coverage::ViewReport;
 use beam_control::truncation::{TruncateOptions, Truncation, decide};
+use beam_fanout::Fanout;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::{CallError, Code, LogIndex};
 use futures::future::join_all;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Mean time between two checks: at full write speed the log grows by a few segments meanwhile.
@@ -20,11 +22,16 @@ const INFO_TIMEOUT: Duration = Duration::from_secs(2);
 const TRUNCATE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs without end.
-pub(super) async fn truncate_regularly(env: Env, log: RemoteLog, views: RemoteViews, options: TruncateOptions) {
+pub(super) async fn truncate_regularly(
+    env: Env,
+    log: RemoteLog,
+    fanout: Arc<Fanout<RemoteViews>>,
+    options: TruncateOptions,
+) {
     loop {
         // With jitter: all api nodes would otherwise ask at once.
         env.sleep(INTERVAL.mul_f64(0.5 + env.random_below(1000) as f64 / 1000.0)).await;
-        match truncate(&env, &log, &views, &options).await {
+        match truncate(&env, &log, &fanout, &options).await {
             Ok(None) => {}
             Ok(Some((before, truncation))) if truncation.despite.is_empty() => {
                 tracing::info!("truncated the log before entry {before}: no view needs these entries");
@@ -41,16 +48,17 @@ pub(super) async fn truncate_regularly(env: Env, log: RemoteLog, views: RemoteVi
 async fn truncate(
     env: &Env,
     log: &RemoteLog,
-    views: &RemoteViews,
+    fanout: &Fanout<RemoteViews>,
     options: &TruncateOptions,
 ) -> Result<Option<(LogIndex, Truncation)>, CallError> {
     let nodes = log_reports(env, log).await?;
-    let all = views.all();
+    let all = fanout.views().all();
     let reports = all.iter().filter_map(|(address, status)| {
         let status = status.as_ref().ok()?;
         Some(ViewReport { node: &address.node, datacenter: &address.datacenter, status })
     });
     let options = options.with(all.iter().map(|(address, _)| &address.datacenter));
+    let options = TruncateOptions { keep_from: fanout.kept_from(options.keep).await, ..options };
     let Some(truncation) = decide(&options, &reports.collect::<Vec<_>>(), &nodes) else { return Ok(None) };
     let epoch = nodes.iter().filter_map(|info| info.epoch).max();
     let (Some(before), Some(epoch)) = (truncation.before, epoch) else { return Ok(None) };

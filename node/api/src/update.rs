@@ -9,13 +9,13 @@
 use crate::bulk::ENTRY_FACTS_MAX;
 use crate::settings::{Settings, SettingsWrite};
 use crate::source::Sources;
-use crate::transact::{Preconditions, Transactions, judge, too_large};
+use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
 use crate::version::Versions;
 use beam_engine::{DefaultGraph, Large, Limits, QueryError, Text, Update, effect_of, plan_update};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
-use beam_wire::command::{Builder, Verdict};
+use beam_wire::command::{Builder, Verdict, Writer};
 use beam_wire::env::Env;
 use beam_wire::message::api::{CountedOutcome, Effect, Outcome};
 use beam_wire::message::condition::Condition;
@@ -39,6 +39,7 @@ const EPOCH_PAUSE: Duration = Duration::from_millis(500);
 #[derive(Clone, Copy)]
 struct Asked<'a> {
     request: &'a ApiUpdateWith,
+    writer: &'a Writer,
     may_write_settings: bool,
     exposure: &'a Exposure,
     deadline: Instant,
@@ -60,14 +61,17 @@ impl Updates {
     pub(super) async fn update(
         &self,
         request: &ApiUpdateWith,
-        is_admin: bool,
+        Sender { writer, is_admin }: &Sender,
         origin: Origin,
     ) -> Result<CountedOutcome, CallError> {
         let deadline = origin.deadline;
         let exposure = &*self.requests.expose(origin, &request.update.sparql).await?;
-        let may_write_settings = is_admin && !request.options.protects_settings;
+        let may_write_settings = *is_admin && !request.options.protects_settings;
         let work = self.requests.work(exposure);
-        match work.polling(Box::pin(self.change(Asked { request, may_write_settings, exposure, deadline }))).await {
+        match work
+            .polling(Box::pin(self.change(Asked { request, writer, may_write_settings, exposure, deadline })))
+            .await
+        {
             Ok(outcome) => {
                 work.completed();
                 self.requests.completed(exposure);
@@ -146,7 +150,7 @@ impl Updates {
         asked: Asked<'_>,
         read: Version,
     ) -> Result<Option<(Version, Option<Effect>)>, CallError> {
-        let Asked { request, exposure, deadline, .. } = asked;
+        let Asked { request, writer, exposure, deadline, .. } = asked;
         let counted = request.counted;
         let planned = self.plan(update, asked, read).await?;
         exposure.set_evaluating(false);
@@ -154,7 +158,7 @@ impl Updates {
             Planned::Nothing => Ok(None),
             // The counts are wrong for a duplicate that has read its own first copy, so they wait for the verdict.
             Planned::Entry(preconditions, body, effect) => {
-                match self.transactions.commit(preconditions, body, counted, deadline).await? {
+                match self.transactions.commit(preconditions, body, writer, counted, deadline).await? {
                     (version, Some(verdict @ Verdict::Duplicate { .. })) => {
                         let first = judge(version, verdict)?;
                         let effect = if counted { Box::pin(self.effect_at(update, asked, first)).await } else { None };
@@ -165,7 +169,7 @@ impl Updates {
                 }
             }
             Planned::Large(large, reads) => {
-                self.transactions.commit_large(request, read, *large, reads, deadline).await.map(Some)
+                self.transactions.commit_large(request, writer, read, *large, reads, deadline).await.map(Some)
             }
         }
     }
@@ -187,10 +191,10 @@ impl Updates {
 
     /// What makes the update's changes at a version. The update holds a slot only here, and not while it waits for the log.
     async fn plan(&self, update: &Update, asked: Asked<'_>, read: Version) -> Result<Planned, CallError> {
-        let Asked { request, may_write_settings, exposure, deadline } = asked;
+        let Asked { request, may_write_settings, exposure, deadline, .. } = asked;
         let ApiUpdateWith { counted, scope, options, condition, .. } = request;
         let update_id = request.update.id;
-        let entry_facts_max = (self.transactions.takes_bulks().await != Some(false)).then_some(ENTRY_FACTS_MAX);
+        let entry_facts_max = (self.transactions.format.takes_bulks().await != Some(false)).then_some(ENTRY_FACTS_MAX);
         let _admitted = self.versions.admit_for(read, options.tenant.as_ref(), deadline).await?;
         exposure.set_evaluating(true);
         let mut limits = Limits { entry_facts_max, ..self.sources.limits_of(scope, exposure, deadline)? };

@@ -20,6 +20,7 @@ pub mod lookup;
 mod offers;
 mod outcomes;
 mod part;
+pub mod past;
 pub mod position;
 mod request;
 pub mod snapshot;

@@ -65,7 +65,16 @@ impl Exchange<'_> {
 
     /// The client, with that time limit.
     pub fn client(&self) -> Result<Client, Problem> {
-        Ok(self.cluster.within(self.timeout()?))
+        Ok(self.client_within(self.timeout()?))
+    }
+
+    /// The client, with another time limit. The history names the token as the writer of what it commits.
+    pub fn client_within(&self, timeout: Duration) -> Client {
+        let client = self.cluster.within(timeout);
+        match &self.caller.token {
+            Some(token) => client.on_behalf_of(token.clone()),
+            None => client,
+        }
     }
 
     /// Whether the response to a write is to say what was written.

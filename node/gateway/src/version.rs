@@ -7,13 +7,15 @@ use super::negotiate;
 use super::problem::Problem;
 use super::tag::{Resource, Tag, Tags, parse_version};
 use beam_wire::message::log::LogIdentity;
-use beam_wire::{LogIndex, Position, Version};
+use beam_wire::time::When;
+use beam_wire::{Position, Timestamp, Version};
 use hyper::StatusCode;
 use hyper::header::{ACCEPT, CACHE_CONTROL, ETAG, HeaderName, HeaderValue, IF_MATCH, IF_NONE_MATCH};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 const AT: HeaderName = HeaderName::from_static("beam-at");
 const SESSION: HeaderName = HeaderName::from_static("beam-session");
+const TIME: HeaderName = HeaderName::from_static("beam-time");
 const VERSION: HeaderName = HeaderName::from_static("beam-version");
 
 /// The newest version that the client has read or written, if it says so.
@@ -41,6 +43,8 @@ impl Session {
 /// A request that reads.
 pub struct Reading {
     pub position: Position,
+    /// The time that was asked for.
+    time: Option<Timestamp>,
     session: Session,
     log: LogIdentity,
     resource: Resource,
@@ -54,16 +58,11 @@ impl Reading {
     pub async fn of(exchange: &Exchange<'_>, asked: Option<impl Hash>) -> Result<Reading, Problem> {
         let (headers, session) = (&exchange.head.headers, Session::of(exchange)?);
         let at = exchange.parameters.one("at")?.or(header(headers, AT));
-        let position = match (at, session.0) {
-            (None | Some("recent"), Some(seen)) => Position::AtLeast(seen),
-            (None | Some("latest"), _) => Position::Latest,
-            (Some("recent"), None) => Position::Recent,
-            (Some(at), _) => Position::Exact(match at.parse() {
-                Ok(index) => Version { index: LogIndex(index), ..resolve(exchange, Position::Recent).await?.version },
-                Err(_) => parse_version(at).ok_or_else(|| {
-                    Problem::invalid(format!("`at` must be latest, recent, INDEX or EPOCH.INDEX, not {at:?}"))
-                })?,
-            }),
+        let when = at.map(|at| parse_when("at", at)).transpose()?;
+        let time = when.and_then(|when| when.time(exchange.cluster.now()));
+        let position = match (time.map(When::Time).or(when), session.0) {
+            (None | Some(When::Recent), Some(seen)) => Position::AtLeast(seen),
+            (when, _) => exchange.client()?.position_of(when.unwrap_or(When::Latest)).await?,
         };
         let variant = asked.map(|asked| {
             let mut hasher = DefaultHasher::new();
@@ -80,7 +79,7 @@ impl Reading {
             None => "no-cache",
         };
         let log = exchange.known.log(&exchange.client()?).await?;
-        Ok(Reading { position, session, log, resource: Resource::DATABASE, variant, caching })
+        Ok(Reading { position, time, session, log, resource: Resource::DATABASE, variant, caching })
     }
 
     /// Of the graph with this IRI; none is the default graph.
@@ -123,6 +122,7 @@ impl Reading {
         let mut response = self.session.label(response, version);
         response.headers_mut().insert(ETAG, value(self.tag(version).to_string()));
         response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static(self.caching));
+        response.headers_mut().extend(self.time.map(|time| (TIME, value(time.to_string()))));
         response
     }
 
@@ -130,6 +130,11 @@ impl Reading {
         let state = State { version, log: self.log };
         Tag { state, resource: self.resource, variant: self.variant.unwrap_or_default() }
     }
+}
+
+/// The value of a parameter that names a version.
+pub fn parse_when(name: &str, text: &str) -> Result<When, Problem> {
+    text.parse().map_err(|error| Problem::invalid(format!("`{name}`: {error}")))
 }
 
 /// Whether a request names ETags.

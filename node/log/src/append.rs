@@ -10,6 +10,7 @@ pub(crate) mod queue;
 
 use super::error::{LogCallError, stopped};
 use super::readiness::Readiness;
+use super::time::Clocks;
 use crate::consensus::full_disks::FullDisks;
 use crate::consensus::group::{Group, Leader, names};
 use crate::consensus::leadership::Leadership;
@@ -17,6 +18,8 @@ use crate::consensus::network::Network;
 use crate::consensus::quorum::Quorum;
 use crate::consensus::transfer::Transfers;
 use crate::types::{LogCommand, LogTypes};
+use beam_wire::Timestamp;
+use beam_wire::command::Stamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::identity::Role;
 use beam_wire::ids::{LogIndex, Name};
@@ -48,6 +51,7 @@ pub(super) struct Appends {
     pub transfers: Arc<Transfers>,
     pub full_disks: Arc<FullDisks>,
     pub queue: Arc<Queue>,
+    pub clocks: Arc<Clocks>,
 }
 
 /// Serves one stream of appends.
@@ -202,7 +206,8 @@ impl Appends {
         if batch.is_empty() {
             return Ok(());
         }
-        let commands: Vec<LogCommand> = batch.iter().map(|queued| command(&queued.proposal)).collect();
+        let time = self.readiness.store.advance_time(self.clocks.now(&self.group.env));
+        let commands: Vec<LogCommand> = batch.iter().map(|queued| command(&queued.proposal, time)).collect();
         let mut answers = self.group.raft.client_write_many(commands).await.map_err(stopped)?;
         let (env, queue) = (self.group.env.clone(), self.queue.clone());
         let answering = async move {
@@ -224,9 +229,9 @@ impl Appends {
     }
 }
 
-fn command(proposal: &Proposal) -> LogCommand {
+fn command(proposal: &Proposal, time: Timestamp) -> LogCommand {
     let origin = proposal.origin.clone().expect("the queue gives every proposal an origin");
-    LogCommand::Data { origin, body: proposal.body.clone() }
+    LogCommand::Data { origin, body: Stamp::with_time(&proposal.body, time) }
 }
 
 /// Answers a proposal that is decided, and returns one that is not.

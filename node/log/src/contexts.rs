@@ -10,6 +10,7 @@ use super::place::Places;
 use super::readiness::Readiness;
 use super::status::Status;
 use super::tail::Tail;
+use super::time::Clocks;
 use super::truncate::Truncation;
 use crate::consensus::bootstrap::Bootstrapper;
 use crate::consensus::commits::Commits;
@@ -49,6 +50,7 @@ pub(super) struct Log {
     /// Whether this node is in contact with the majority.
     pub in_contact: WatchSender<bool>,
     pub timer_warnings: Arc<TimerWarnings>,
+    pub clocks: Arc<Clocks>,
     pub disk: Arc<dyn Disk>,
     /// Why the node must restart, once it must. Only the node itself waits for it.
     pub restart: watch::Sender<Option<String>>,
@@ -176,6 +178,7 @@ impl Log {
             transfers: self.transfers.clone(),
             full_disks: self.full_disks.clone(),
             queue: self.queue.clone(),
+            clocks: self.clocks.clone(),
         }
     }
 }

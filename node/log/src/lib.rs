@@ -54,6 +54,7 @@ mod start;
 mod status;
 pub mod storage;
 mod tail;
+mod time;
 mod truncate;
 pub mod types;
 

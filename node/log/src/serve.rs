@@ -1,9 +1,10 @@
 //! Dispatches each call to the module that answers it.
 
 use super::contexts::Log;
-use super::{append, contact, info, read, truncate};
+use super::{append, contact, info, read, time, truncate};
 use crate::membership::change;
 use crate::recovery::recover;
+use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::message::{Kind, log as message};
 use beam_wire::quic::{Handle, Incoming};
@@ -48,6 +49,15 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             let mut call: Handle<message::LogSeal> = call.open()?;
             let failed = |why| CallError::elsewhere(beam_wire::Code::Storage, format!("cannot end the segment: {why}"));
             call.reply(&Box::pin(log.readiness.store.seal()).await.map_err(failed)?).await
+        }
+        Kind::LogClock => {
+            let mut call: Handle<message::LogClock> = call.open()?;
+            call.reply(&Timestamp::from_unix(log.group.env.unix_time())).await
+        }
+        Kind::LogStamps => {
+            let mut call: Handle<message::LogStamps> = call.open()?;
+            let stamps = Box::pin(time::stamps(&log.readiness, &call.request)).await?;
+            call.reply(&stamps).await
         }
         Kind::LogStatus => {
             let mut call: Handle<message::LogStatus> = call.open()?;

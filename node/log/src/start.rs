@@ -5,6 +5,7 @@ use super::contexts::Log;
 use super::identity::{self, Identity};
 use super::outage::{Outage, out_of_service};
 use super::readiness::Readiness;
+use super::time::read_clocks;
 use crate::consensus::bootstrap::Bootstrap;
 use crate::consensus::commits;
 use crate::consensus::commits::Commits;
@@ -151,6 +152,7 @@ pub(super) async fn start(
         queue,
         in_contact: LogTypes::watch_channel(false).0,
         timer_warnings: Arc::default(),
+        clocks: Arc::default(),
         disk,
         restart: watch::Sender::new(None),
         group,
@@ -185,6 +187,7 @@ fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, r
     tasks.serve("log.removed", removed::watch(group(), network(), store(), leadership(), removed.clone())).detach();
     tasks.serve("log.finish_change", change::finish(log.changes())).detach();
     tasks.serve("log.round_trips", round_trips::watch(group(), network(), timer_warnings.clone())).detach();
+    tasks.serve("log.clocks", read_clocks(group(), network(), log.clocks.clone())).detach();
     tasks.serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone())).detach();
     tasks
         .serve("log.identity", identity::find(log.identity.clone(), group(), network(), log.readiness.clone()))

@@ -1,6 +1,8 @@
 //! The types that openraft is generic over, and the contents of an entry.
 
 use super::runtime::Runtime;
+use beam_wire::Timestamp;
+use beam_wire::command::Stamp;
 use beam_wire::ids::{Epoch, LogIndex, Name, Origin};
 use beam_wire::message::log::LeaderId;
 use bytes::Bytes;
@@ -40,7 +42,7 @@ pub const LAG_MAX: u64 = 4096;
 /// A command of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogCommand {
-    /// A proposal. The log never looks into `body`.
+    /// A proposal. Of `body`, the log knows only the time in its stamp.
     Data { origin: Origin, body: Bytes },
     /// Truncates the log: every log node drops the entries below `before`, in whole segments.
     Discard { before: u64 },
@@ -102,6 +104,14 @@ pub struct SnapshotData {
 /// The leader of an entry, as readers get it.
 pub fn leader_of(id: LogId) -> LeaderId {
     LeaderId { term: id.leader_id.term, raft_id: id.leader_id.node_id }
+}
+
+/// The time in the stamp of an entry.
+pub fn time_of(entry: &Entry) -> Option<Timestamp> {
+    match &entry.payload {
+        openraft::EntryPayload::Normal(LogCommand::Data { body, .. }) => Stamp::time_of(body),
+        _ => None,
+    }
 }
 
 /// What readers get for an entry: Raft's own entries and the log's own commands are skips.

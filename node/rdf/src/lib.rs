@@ -14,6 +14,7 @@
 pub mod batch;
 pub mod convert;
 pub mod format;
+pub mod history;
 pub mod prefixes;
 pub mod quads;
 pub mod read;

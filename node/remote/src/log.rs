@@ -18,6 +18,7 @@ mod trail;
 pub use append::Appender;
 pub use read::Reader;
 
+use beam_wire::command::Stamp;
 use beam_wire::env::Env;
 use beam_wire::error::{CallError, Code};
 use beam_wire::identity::Role;
@@ -25,7 +26,7 @@ use beam_wire::ids::{Epoch, LogIndex, Name, Version};
 use beam_wire::message::Call;
 use beam_wire::message::log::{
     Apply, Change, EpochStart, LogChange, LogChangeReply, LogDiscard, LogInfo, LogInfoReply, LogProve, LogProveReply,
-    LogRecover, LogRecoverReply, LogSeal, LogStatus, LogStatusReply, LogTail, Place,
+    LogRecover, LogRecoverReply, LogSeal, LogStamps, LogStatus, LogStatusReply, LogTail, Place,
 };
 use beam_wire::quic::Peers;
 use beam_wire::quic::directory::{Directory, NodeAddress};
@@ -119,6 +120,16 @@ impl RemoteLog {
     /// Truncates the log before an index.
     pub async fn discard(&self, epoch: Epoch, before: LogIndex, deadline: Instant) -> Result<Version, CallError> {
         self.ask_any(&LogDiscard { epoch, before, forwarded: false }, deadline).await
+    }
+
+    /// The stamps of committed entries: none for those that have no stamp, or were truncated.
+    pub async fn stamps(
+        &self,
+        epoch: Epoch,
+        indexes: Vec<LogIndex>,
+        deadline: Instant,
+    ) -> Result<Vec<Option<Stamp>>, CallError> {
+        Ok(self.ask_any(&LogStamps { epoch, indexes }, deadline).await?.stamps)
     }
 
     /// Makes one log node end its segment. Returns the index at which the next one begins.

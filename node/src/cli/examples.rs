@@ -28,7 +28,8 @@ const EXAMPLES: &[(&str, &str)] = &[
         "query",
         "beam query 'SELECT ?s ?name { ?s <http://xmlns.com/foaf/0.1/name> ?name } LIMIT 10'\n\
          beam query --format csv @report.rq > report.csv\n\
-         beam query --at recent 'ASK { <urn:a> ?p ?o }'",
+         beam query --at recent 'ASK { <urn:a> ?p ?o }'\n\
+         beam query --at -10m 'SELECT * { <urn:a> ?p ?o }'",
     ),
     ("update", "beam update 'INSERT DATA { <urn:a> <urn:knows> <urn:b> }'\nbeam update @changes.ru"),
     (
@@ -38,6 +39,15 @@ const EXAMPLES: &[(&str, &str)] = &[
          beam export --at 123456 yesterday.trig.gz\n\
          beam export --data /mnt/view-1 --data /mnt/view-2 rescued.nq.zst\n\
          beam export | head",
+    ),
+    (
+        "history",
+        "beam history\nbeam history --since -1h --graph http://example.org/people\nbeam history --subject urn:a --output json\n\
+         beam history 4711\nbeam history --diff 2026-12-26T14:05Z latest",
+    ),
+    (
+        "revert",
+        "beam revert 4711 --plan\nbeam revert 4711..4720 --skip\nbeam revert --to -10m --graph http://example.org/people --yes",
     ),
     ("shell", "beam shell\nbeam shell < script.rq\necho 'ASK {}' | beam shell --output json"),
     ("config list", "beam config list\nbeam config list --output json"),
@@ -51,7 +61,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("verify-backup", "beam verify-backup /backup/db"),
     ("restore", "beam restore /backup/db --node log-va --data /var/lib/beam --to 123456"),
     ("erase", "beam erase --plan\nbeam erase --yes"),
-    ("verify", "beam verify\nbeam verify --scan"),
+    ("verify", "beam verify\nbeam verify --scan\nbeam verify --checksum --at -10m"),
     ("log info", "beam log info"),
     ("log members", "beam log members --output json"),
     ("log add", "beam log add log-ie"),

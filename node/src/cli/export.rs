@@ -9,8 +9,9 @@ use anyhow::{Context, Result, bail};
 use beam_backup::export::output::Output;
 use beam_backup::export::stopped::{StoppedError, StoppedViews};
 use beam_backup::export::{ExportError, export};
-use beam_client::{DEFAULT_GRAPH, Settings, UNION_GRAPH};
+use beam_client::{DEFAULT_GRAPH, Settings, UNION_GRAPH, When};
 use beam_fanout::snapshot::{Progress, Wanted};
+use beam_rdf::history::parse_node;
 use beam_rdf::quads::{QuadFormat, Quads, QuadsError};
 use beam_rdf::write::text;
 use beam_remote::view::{RemoteViews, Views};
@@ -39,8 +40,8 @@ pub struct Args {
     /// Export the default graph only
     #[arg(long, conflicts_with = "graph")]
     default_graph: bool,
-    /// The version to export: latest (includes all committed writes), recent, or a past version as INDEX or EPOCH.INDEX
-    #[arg(long, default_value = "latest")]
+    /// The version to export: latest (includes all committed writes), recent, or a past version as INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m
+    #[arg(long, default_value = "latest", allow_hyphen_values = true)]
     at: String,
     /// Read stopped views instead of a cluster: the data directory of a node, or a view's directory. Repeat it for each partition
     #[arg(long, value_name = "DIR")]
@@ -62,15 +63,12 @@ impl Args {
 
 /// A graph, from its IRI or the label of a blank node.
 fn graph(text: &str) -> Result<Term, String> {
-    let iri = text.strip_prefix('<').and_then(|text| text.strip_suffix('>')).unwrap_or(text);
-    if iri == UNION_GRAPH {
-        return Err(format!(
+    match parse_node(text)? {
+        Term::Iri(iri) if iri == UNION_GRAPH => Err(format!(
             "the union of graphs is not stored: write it with `beam query 'CONSTRUCT {{ ?s ?p ?o }} FROM <{iri}> {{ ?s ?p ?o }}'`"
-        ));
+        )),
+        graph => Ok(graph),
     }
-    let term = text.strip_prefix("_:").map_or_else(|| Term::Iri(iri.to_owned()), |label| Term::Blank(label.to_owned()));
-    term.check().map_err(|e| e.to_string())?;
-    Ok(term)
 }
 
 pub fn run(args: Args) -> Result<()> {
@@ -178,16 +176,11 @@ async fn export_stopped(
 
 /// The epoch and index of `--at`; none for the newest version.
 fn past_version(at: &str) -> Result<Option<(Option<Epoch>, LogIndex)>> {
-    if ["latest", "recent"].contains(&at) {
-        return Ok(None);
+    match at.parse().context("--at")? {
+        When::Latest | When::Recent => Ok(None),
+        When::Index(epoch, index) => Ok(Some((epoch, index))),
+        _ => bail!("stopped views are read by version, not by time: give --at INDEX or EPOCH.INDEX"),
     }
-    let number = |text: &str| {
-        text.parse::<u64>().with_context(|| format!("--at must be latest, recent, INDEX or EPOCH.INDEX, not {at:?}"))
-    };
-    Ok(Some(match at.split_once('.') {
-        Some((epoch, index)) => (Some(Epoch(number(epoch)?)), LogIndex(number(index)?)),
-        None => (None, LogIndex(number(at)?)),
-    }))
 }
 
 fn report(args: &Args, name: &str, facts: u64, at: Version, took: Duration) {

@@ -6,6 +6,7 @@
 mod allow;
 mod backup;
 mod cert;
+mod changes;
 mod closed_pipe;
 mod completions;
 mod config;
@@ -16,6 +17,7 @@ mod dev;
 mod erase;
 mod examples;
 mod export;
+mod history;
 mod http;
 mod json;
 mod load;
@@ -29,6 +31,7 @@ mod plural;
 mod queries;
 mod query;
 mod restoring;
+mod revert;
 mod serve;
 mod service;
 mod shell;
@@ -98,6 +101,10 @@ enum Command {
     Shell(shell::Args),
     /// Write the database, or one graph, as an RDF file
     Export(export::Args),
+    /// List who changed what and when, or show the changes themselves
+    History(history::Args),
+    /// Undo transactions by a new one, and keep later work
+    Revert(revert::Args),
     /// Show and change the settings of the database: the default graph, and prefixes
     Config(config::Args),
     /// Show the health of the cluster, and how to fix what is wrong
@@ -154,6 +161,8 @@ pub fn run() -> ExitCode {
         Command::Update(args) => update::run(args),
         Command::Shell(args) => shell::run(args),
         Command::Export(args) => export::run(args),
+        Command::History(args) => history::run(args),
+        Command::Revert(args) => revert::run(args),
         Command::Config(args) => config::run(args),
         Command::Status(args) => status::run(args),
         Command::Cancel(args) => queries::cancel(args),

@@ -11,16 +11,17 @@ use beam_rdf::format::Format as TripleFormat;
 use beam_rdf::prefixes::Prefixes;
 use beam_rdf::write;
 use beam_rdf::write::RowFormat;
+use beam_wire::Position;
 use beam_wire::message::api::Shape;
-use beam_wire::{LogIndex, Position, Version};
+use beam_wire::time::When;
 use std::io::Write;
 
 #[derive(clap::Args)]
 pub struct Args {
     /// A SPARQL 1.1 query; - reads it from stdin, @FILE from a file
     sparql: String,
-    /// The version to read: latest (includes all committed writes), recent (fastest), or a past version as INDEX or EPOCH.INDEX
-    #[arg(long, default_value = "latest")]
+    /// The version to read: latest (includes all committed writes), recent (fastest), or a past version as INDEX, EPOCH.INDEX, a time such as 2026-12-26T14:05Z, or -10m
+    #[arg(long, default_value = "latest", allow_hyphen_values = true)]
     at: String,
     /// Output format: table for SELECT and ASK, ttl for CONSTRUCT and DESCRIBE by default. A table is printed when complete, other formats as rows arrive
     #[arg(long, value_enum)]
@@ -84,8 +85,10 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(args.connection.with_client(async |client| {
         let position = position_of(&args.at, client).await?;
         let prints_names = matches!(args.format, None | Some(Format::Table | Format::Ttl));
+        // The author knows the prefixes of today. A load stores its own after its facts.
+        let of_prefixes = if let Position::Exact(version) = position { Position::AtLeast(version) } else { position };
         let known = match prints_names || !Written::undeclared(&text).is_empty() {
-            true => sparql::known_prefixes(client, position).await?,
+            true => sparql::known_prefixes(client, of_prefixes).await?,
             false => Prefixes::common(),
         };
         let written = Written::new(&text, Request::Query, &known);
@@ -138,21 +141,13 @@ impl Query<'_> {
     }
 }
 
-/// The position that `--at` names.
+/// The position that `--at` names. For a time, a note says which version that is.
 pub async fn position_of(at: &str, client: &Client) -> Result<Position> {
-    let (epoch, index) = match at {
-        "latest" => return Ok(Position::Latest),
-        "recent" => return Ok(Position::Recent),
-        at => at.split_once('.').map_or((None, at), |(epoch, index)| (Some(epoch), index)),
-    };
-    let wrong = || format!("--at must be latest, recent, INDEX or EPOCH.INDEX, not {at:?}");
-    let index = LogIndex(index.parse().with_context(wrong)?);
-    let epoch = match epoch {
-        Some(epoch) => beam_wire::Epoch(epoch.parse().with_context(wrong)?),
-        // The newest epoch that views know: it works without the log.
-        None => client.query_all("ASK {}", Position::Recent).await?.version.epoch,
-    };
-    Ok(Position::Exact(Version { epoch, index }))
+    let when: When = at.parse().context("--at")?;
+    let Some(time) = when.time(client.now()) else { return Ok(client.position_of(when).await?) };
+    let version = client.version_at(time).await?;
+    eprintln!("reading version {version}, the newest at {time}");
+    Ok(Position::Exact(version))
 }
 
 /// What a result holds.

@@ -4,7 +4,7 @@ use super::connect::Connection;
 use super::plural::count;
 use super::{Exit, Output, UNHEALTHY, runtime};
 use anyhow::Result;
-use beam_client::{ApiHealthReply, Client, ClientError, Suspect};
+use beam_client::{ApiHealthReply, Client, ClientError, Past, Suspect};
 use beam_control::coverage::Newest;
 use beam_control::coverage::text::datacenters;
 use beam_control::expiry::{Expiring, survey};
@@ -40,13 +40,15 @@ pub fn run(args: Args) -> Result<()> {
     if args.queries {
         return super::queries::list(&args.connection, args.output);
     }
-    let (status, load, checks, quarantined, topology, (log, expiring)) = runtime()?.block_on(async {
+    let (status, load, checks, quarantined, past, topology, (log, expiring)) = runtime()?.block_on(async {
         let (client, topology) = args.connection.open().await?;
-        let (status, load, checks, quarantined) =
-            tokio::join!(client.status(), load(&client), checks(&client), quarantined(&client));
+        let (status, load, checks, quarantined, past) =
+            tokio::join!(client.status(), load(&client), checks(&client), quarantined(&client), client.past());
+        // The findings say why it is unknown.
+        let past = past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
         let (status, checks) = (status?, checks?);
         let node_reports = node_reports(&args.connection, checks.is_none()).await?;
-        anyhow::Ok((status, load?, checks, quarantined?, topology, node_reports))
+        anyhow::Ok((status, load?, checks, quarantined?, past, topology, node_reports))
     })?;
     let reported_load = load.as_ref().map(|(node, load)| (node, load));
     let reports = Reports {
@@ -56,6 +58,7 @@ pub fn run(args: Args) -> Result<()> {
         log: &log,
         expiring: &expiring,
         quarantined: &quarantined,
+        past,
         topology: &topology,
     };
     let health = diagnose(&reports);
@@ -163,6 +166,10 @@ fn print(reports: &Reports<'_>, health: &Health) {
     println!("  since its start: {} to views, {} of them hedged", count(status.requests, "request"), status.hedges);
     if let Some((node, load)) = load {
         println!("{}", load_text(node, load));
+    }
+    if let Some(Past { oldest, earliest, .. }) = health.past {
+        let time = earliest.map(|earliest| format!(", and by time from {earliest}")).unwrap_or_default();
+        println!("the past can be read from version {oldest}{time}");
     }
     let is_finding = health.findings.iter().any(|finding| matches!(finding.cause, Cause::LogRetention { .. }));
     if let Some((truncation, options)) = health.truncation.as_ref().filter(|_| !is_finding) {

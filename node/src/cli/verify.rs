@@ -5,8 +5,11 @@ use super::plural::count;
 use super::{Exit, Output, UNHEALTHY, runtime};
 use anyhow::Result;
 use beam_control::verify::{Report, verify};
+use beam_fanout::snapshot::content_checksum;
 use beam_remote::view::RemoteViews;
+use beam_wire::env::Env;
 use beam_wire::message::view::Served;
+use beam_wire::time::When;
 use beam_wire::{CallError, Code, Name};
 use serde_json::json;
 use std::time::Duration;
@@ -22,16 +25,23 @@ pub struct Args {
     /// Also read all data of every view from disk: finds flipped bits. Takes hours for large databases; --timeout does not apply
     #[arg(long)]
     scan: bool,
+    /// Print a checksum of the facts instead, which is the same for the same facts in any database. It reads all of them
+    #[arg(long, conflicts_with = "scan")]
+    checksum: bool,
+    /// The version or time of that checksum
+    #[arg(long, value_name = "WHEN", requires = "checksum", allow_hyphen_values = true)]
+    at: Option<When>,
     /// Output format
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
 }
 
 pub fn run(args: Args) -> Result<()> {
+    if args.checksum {
+        return runtime()?.block_on(print_checksum(&args));
+    }
     let report = runtime()?.block_on(async {
-        let (peers, directory, _, env) = args.connection.open_nodes().await?;
-        let near = args.connection.near(&topology_at(&args.connection.topology)?)?;
-        let views = RemoteViews::start(&env, peers, directory, near);
+        let (env, views) = open_views(&args.connection).await?;
         let limit = if args.scan { SCAN_TIMEOUT } else { args.connection.limit() };
         anyhow::Ok(verify(&env, &views, args.scan, env.now() + limit).await)
     })?;
@@ -50,6 +60,29 @@ pub fn run(args: Args) -> Result<()> {
     if let Some((node, error)) = report.missing.first() {
         let message = format!("not all views were compared: {node}: {error}");
         return Err(CallError::elsewhere(Code::Unavailable, message).into());
+    }
+    Ok(())
+}
+
+async fn open_views(connection: &Connection) -> Result<(Env, RemoteViews)> {
+    let (peers, directory, _, env) = connection.open_nodes().await?;
+    let views = RemoteViews::start(&env, peers, directory, connection.near(&topology_at(&connection.topology)?)?);
+    Ok((env, views))
+}
+
+async fn print_checksum(args: &Args) -> Result<()> {
+    let (client, _) = args.connection.open().await?;
+    let at = client.named_version(args.at.unwrap_or(When::Latest)).await;
+    client.close().await;
+    let (at, (env, views)) = (at?, open_views(&args.connection).await?);
+    let (facts, hash) = content_checksum(&env, views, at, args.connection.limit()).await?;
+    let checksum: String = <[u8; 32]>::from(hash).map(|byte| format!("{byte:02x}")).concat();
+    match args.output {
+        Output::Json => {
+            let at = json!({ "epoch": at.epoch.0, "index": at.index.0 });
+            println!("{:#}", json!({ "version": 1, "at": at, "facts": facts, "checksum": checksum }));
+        }
+        Output::Table => println!("{checksum}  {} at version {at}", count(facts, "fact")),
     }
     Ok(())
 }

@@ -181,7 +181,7 @@ impl Service for Roles {
             }
             LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover | RaftPipe
             | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve | LogPlace | LogWitness
-            | LogSeal => {
+            | LogSeal | LogClock | LogStamps => {
                 let running = self.running();
                 let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
                 running.log.as_ref().map(|log| log.serve(call)).or_else(refusal)
@@ -190,13 +190,15 @@ impl Service for Roles {
             ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
             | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop
             | ViewVerify | ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse | ViewPieceOf
-            | ViewProblems | ViewPlaces | ViewSave | ViewQueryWith | ViewTraverseWith | ViewChanges | ViewErase => {
+            | ViewProblems | ViewPlaces | ViewSave | ViewQueryWith | ViewTraverseWith | ViewDifference
+            | ViewEffects | ViewMarks | ViewErase => {
                 self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call)))
             }
             ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus
             | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics | ApiExplain | ApiQueries
             | ApiPlace | ApiWatchFrom | ApiRetry | ApiProgress | ApiQuarantine | ApiHealth | ApiQueryWith
-            | ApiExplainWith | ApiUpdateWith | ApiAddPrefixes | ApiVersion => {
+            | ApiExplainWith | ApiUpdateWith | ApiAddPrefixes | ApiVersion | ApiTransactFor | ApiVersionAt
+            | ApiPast | ApiHistory | ApiDifference | ApiRevert => {
                 self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call)))
             }
         };

@@ -4,6 +4,7 @@
 mod demo;
 mod files;
 mod growing;
+mod history;
 mod queries;
 mod serve;
 

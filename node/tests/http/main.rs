@@ -5,6 +5,7 @@
 mod access;
 mod cluster;
 mod external;
+mod history;
 mod page;
 mod protocol;
 mod proxies;

@@ -49,6 +49,7 @@ pub mod stopped;
 pub mod storage;
 pub mod verdicts;
 
+pub use apply::History;
 pub use error::ViewError;
 pub use lifecycle::options::{ClusterContext, ViewOptions};
 pub use lifecycle::role::ViewRole;

@@ -65,7 +65,14 @@ pub(super) fn open_with(
 }
 
 pub(super) fn apply_options(checkpoint_indexes: u64, history: u64) -> ApplyOptions {
-    ApplyOptions { cluster: model::cluster(), format: beam_wire::command::FORMAT, history, checkpoint_indexes }
+    let (history, timeline) = (crate::apply::History::Entries(history), std::time::Duration::ZERO);
+    ApplyOptions {
+        cluster: model::cluster(),
+        format: beam_wire::command::FORMAT,
+        history,
+        timeline,
+        checkpoint_indexes,
+    }
 }
 
 pub(super) fn run(entries: &[Entry], next: LogIndex, until: u64) -> Run {

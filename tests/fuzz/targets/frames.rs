@@ -4,7 +4,7 @@
 
 use beam_fuzz::Limits;
 use beam_wire::command::Command;
-use beam_wire::message::{Call, Kind, api, hello, log, metrics, node, query, raft, scope, view};
+use beam_wire::message::{Call, Kind, api, hello, history, log, metrics, node, query, raft, scope, view};
 use beam_wire::quic::fuzzing::read_frames;
 use beam_wire::{CallError, Term, TermId, codec};
 use serde::{Serialize, de::DeserializeOwned};
@@ -61,7 +61,17 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ViewVerify => call::<view::ViewVerify>,
         Kind::ViewProblems => call::<view::ViewProblems>,
         Kind::ViewSave => call::<view::ViewSave>,
-        Kind::ViewChanges => call::<view::ViewChanges>,
+        Kind::LogClock => call::<log::LogClock>,
+        Kind::LogStamps => call::<log::LogStamps>,
+        Kind::ViewDifference => call::<view::ViewDifference>,
+        Kind::ViewEffects => call::<view::ViewEffects>,
+        Kind::ViewMarks => call::<view::ViewMarks>,
+        Kind::ApiTransactFor => call::<history::ApiTransactFor>,
+        Kind::ApiVersionAt => call::<history::ApiVersionAt>,
+        Kind::ApiPast => call::<history::ApiPast>,
+        Kind::ApiHistory => call::<history::ApiHistory>,
+        Kind::ApiDifference => call::<history::ApiDifference>,
+        Kind::ApiRevert => call::<history::ApiRevert>,
         Kind::ViewErase => call::<view::ViewErase>,
         Kind::LogSeal => call::<log::LogSeal>,
         Kind::ViewPlaces => call::<view::ViewPlaces>,

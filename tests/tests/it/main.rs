@@ -17,6 +17,7 @@ mod history;
 mod log;
 mod log_outage;
 mod overload;
+mod past;
 mod queries;
 mod recovery;
 mod refusals;

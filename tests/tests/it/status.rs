@@ -14,6 +14,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 async fn findings(cluster: &SimCluster, client: &Client) -> Result<Vec<Finding>> {
     let status = client.status().await?;
     Ok(diagnose(&Reports {
+        past: None,
         status: &status,
         load: None,
         checks: None,

@@ -1,7 +1,8 @@
 //! Commands: the decoded bodies of log entries.
 //!
 //! `body.rs` encodes, decodes and validates commands; `access.rs` has the access paths for conflict detection; `builder.rs` makes
-//! a [`Transact`] in canonical order; `bulk.rs` has transactions that take more than one entry; `size.rs` has the size limits. Every view applies every entry, and all views must reach the
+//! a [`Transact`] in canonical order; `bulk.rs` has transactions that take more than one entry; `size.rs` has the size limits;
+//! `stamp.rs` has the time and the writer of a transaction. Every view applies every entry, and all views must reach the
 //! same result. So a body that decodes today must always decode to the same command, and a malformed one must stay malformed: a
 //! change of these rules needs a new [`FORMAT`].
 
@@ -11,12 +12,14 @@ mod builder;
 mod bulk;
 mod nesting;
 mod size;
+mod stamp;
 
 pub use access::AccessPath;
 pub use body::CommandError;
 pub use builder::Builder;
 pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece};
 pub use size::{FACT_BYTES_MAX, TooLarge};
+pub use stamp::{Stamp, Writer};
 
 use crate::fact::Fact;
 use crate::ids::{Epoch, LogIndex, Name, TransactionId};
@@ -32,6 +35,9 @@ pub const BULK_FORMAT: u16 = 2;
 /// From this format on, views reject a command with more than [`TRIPLE_TERMS_MAX`] triple terms, and pieces that exceed
 /// [`JOINED_BYTES_MAX`] or the limits of a part.
 pub const LIMITS_FORMAT: u16 = 3;
+
+/// The format in which a transaction may have a [`Stamp`].
+pub const STAMP_FORMAT: u16 = 3;
 
 /// The maximum size of a read set. A transaction that read more uses wider access paths.
 pub const READS_MAX: usize = 4096;

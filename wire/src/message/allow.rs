@@ -48,8 +48,12 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         ViewHold | ViewDrop => (&[], Some(ClientRole::Admin)),
         // For backups.
         ViewSave => (&[], Some(ClientRole::Admin)),
-        // For the change feed.
-        ViewChanges => (&[Api], Some(ClientRole::Admin)),
+        // For the change feed, the history and reverts.
+        ViewDifference | ViewEffects | ViewMarks | LogStamps => (&[Api], Some(ClientRole::Admin)),
+        LogClock => (&[Log], None),
+        ApiVersionAt | ApiPast | ApiHistory | ApiDifference => (&[], Some(ClientRole::Reader)),
+        // A writer could make the changes of a revert by an update, too.
+        ApiTransactFor | ApiRevert => (&[], Some(ClientRole::Writer)),
         // Erasing is irreversible.
         ViewErase | LogSeal => (&[], Some(ClientRole::Admin)),
         // Api nodes copy facts for updates and watchers of any size.
@@ -163,9 +167,19 @@ mod tests {
         ApiVersion     - - -  r w a
         ViewQueryWith  - - A  - - a
         ViewTraverseWith - - A - - a
-        ViewChanges    - - A  - - a
         ViewErase      - - -  - - a
         LogSeal        - - -  - - a
+        LogClock       L - -  - - -
+        LogStamps      - - A  - - a
+        ViewDifference - - A  - - a
+        ViewEffects    - - A  - - a
+        ViewMarks      - - A  - - a
+        ApiTransactFor - - -  - w a
+        ApiVersionAt   - - -  r w a
+        ApiPast        - - -  r w a
+        ApiHistory     - - -  r w a
+        ApiDifference  - - -  r w a
+        ApiRevert      - - -  - w a
     ";
 
     fn identity(uri: &str) -> Identity {

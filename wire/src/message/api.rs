@@ -3,8 +3,9 @@
 use super::log::Place;
 use super::{log::LogInfoReply, view::ViewLoadReply, view::ViewStatusReply};
 use crate::command::Verdict;
+use crate::fact::Fact;
 use crate::ids::{LogIndex, Name, Position, TransactionId, Version};
-use crate::term::Term;
+use crate::term::{Term, TermId};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -123,6 +124,14 @@ pub struct FactChange {
     pub fact: [Term; 3],
     /// None for the default graph.
     pub graph: Option<Term>,
+}
+
+impl FactChange {
+    /// The change of a fact, given the terms of its ids.
+    pub fn of(fact: &Fact, inserted: bool, term: impl Fn(&TermId) -> Term) -> FactChange {
+        let graph = (fact.graph != TermId::DEFAULT_GRAPH).then(|| term(&fact.graph));
+        FactChange { inserted, fact: [&fact.subject, &fact.predicate, &fact.object].map(&term), graph }
+    }
 }
 
 call!(ApiWatch -> WatchReply);

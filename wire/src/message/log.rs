@@ -9,6 +9,7 @@ mod contact;
 mod place;
 mod recover;
 mod status;
+mod time;
 mod witness;
 
 pub use change::*;
@@ -16,6 +17,7 @@ pub use contact::*;
 pub use place::*;
 pub use recover::*;
 pub use status::*;
+pub use time::*;
 pub use witness::*;
 
 use super::{Call, Kind};
@@ -23,7 +25,7 @@ use crate::ids::{Epoch, LogIndex, Origin, Version};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The maximum size of an entry's body, in bytes. With its framing it stays below the frame limit of 1 MiB.
+/// The maximum size of an entry's body, in bytes and without its [stamp](crate::command::Stamp). With its framing it stays below the frame limit of 1 MiB.
 pub const BODY_BYTES_MAX: usize = 900 * 1024;
 
 /// Opens a stream of appends. Items are batches of proposals; replies are their indexes, in order. An acknowledged proposal is

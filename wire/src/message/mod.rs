@@ -24,6 +24,7 @@ pub mod condition;
 pub mod contain;
 pub mod health;
 pub mod hello;
+pub mod history;
 pub mod log;
 pub mod metrics;
 pub mod node;
@@ -52,6 +53,7 @@ macro_rules! kinds {
     };
 }
 
+// 137 is retired.
 kinds! {
     Hello = 1,
     LogAppend = 16,
@@ -132,9 +134,19 @@ kinds! {
     ApiVersion = 134,
     ViewQueryWith = 135,
     ViewTraverseWith = 136,
-    ViewChanges = 137,
     ViewErase = 138,
     LogSeal = 139,
+    LogClock = 140,
+    LogStamps = 141,
+    ViewDifference = 142,
+    ViewEffects = 143,
+    ViewMarks = 144,
+    ApiTransactFor = 145,
+    ApiVersionAt = 146,
+    ApiPast = 147,
+    ApiHistory = 148,
+    ApiDifference = 149,
+    ApiRevert = 150,
 }
 
 impl Kind {

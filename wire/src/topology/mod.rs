@@ -80,6 +80,8 @@ pub struct Log {
     pub segment_mib: Option<u32>,
     /// The reserved disk space of a log node, in MiB. With less free space, it rejects writes.
     pub reserve_mib: Option<u32>,
+    /// For how long entries are retained while the log is below `hold_bytes`.
+    pub keep: Option<Duration>,
     /// The number of newest entries that are retained while the log is below `hold_bytes`, so that a view can catch up after a short outage.
     pub keep_entries: Option<u64>,
     /// The maximum size of the log, in bytes, while views that still need its entries lag or are unreachable. Above it, entries
@@ -104,11 +106,25 @@ impl Default for Verdicts {
     }
 }
 
+/// The default of [`View::history_time`] and [`Log::keep`]: a mistake that is noticed on the next morning can be undone.
+pub const RETAINED: Duration = Duration::from_secs(24 * 3600);
+
+impl Log {
+    /// For how long entries are retained; none if only their number is configured.
+    pub fn retained_for(&self) -> Option<Duration> {
+        self.keep.or(self.keep_entries.is_none().then_some(RETAINED))
+    }
+}
+
 /// `[view]`. Views have defaults for missing settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct View {
-    /// The retained history: the number of log entries for which old versions can still be read.
+    /// The retained history, if it is given as a number: the log entries for which old versions can still be read.
     pub history: Option<u64>,
+    /// The retained history, if it is given as a duration.
+    pub history_time: Option<Duration>,
+    /// The disk space that deleted facts may take in one view, in bytes. Above it, the history is shortened.
+    pub history_bytes: Option<u64>,
     /// The interval of verdict checkpoints, in log entries. After a restart, a view evaluates at most this many entries again.
     /// The log is retained from the oldest checkpoint on.
     pub checkpoint: Option<u64>,

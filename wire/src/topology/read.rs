@@ -8,6 +8,7 @@ use super::{Dns, Link, Log, NO_ZONE, Node, Query, Topology, Verdicts, View};
 use crate::command::SLOTS_LOG2;
 use crate::identity::Role;
 use crate::ids::Name;
+use crate::time::parse_duration;
 use nodes::nodes;
 use std::net::SocketAddr;
 use std::str::FromStr;
@@ -65,6 +66,7 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
             segment_mib: log.segment_mib,
             reserve_mib: log.reserve_mib,
             read_lease: log.read_lease,
+            keep: log.keep,
             keep_entries: log.keep_entries,
             hold_bytes: log.hold_bytes,
         },
@@ -97,6 +99,19 @@ impl FromStr for Zone {
     }
 }
 
+/// How long something is retained.
+struct Period(Duration);
+
+impl FromStr for Period {
+    type Err = String;
+    fn from_str(text: &str) -> Result<Self, String> {
+        let duration = parse_duration(text).map_err(|error| error.to_string())?;
+        // A view keeps 16 bytes for each second with a write: 500 MB for a year.
+        let bounds = Duration::from_secs(1)..=Duration::from_secs(366 * 24 * 3600);
+        if bounds.contains(&duration) { Ok(Period(duration)) } else { Err(format!("{text:?} is not from 1s to 366d")) }
+    }
+}
+
 fn dns(mut section: Section<'_>) -> Dns {
     let servers = section.list::<SocketAddr>("servers").map(|list| list.value).unwrap_or_default();
     section.end();
@@ -111,6 +126,7 @@ struct LogKeys {
     segment_mib: Option<u32>,
     reserve_mib: Option<u32>,
     read_lease: bool,
+    keep: Option<Duration>,
     keep_entries: Option<u64>,
     hold_bytes: Option<u64>,
 }
@@ -123,6 +139,7 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>) -> LogKeys {
     let segment_mib = section.integer("segment_mib", 1..=4096);
     let reserve_mib = section.integer("reserve_mib", 0..=1 << 20);
     let read_lease = section.boolean("read_lease").is_some_and(|b| b.value);
+    let keep = section.optional::<Period>("keep");
     let keep_entries = section.integer("keep_entries", 0..=1 << 40);
     let hold_gib = section.integer("hold_gib", 1..=1 << 20);
 
@@ -152,6 +169,7 @@ fn log(faults: &Faults<'_>, mut section: Section<'_>) -> LogKeys {
         segment_mib: segment_mib.map(|mib| mib.value as u32),
         reserve_mib: reserve_mib.map(|mib| mib.value as u32),
         read_lease,
+        keep: keep.map(|keep| keep.value.0),
         keep_entries: keep_entries.map(|entries| entries.value),
         hold_bytes: hold_gib.map(|gib| gib.value << 30),
     }
@@ -167,14 +185,18 @@ fn verdicts(mut section: Section<'_>) -> Verdicts {
 }
 
 fn view(mut section: Section<'_>) -> View {
-    let history = section.integer("history", 0..=1 << 40).map(|n| n.value);
+    let (history, history_time) = match section.has_text("history") {
+        true => (None, section.optional::<Period>("history").map(|period| period.value.0)),
+        false => (section.integer("history", 0..=1 << 40).map(|n| n.value), None),
+    };
+    let history_bytes = section.integer("history_gib", 1..=1 << 20).map(|gib| gib.value << 30);
     let checkpoint = section.integer("checkpoint", 1..=1 << 40).map(|n| n.value);
     let copy_mib_per_second = section.integer("copy_mib_per_second", 1..=1 << 20).map(|n| n.value as u32);
     let scan_hours = section.integer("scan_hours", 0..=100_000).map(|n| n.value as u32);
     let calls = section.integer("calls", 1..=1 << 20).map(|n| n.value as u32);
     let cache_mib = section.integer("cache_mib", 16..=1 << 20).map(|n| n.value as u32);
     section.end();
-    View { history, checkpoint, copy_mib_per_second, scan_hours, calls, cache_mib }
+    View { history, history_time, history_bytes, checkpoint, copy_mib_per_second, scan_hours, calls, cache_mib }
 }
 
 fn query(mut section: Section<'_>) -> Query {

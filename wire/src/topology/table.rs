@@ -39,6 +39,11 @@ impl<'a> Section<'a> {
         self.table.get(key)
     }
 
+    /// Whether the value of a key is a string.
+    pub(super) fn has_text(&self, key: &str) -> bool {
+        self.table.get(key).is_some_and(|value| value.get_ref().as_str().is_some())
+    }
+
     /// A string that is parsed as `T`; none if the key is missing.
     pub(super) fn optional<T: FromStr<Err: fmt::Display>>(&mut self, key: &'static str) -> Option<Located<T>> {
         let value = self.take(key)?;

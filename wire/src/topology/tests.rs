@@ -85,11 +85,13 @@ election_min_ms = 150
 election_max_ms = 300
 segment_mib = 64
 reserve_mib = 1024
+keep = "1h 30m"
 keep_entries = 5000
 read_lease = true
 hold_gib = 100
 [view]
 history = 1000
+history_gib = 3
 checkpoint = 500
 copy_mib_per_second = 50
 scan_hours = 0
@@ -113,6 +115,7 @@ writes = 500
             election: Some((ms(150), ms(300))),
             segment_mib: Some(64),
             reserve_mib: Some(1024),
+            keep: Some(Duration::from_secs(5400)),
             keep_entries: Some(5000),
             read_lease: true,
             hold_bytes: Some(100 << 30),
@@ -120,6 +123,8 @@ writes = 500
     );
     let view = View {
         history: Some(1000),
+        history_time: None,
+        history_bytes: Some(3 << 30),
         checkpoint: Some(500),
         copy_mib_per_second: Some(50),
         cache_mib: Some(64),

@@ -8,6 +8,7 @@ use beam_wire::message::condition::*;
 use beam_wire::message::contain::*;
 use beam_wire::message::health::*;
 use beam_wire::message::hello::*;
+use beam_wire::message::history;
 use beam_wire::message::log::*;
 use beam_wire::message::metrics::*;
 use beam_wire::message::node::*;
@@ -511,13 +512,17 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", ViewProblemsReply { problems: vec![(2, ViewProblem::DiskFull)] });
             names::<ViewProblems>(kind)
         }
-        Kind::ViewChanges => {
-            let [subject, predicate, object, graph] = [1, 2, 3, 4].map(|byte| TermId([byte; 17]));
-            let (from, graph) = (Some(fact::Fact { subject, predicate, object, graph }), Some(graph));
-            samples
-                .add("one", ViewChanges { at: version(), range: Range::ALL, inserted: true, graph, from, limit: 300 });
-            names::<ViewChanges>(kind)
-        }
+        Kind::LogClock => names::<LogClock>(kind),
+        Kind::LogStamps => names::<LogStamps>(kind),
+        Kind::ViewDifference => names::<ViewDifference>(kind),
+        Kind::ViewEffects => names::<ViewEffects>(kind),
+        Kind::ViewMarks => names::<ViewMarks>(kind),
+        Kind::ApiTransactFor => names::<history::ApiTransactFor>(kind),
+        Kind::ApiVersionAt => names::<history::ApiVersionAt>(kind),
+        Kind::ApiPast => names::<history::ApiPast>(kind),
+        Kind::ApiHistory => names::<history::ApiHistory>(kind),
+        Kind::ApiDifference => names::<history::ApiDifference>(kind),
+        Kind::ApiRevert => names::<history::ApiRevert>(kind),
         Kind::ViewErase => {
             samples.add("one", ViewErase { oldest: version(), until: LogIndex(5000) });
             samples.add("one", Erased { needs_log_after: LogIndex(5000), has_pins: true, has_parts: false });

@@ -5,6 +5,7 @@
 
 mod calls;
 mod nouns;
+mod past;
 mod values;
 
 use beam_wire::codec;
@@ -60,6 +61,7 @@ fn lines(text: &str) -> Vec<(&str, &str)> {
 fn encodings_have_not_changed() {
     let mut samples = Samples::default();
     nouns::nouns(&mut samples);
+    past::add(&mut samples);
     let mut sent = BTreeSet::new();
     for kind in Kind::ALL {
         sent.extend(calls::of_kind(&mut samples, kind));
@@ -102,7 +104,18 @@ fn encodings_have_not_changed() {
 #[test]
 fn every_type_of_a_message_has_golden_bytes() {
     /// Types that are part of the samples of other types.
-    const PARTS: [&str; 47] = [
+    const PARTS: [&str; 58] = [
+        "Span",
+        "GraphChoice",
+        "Changed",
+        "EntryEffect",
+        "Mark",
+        "MarkKey",
+        "Subset",
+        "TransactionRecord",
+        "Revert",
+        "OnConflict",
+        "Reverted",
         "RequestOptions",
         "Condition",
         "Receipt",

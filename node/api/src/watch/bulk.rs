@@ -7,12 +7,13 @@
 use super::{STEP_TIMEOUT, Watcher, Watches};
 use crate::transact::verdict;
 use beam_fanout::snapshot::facts::{FactVersion, copy_versions};
-use beam_fanout::snapshot::{Batch, Wanted, changed_facts, pages_with_terms, with_terms};
+use beam_fanout::snapshot::{Batch, Wanted, pages_with_terms, with_terms};
 use beam_wire::command::{Bulk, Verdict};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::FactChange;
-use beam_wire::{CallError, Code, Fact, LogIndex, TermId, Version};
-use futures::stream::BoxStream;
+use beam_wire::message::view::{GraphChoice, Span};
+use beam_wire::{CallError, Code, Fact, LogIndex, Range, TermId, Version};
+use futures::stream::{self, BoxStream, StreamExt};
 use futures::{FutureExt, TryStreamExt};
 use std::collections::BTreeSet;
 
@@ -28,8 +29,9 @@ impl Watches {
         if watcher.meanwhile(verdict(&self.sources.fanout, at, deadline)).await?? != Verdict::Committed {
             return Ok(());
         }
-        let has_deleted = self.send_changed(watcher, at, false, graphs_of_deletes(bulk)).await?;
-        let has_inserted = self.send_changed(watcher, at, true, None).await?;
+        let has_deleted =
+            self.send_changed(watcher, at, false, graphs_of_deletes(bulk).unwrap_or(vec![GraphChoice::All])).await?;
+        let has_inserted = self.send_changed(watcher, at, true, vec![GraphChoice::All]).await?;
         if has_deleted || has_inserted { watcher.send(at, Vec::new()).await } else { Ok(()) }
     }
 
@@ -39,16 +41,18 @@ impl Watches {
         watcher: &mut Watcher<'_>,
         at: Version,
         inserted: bool,
-        graphs: Option<Vec<TermId>>,
+        graphs: Vec<GraphChoice>,
     ) -> Result<bool, CallError> {
         let (fanout, wanted) = (&self.sources.fanout, Wanted { at, graphs: GraphPattern::Any, idle: STEP_TIMEOUT });
-        match changed_facts(&self.env, fanout, wanted, inserted, graphs) {
-            Some(pages) => {
-                let batches = pages_with_terms(&self.env, fanout, &self.sources.terms, wanted, pages);
-                send_batches(watcher, at, inserted, batches).await
-            }
-            None => self.send_copied(watcher, wanted, inserted).await,
+        if !fanout.knows_past() {
+            return self.send_copied(watcher, wanted, inserted).await;
         }
+        let span = |graphs| Span { after: LogIndex(at.index.0 - 1), at, range: Range::ALL, graphs, subjects: None };
+        let spans: Vec<Span> = graphs.into_iter().map(span).collect();
+        let pages = stream::iter(spans).flat_map(move |span| fanout.difference(span, Some(inserted), STEP_TIMEOUT));
+        let pages = pages.map_ok(|page| page.iter().map(|change| change.fact).collect()).boxed();
+        let batches = pages_with_terms(&self.env, fanout, &self.sources.terms, wanted, pages);
+        send_batches(watcher, at, inserted, batches).await
     }
 
     /// The same from a copy of all facts.
@@ -69,11 +73,11 @@ impl Watches {
 }
 
 /// The named graphs in which alone a transaction can have deleted facts, if its last entry shows them.
-fn graphs_of_deletes(bulk: &Bulk) -> Option<Vec<TermId>> {
+fn graphs_of_deletes(bulk: &Bulk) -> Option<Vec<GraphChoice>> {
     let named = |graphs: &GraphPattern| if let GraphPattern::Named(graph) = graphs { Some(*graph) } else { None };
     let only_clears = bulk.parts.is_empty() && bulk.transact.deletes.is_empty();
     let graphs: BTreeSet<TermId> = bulk.clears.iter().map(named).collect::<Option<_>>()?;
-    only_clears.then(|| graphs.into_iter().collect())
+    only_clears.then(|| graphs.into_iter().map(GraphChoice::Only).collect())
 }
 
 /// Returns whether there was a batch.
@@ -93,11 +97,7 @@ async fn send_batches(
 
 /// Each change gets its terms only when it is sent: thousands of facts may share one long term.
 fn changes_of(Batch { facts, terms }: Batch, inserted: bool) -> impl Iterator<Item = FactChange> {
-    facts.into_iter().map(move |fact| {
-        let term = |id: TermId| terms[&id].clone();
-        let graph = (fact.graph != TermId::DEFAULT_GRAPH).then(|| term(fact.graph));
-        FactChange { inserted, fact: [fact.subject, fact.predicate, fact.object].map(term), graph }
-    })
+    facts.into_iter().map(move |fact| FactChange::of(&fact, inserted, |id| terms[id].clone()))
 }
 
 /// The facts that an entry has inserted, or deleted. `versions` are those of whole facts, one fact after the other.

@@ -11,6 +11,7 @@ use crate::truncation::{self, TruncateOptions, Truncation};
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
 use beam_wire::message::contain::Suspect;
 use beam_wire::message::health::ApiHealthReply;
+use beam_wire::message::history::Past;
 use beam_wire::message::log::LogStatusReply;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::{Node, Topology};
@@ -33,6 +34,8 @@ pub struct Reports<'a> {
     pub expiring: &'a [Expiring],
     /// The queries that nodes refuse.
     pub quarantined: &'a [Suspect],
+    /// How far back the database can be read, if an api node knows that.
+    pub past: Option<Past>,
     /// What the cluster should be.
     pub topology: &'a Topology,
 }
@@ -56,6 +59,8 @@ pub struct Health {
     pub is_single_node: bool,
     /// What the lag of views is measured against.
     pub newest: Newest,
+    /// How far back the database can be read, if that is known.
+    pub past: Option<Past>,
     /// What the log is retained for, and the limits; none if no log node responds.
     pub truncation: Option<(Truncation, TruncateOptions)>,
 }
@@ -80,10 +85,11 @@ impl Health {
 
 /// Finds what is wrong, what may fail next, and what helps.
 pub fn diagnose(reports: &Reports<'_>) -> Health {
-    let Reports { status, expiring, quarantined, topology, .. } = *reports;
+    let Reports { status, expiring, quarantined, past, topology, .. } = *reports;
     let undiscovered = undiscovered(reports);
     let (log, views) = (Log::of(reports), Views::of(reports));
     let options = TruncateOptions::of(topology).with(status.views.iter().map(|view| &view.datacenter));
+    let options = TruncateOptions { keep_from: past.and_then(|past| past.log_kept_from), ..options };
     let log_infos = status.log.iter().filter_map(|node| node.status.as_ref().ok());
     let truncation = truncation::decide(&options, &views.responding, log_infos);
 
@@ -127,6 +133,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         is_fully_replicated: views.is_fully_replicated(),
         is_single_node: single_node.is_some(),
         newest: views.newest,
+        past,
         truncation: truncation.map(|truncation| (truncation, options)),
     }
 }

@@ -51,6 +51,9 @@ pub fn document(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, h
         "answered_by": status.node.as_str(),
         "datacenter": status.datacenter.as_str(),
         "recent": status.recent.map(|v| json!({ "epoch": v.epoch.0, "index": v.index.0 })),
+        "history": health.past.map(|past| json!({
+            "oldest": past.oldest.to_string(), "earliest": past.earliest.map(|time| time.to_string()),
+        })),
         "log": log.collect::<Vec<_>>(),
         "views": views.collect::<Vec<_>>(),
         "requests": status.requests,

@@ -267,6 +267,7 @@ impl Cluster {
         let checks = self.checks(log);
         let load = Some((&status.node, &load));
         let health = diagnose(&Reports {
+            past: None,
             status: &status,
             load,
             checks: Some(&checks),

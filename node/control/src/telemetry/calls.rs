@@ -31,7 +31,9 @@ fn name(kind: Kind) -> Option<&'static str> {
         | Kind::ApiUpdateScoped
         | Kind::ApiUpdateWith
         | Kind::ApiAddPrefixes => "update",
-        Kind::ApiTransact => "transact",
+        Kind::ApiTransact | Kind::ApiTransactFor => "transact",
+        Kind::ApiHistory | Kind::ApiDifference => "history",
+        Kind::ApiRevert => "revert",
         Kind::ApiGraph => "graph",
         Kind::ViewLookup
         | Kind::ViewQuery
@@ -40,11 +42,11 @@ fn name(kind: Kind) -> Option<&'static str> {
         | Kind::ViewPiece
         | Kind::ViewPieceOf
         | Kind::ViewScan
-        | Kind::ViewChanges
+        | Kind::ViewDifference
         | Kind::ViewTraverse
         | Kind::ViewTraverseWith => "lookup",
         Kind::ViewTerms => "terms",
-        Kind::ViewCount | Kind::ViewEstimate => "count",
+        Kind::ViewCount | Kind::ViewEstimate | Kind::ViewEffects => "count",
         Kind::ViewVerdict => "verdict",
         _ => return None,
     })

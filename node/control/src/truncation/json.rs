@@ -33,5 +33,6 @@ fn retention(retention: &Retention) -> Value {
             "kind": "view", "node": node.as_str(), "datacenter": datacenter.as_str(), "from": from.0,
         }),
         Retention::KeepEntries { from } => json!({ "kind": "keep_entries", "from": from.0 }),
+        Retention::Keep { duration, from } => json!({ "kind": "keep", "seconds": duration.as_secs(), "from": from.0 }),
     }
 }

@@ -24,13 +24,18 @@ use beam_wire::space::overlay;
 use beam_wire::topology::Topology;
 use beam_wire::{LogIndex, Name, Range, Space};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// What the operator has configured.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TruncateOptions {
     /// The datacenters that have views.
     pub datacenters: BTreeSet<Name>,
-    /// The number of newest entries that are retained while the log is below `hold_bytes`.
+    /// For how long entries are retained while the log is below `hold_bytes`.
+    pub keep: Option<Duration>,
+    /// The first entry that is retained for that reason. Views know it, if entries have times.
+    pub keep_from: Option<LogIndex>,
+    /// The number of newest entries that are retained likewise.
     pub keep_entries: u64,
     /// The size beyond which the log does not wait for nodes that lag or do not respond.
     pub hold_bytes: u64,
@@ -57,7 +62,13 @@ impl TruncateOptions {
         let default_hold_bytes = if is_single_node { SINGLE_NODE_HOLD_BYTES } else { HOLD_BYTES };
         TruncateOptions {
             datacenters: datacenters(&planned, &[]).into_iter().cloned().collect(),
-            keep_entries: topology.log.keep_entries.unwrap_or(KEEP_ENTRIES),
+            keep: topology.log.retained_for(),
+            keep_from: None,
+            keep_entries: topology.log.keep_entries.unwrap_or(if topology.log.keep.is_some() {
+                0
+            } else {
+                KEEP_ENTRIES
+            }),
             hold_bytes: topology.log.hold_bytes.unwrap_or(default_hold_bytes),
             min_bytes: u64::from(topology.log.segment_mib.unwrap_or(SEGMENT_MIB)) << 20,
             is_single_node,
@@ -129,13 +140,32 @@ pub enum Retention {
         /// The first of them.
         from: LogIndex,
     },
+    /// Recent entries are retained (`keep`) while the log is below `hold_bytes`.
+    Keep {
+        /// For how long.
+        duration: Duration,
+        /// The first of them.
+        from: LogIndex,
+    },
+}
+
+impl Retention {
+    /// The first retained entry, if this is a reason that a healthy cluster has.
+    fn usual_from(&self) -> Option<LogIndex> {
+        match self {
+            Retention::View { from, .. } | Retention::KeepEntries { from } | Retention::Keep { from, .. } => {
+                Some(*from)
+            }
+            Retention::MissingReplica { .. } | Retention::LastReplica { .. } | Retention::LogNode { .. } => None,
+        }
+    }
 }
 
 impl Truncation {
     /// Whether an operator should know: the log grows because of a missing replica or a lagging node, or is truncated although some
     /// nodes need the entries.
     pub fn needs_attention(&self, options: &TruncateOptions) -> bool {
-        let is_blocked = !matches!(self.retained_for, Retention::View { .. } | Retention::KeepEntries { .. });
+        let is_blocked = self.retained_for.usual_from().is_none();
         (is_blocked && self.bytes >= options.min_bytes) || !self.despite.is_empty()
     }
 }
@@ -163,17 +193,18 @@ pub fn decide<'a>(
     let missing: Vec<Retention> =
         all.iter().filter_map(|datacenter| missing_replica(datacenter, &replicas, copies)).collect();
     let oldest = views.iter().filter_map(replay_of).min();
-    let kept_from = LogIndex(end.0.saturating_sub(options.keep_entries));
+    let newest_from = LogIndex(end.0.saturating_sub(options.keep_entries));
+    let kept = match options.keep.zip(options.keep_from) {
+        Some((duration, from)) if from < newest_from => Retention::Keep { duration, from },
+        _ => Retention::KeepEntries { from: newest_from },
+    };
     let retained_for = match (missing.first(), oldest) {
         (Some(missing), _) => missing.clone(),
-        (None, Some(replay)) if replay.from < kept_from => replay.into(),
-        (None, _) => Retention::KeepEntries { from: kept_from },
+        (None, Some(replay)) if Some(replay.from) < kept.usual_from() => replay.into(),
+        (None, _) => kept,
     };
     // Up to here, no node needs the entries.
-    let unneeded = match &retained_for {
-        Retention::View { from, .. } | Retention::KeepEntries { from } => (*from).max(first),
-        _ => first,
-    };
+    let unneeded = retained_for.usual_from().map_or(first, |from| from.max(first));
 
     // Past the limit, truncate until the log fits.
     let fits_from = LogIndex(end.0.saturating_sub(options.hold_bytes / bytes_per_entry));

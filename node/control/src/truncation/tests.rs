@@ -73,7 +73,15 @@ fn leader() -> LogInfoReply {
 
 fn options(hold: u64) -> TruncateOptions {
     let datacenters = ["va", "or"].map(name).into();
-    TruncateOptions { datacenters, keep_entries: 50, hold_bytes: hold * 1000, min_bytes: 10_000, is_single_node: false }
+    TruncateOptions {
+        datacenters,
+        keep: None,
+        keep_from: None,
+        keep_entries: 50,
+        hold_bytes: hold * 1000,
+        min_bytes: 10_000,
+        is_single_node: false,
+    }
 }
 
 impl goldenscript::Runner for Cluster {

@@ -2,6 +2,7 @@
 
 use super::{Retention, TruncateOptions, Truncation};
 use crate::coverage::text::{list, range_of};
+use beam_wire::time::display_duration;
 use beam_wire::{LogIndex, Range};
 use indicatif::HumanBytes;
 use std::fmt;
@@ -35,10 +36,12 @@ impl Truncation {
                 "log truncation blocked: {retained_for}, and the next failure could lose what is truncated; {size}, more than \
                  hold_gib ({limit})"
             ),
-            Retention::View { .. } | Retention::KeepEntries { .. } if options.is_single_node => {
+            Retention::View { .. } | Retention::KeepEntries { .. } | Retention::Keep { .. }
+                if options.is_single_node =>
+            {
                 format!("the log takes {bytes} from entry {first} and is truncated automatically above {limit}")
             }
-            Retention::View { .. } | Retention::KeepEntries { .. } => {
+            Retention::View { .. } | Retention::KeepEntries { .. } | Retention::Keep { .. } => {
                 format!("the log takes {bytes} from entry {first} and is truncated automatically: {retained_for}")
             }
         }
@@ -70,6 +73,9 @@ impl fmt::Display for Retention {
                 write!(f, "{node} in {datacenter} needs entries from {from} when it restarts")
             }
             Retention::KeepEntries { from } => write!(f, "the newest entries are retained, from {from} (keep_entries)"),
+            Retention::Keep { duration, from } => {
+                write!(f, "the entries of the last {} are retained, from {from} (keep)", display_duration(*duration))
+            }
         }
     }
 }

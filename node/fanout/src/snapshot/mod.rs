@@ -6,12 +6,12 @@
 //!
 //! A copy reads all facts of the database. One named graph is read by its index instead ([`graph_facts`]).
 
-mod changes;
+mod checksum;
 pub mod facts;
 mod plan;
 mod terms;
 
-pub use changes::changed_facts;
+pub use checksum::content_checksum;
 pub use plan::no_views;
 
 use crate::lookup::{TermCache, scan};

@@ -2,6 +2,7 @@
 
 mod assets;
 mod emptied;
+mod history;
 mod plan;
 mod running;
 mod settings;
@@ -92,6 +93,9 @@ pub(super) async fn api(
         (&Method::GET, ["settings"]) => settings::read(&exchange).await,
         (&Method::POST, ["settings"]) => settings::write(&exchange).await,
         (&Method::GET, ["where"]) => settings::where_facts_are(&exchange).await,
+        (&Method::GET, ["history"]) => history::list(&exchange).await,
+        (&Method::GET, ["difference"]) => history::difference(&exchange).await,
+        (&Method::POST, ["revert"]) => history::revert(&exchange).await,
         (&Method::GET, ["queries"]) => Ok(exchange.running.list(&exchange).await),
         (&Method::DELETE, ["queries", id]) => exchange.running.cancel(&exchange, id).await,
         (&Method::POST, ["plan"]) => plan::plan(exchange, body).await,

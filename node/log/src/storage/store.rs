@@ -21,6 +21,7 @@ use super::options::StoreOptions;
 use super::read_budget::ReadBudget;
 use crate::types::{Entry, EntryContent, LogId, Vote, content};
 use beam_disk::{Disk, DiskSpace};
+use beam_wire::Timestamp;
 use beam_wire::env::Env;
 use beam_wire::ids::{Epoch, LogIndex, Name, Origin};
 use entry_cache::EntryCache;
@@ -92,6 +93,7 @@ impl LogStore {
             cache,
             memberships,
             leaders,
+            time: Timestamp::default(),
             last,
             purged: metadata.purged,
             committed: metadata.committed,
@@ -253,6 +255,13 @@ impl LogStore {
     /// The disk's space, at most a second ago.
     pub fn space(&self) -> DiskSpace {
         self.shared.state().space.1
+    }
+
+    /// The time for the next stamps: that of a clock, unless the log has a later one.
+    pub fn advance_time(&self, clock: Timestamp) -> Timestamp {
+        let mut state = self.shared.state();
+        state.time = state.time.max(clock);
+        state.time
     }
 
     pub fn vote(&self) -> Option<Vote> {

@@ -6,7 +6,9 @@ use beam_wire::message::Call;
 use beam_wire::message::contain::NodeRequest;
 use beam_wire::message::node::NodeKinds;
 use beam_wire::message::query::ViewNext;
-use beam_wire::message::view::{ViewChanges, ViewInstances, ViewInstancesReply, ViewStatus, ViewStatusReply};
+use beam_wire::message::view::{
+    GraphChoice, Span, ViewDifference, ViewInstances, ViewInstancesReply, ViewStatus, ViewStatusReply,
+};
 use beam_wire::quic::{CallOptions, Lane, NodeAddress, Peer};
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Range, Role, Version};
@@ -91,7 +93,8 @@ async fn listen_to<C: Call>(
         // And that one came with the union.
         let knows_union = knows(&peer, NodeKinds, deadline);
         let at = Version { epoch: Epoch(0), index: LogIndex(0) };
-        let nothing = ViewChanges { at, range: Range::ALL, inserted: true, graph: None, from: None, limit: 0 };
+        let span = Span { after: at.index, at, range: Range::ALL, graphs: GraphChoice::All, subjects: None };
+        let nothing = ViewDifference { span, inserted: None, from: None, limit: 0 };
         let (runs_queries, names_queries, knows_union, lists_changes) =
             try_join4(runs_queries, names_queries, knows_union, knows(&peer, nothing, deadline)).await?;
         // The node may have restarted with other data.

@@ -94,7 +94,7 @@ impl Record {
         self.knows_union.store(knows, Ordering::Relaxed);
     }
 
-    /// Whether this node lists the changes of one entry. An older version can only send all its facts.
+    /// Whether this node knows differences of versions, and the times of entries. An older version can only send all its facts.
     pub fn lists_changes(&self) -> bool {
         self.lists_changes.load(Ordering::Relaxed)
     }

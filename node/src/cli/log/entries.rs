@@ -3,7 +3,7 @@
 use crate::cli::connect::Connection;
 use anyhow::{Context, Result};
 use beam_wire::LogIndex;
-use beam_wire::command::Command as Entry;
+use beam_wire::command::{Command as Entry, Stamp};
 use beam_wire::message::log;
 use bytes::Bytes;
 use std::io::Read;
@@ -28,7 +28,9 @@ pub async fn read(from: u64, count: Option<u64>, follow: bool, connection: Conne
             match entry {
                 log::Entry::Skip => println!("{index}\tskip"),
                 log::Entry::Data { origin, body } => {
-                    println!("{index}\t{}:{:x}:{}\t{}", origin.node, origin.boot, origin.sequence, describe(body));
+                    let stamp = Stamp::split(body).map(|(Stamp { time, writer }, _)| format!("\t{time} by {writer}"));
+                    let (entry, stamp) = (describe(body), stamp.unwrap_or_default());
+                    println!("{index}\t{}:{:x}:{}\t{entry}{stamp}", origin.node, origin.boot, origin.sequence);
                 }
             }
             left -= 1;

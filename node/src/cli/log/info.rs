@@ -5,6 +5,7 @@ use crate::cli::connect::{Connection, topology_at};
 use anyhow::{Result, bail};
 use beam_control::coverage::ViewReport;
 use beam_control::truncation::{TruncateOptions, Truncation, decide};
+use beam_fanout::Fanout;
 use beam_remote::view::{RemoteViews, Views};
 use beam_wire::env::Env;
 use beam_wire::message::log::LogInfoReply;
@@ -30,7 +31,8 @@ pub async fn run(output: Output, connection: Connection) -> Result<()> {
         infos.iter_mut().flatten().for_each(|info| info.leader = None);
     }
     let answered = infos.iter().filter(|i| i.is_ok()).count();
-    let truncation = truncation(&topology, &views, &infos);
+    let keep_from = Fanout::new(env.clone(), views.clone(), true).kept_from(topology.log.retained_for()).await;
+    let truncation = truncation(&topology, &views, &infos, keep_from);
     let retention = truncation.as_ref().map(|(truncation, options)| truncation.sentence(options));
     match output {
         Output::Table => {
@@ -81,12 +83,14 @@ fn truncation(
     topology: &Topology,
     views: &RemoteViews,
     infos: &[Result<LogInfoReply, CallError>],
+    keep_from: Option<LogIndex>,
 ) -> Option<(Truncation, TruncateOptions)> {
     let views = views.all();
     let reports = views.iter().filter_map(|(address, status)| {
         Some(ViewReport { node: &address.node, datacenter: &address.datacenter, status: status.as_ref().ok()? })
     });
     let options = TruncateOptions::of(topology).with(views.iter().map(|(address, _)| &address.datacenter));
+    let options = TruncateOptions { keep_from, ..options };
     let truncation = decide(&options, &reports.collect::<Vec<_>>(), infos.iter().flatten())?;
     Some((truncation, options))
 }

@@ -4,26 +4,27 @@
 use super::bulk::BulkApply;
 use super::drafts::Drafts;
 use super::facts::FactWriter;
+use super::history::History;
 use super::pace::Pace;
 use super::settle::Sweep;
 use super::terms::TermWriter;
 use super::writes::Transactions;
-use crate::disk_space::Reserve;
 use crate::integrity::load_checksums;
 use crate::lookup::SharedState;
 use crate::storage::checksums::{ChecksumChanges, ChecksumRanges, Checksums, ChecksumsAt};
 use crate::storage::{Batch, Clear, Progress, StorageError, Store};
 use crate::verdicts::outcomes::Outcome;
 use crate::verdicts::{
-    CommittedBulk, JudgeError, Judged, StoredParts, UnknownFormat, VerdictState, WrittenFacts, checkpoint,
+    CommittedBulk, JudgeError, Judged, StoredParts, Timeline, UnknownFormat, VerdictState, WrittenFacts, checkpoint,
 };
 use beam_disk::budget::Share;
-use beam_wire::command::{BULK_FORMAT, Command, FORMAT, NewEpoch, Verdict};
+use beam_wire::command::{BULK_FORMAT, Command, FORMAT, NewEpoch, STAMP_FORMAT, Stamp, Verdict};
 use beam_wire::env::Size;
 use beam_wire::message::log::Entry;
 use beam_wire::{Epoch, LogIndex, Name, TransactionId};
 use bytes::Bytes;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Consecutive entries.
 #[derive(Clone, Debug)]
@@ -41,17 +42,13 @@ pub struct ApplyOptions {
     pub cluster: Name,
     /// The newest command format that the view reads.
     pub format: u16,
-    /// How long versions stay readable, in indexes.
-    pub history: u64,
+    /// How long versions stay readable.
+    pub history: History,
+    /// The timeline reaches at least this far back, also beyond the history.
+    pub timeline: Duration,
     /// A verdict checkpoint is due after this many indexes.
     pub checkpoint_indexes: u64,
 }
-
-/// Enough for an hour of heavy writing, and for clients that page through a large result.
-pub const HISTORY: u64 = 1_000_000;
-/// While a version is being copied, it stays readable for up to this many times [`ApplyOptions::history`]. At full load
-/// that is 15 minutes, in which some 30 GB are copied. At ordinary write rates no copy reaches the limit.
-const COPIED_HISTORIES: u64 = 32;
 
 /// The default interval between verdict checkpoints. A restart judges at most this many entries again, which takes
 /// seconds.
@@ -179,7 +176,7 @@ impl Applier {
             pace: Pace::default(),
             parts_share,
             options,
-            shared: Arc::new(SharedState::new(outcomes, checksums)),
+            shared: Arc::new(SharedState::new(outcomes, Timeline::load(&store.snapshot())?, checksums)),
             verdicts,
             progress,
             bulk: None,
@@ -320,8 +317,10 @@ impl Applier {
     /// the verdicts.
     pub(super) fn commit(&mut self, mut batch: Batch<'_>, last: LogIndex, checkpoint: bool) -> Result<(), ApplyError> {
         if checkpoint {
-            let outcomes = self.shared.outcomes();
-            checkpoint::write(&mut batch, &mut self.verdicts, &outcomes, self.checkpoint);
+            checkpoint::write(&mut batch, &mut self.verdicts, &self.shared.outcomes(), self.checkpoint);
+            let mut timeline = self.shared.timeline();
+            timeline.forget(&mut batch, self.progress.oldest, self.options.timeline);
+            timeline.write(&mut batch, self.checkpoint);
         }
         let has_advanced = last > self.progress.applied;
         if has_advanced {
@@ -376,22 +375,6 @@ impl Applier {
             || checkpoint::is_due(&self.verdicts, self.unsaved_bytes)
     }
 
-    /// Raises the oldest readable version, by a sixteenth of the history at a time. Older versions are refused at once,
-    /// and removed by later merges.
-    ///
-    /// A version that other nodes copy stays readable while they keep requesting it, but for a limited time, and only
-    /// while the disk has room.
-    fn raise_oldest(&mut self) {
-        let (applied, history) = (self.progress.applied.0, self.options.history);
-        let longest = applied.saturating_sub(history.saturating_mul(COPIED_HISTORIES));
-        let copied = self.shared.oldest_copied(|requested_at| requested_at.0.saturating_add(history) >= applied);
-        let copied = copied.filter(|_| self.store.has_room(Reserve::Copying));
-        let oldest = applied.saturating_sub(history).min(copied.map_or(u64::MAX, |copied| copied.0.max(longest)));
-        if oldest > self.progress.oldest.0 + self.options.history / 16 {
-            self.progress.oldest = LogIndex(oldest);
-        }
-    }
-
     /// Judges entries. A restarted view has applied some of them already.
     fn judge(&mut self, first: LogIndex, entries: &[Entry]) -> Result<Found, ApplyError> {
         let mut found = Found::default();
@@ -431,6 +414,11 @@ impl Applier {
             self.shared.outcomes().push(index, outcome, window);
             if let Entry::Data { body, .. } = entry {
                 self.unsaved_bytes += body.len() as u64;
+                // Views of older formats do not know the timeline, and may copy this checkpoint.
+                let has_stamps = self.verdicts.rules().is_some_and(|rules| rules.format >= STAMP_FORMAT);
+                if let Some(time) = Stamp::time_of(body).filter(|_| has_stamps) {
+                    self.shared.timeline().note(index, time);
+                }
             }
             index = index.next();
         }
@@ -495,5 +483,6 @@ struct FoundPart {
 
 /// Whether an entry belongs to a large transaction. It is judged alone, so that all parts before it are stored.
 pub fn is_bulk(entry: &Entry) -> bool {
-    matches!(entry, Entry::Data { body, .. } if Command::format_of(body).is_ok_and(|format| (BULK_FORMAT..=FORMAT).contains(&format)))
+    let Entry::Data { body, .. } = entry else { return false };
+    Command::format_of(Stamp::strip(body)).is_ok_and(|format| (BULK_FORMAT..=FORMAT).contains(&format))
 }

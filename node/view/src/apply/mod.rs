@@ -20,11 +20,13 @@ mod applier;
 mod bulk;
 mod drafts;
 mod facts;
+mod history;
 mod pace;
 mod preparation;
 mod settle;
 mod terms;
 mod writes;
 
-pub use applier::{Applied, Applier, ApplyError, ApplyOptions, CHECKPOINT_INDEXES, HISTORY, Run, is_bulk};
+pub use applier::{Applied, Applier, ApplyError, ApplyOptions, CHECKPOINT_INDEXES, Run, is_bulk};
+pub use history::History;
 pub use pace::Pace;

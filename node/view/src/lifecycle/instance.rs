@@ -59,6 +59,7 @@ impl Instance {
         options.serves.sort_unstable();
         let status = Arc::new(SharedStatus::new(options.serves.clone(), Applied::default()));
         let (service, scan_every) = (CurrentService::default(), options.scan_every);
+        let history_bytes = options.history_bytes;
         let lifecycle = Lifecycle {
             env: env.clone(),
             options,
@@ -83,7 +84,7 @@ impl Instance {
             let scanning = scan_regularly(env.clone(), every, status.clone(), service.clone());
             env.tasks().serve("view.scan", scanning)
         });
-        let pruning = env.tasks().serve("view.prune", prune_regularly(env.clone(), service.clone()));
+        let pruning = env.tasks().serve("view.prune", prune_regularly(env.clone(), service.clone(), history_bytes));
         let merging = env.tasks().serve("view.merge", merge_regularly(env.clone(), service.clone()));
         let following = Mutex::new(Some(following));
         Ok(Arc::new(Instance {

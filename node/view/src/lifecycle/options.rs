@@ -1,6 +1,6 @@
 //! The options of a view, and its access to the rest of the cluster.
 
-use crate::apply::{CHECKPOINT_INDEXES, HISTORY};
+use crate::apply::{CHECKPOINT_INDEXES, History};
 use crate::disk_space::Reserve;
 use crate::storage::StoreOptions;
 use beam_quarantine::Guard;
@@ -11,6 +11,7 @@ use beam_wire::command::FORMAT;
 use beam_wire::env::Env;
 use beam_wire::message::view::Served;
 use beam_wire::quic::{Directory, Peers};
+use beam_wire::topology::RETAINED;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -25,8 +26,12 @@ pub struct ViewOptions {
     pub directory: PathBuf,
     /// The newest command format that it reads.
     pub format: u16,
-    /// How many indexes back versions can be read.
-    pub history: u64,
+    /// How long versions stay readable.
+    pub history: History,
+    /// The disk space that deleted facts may take. Above it, the history is shortened.
+    pub history_bytes: u64,
+    /// For how long it knows the times of entries at least. The log is truncated by them.
+    pub timeline: Duration,
     /// After how many indexes a verdict checkpoint is due.
     pub checkpoint_indexes: u64,
     /// Memory for the index.
@@ -47,6 +52,8 @@ pub struct ViewOptions {
     pub guard: Guard,
 }
 
+/// Two billion facts, so that dropping all of them can still be undone.
+const HISTORY_BYTES: u64 = 64 << 30;
 /// Reading this many entries takes a few seconds, about as long as finding replicas and copying from them.
 const COPY_ENTRIES: u64 = 20_000;
 /// With this, look-ups beside a copy take hardly longer than without: docs/performance.md has the figures. At 42 bytes
@@ -67,7 +74,9 @@ impl ViewOptions {
             serves,
             directory: directory.into(),
             format: FORMAT,
-            history: HISTORY,
+            history: History::Time(RETAINED),
+            history_bytes: HISTORY_BYTES,
+            timeline: RETAINED,
             checkpoint_indexes: CHECKPOINT_INDEXES,
             store: StoreOptions::default(),
             copy_entries: COPY_ENTRIES,

@@ -211,9 +211,9 @@ impl Lifecycle {
 
     /// Opens the data of the store, and answers calls from it.
     pub(super) async fn serve_from(&self, store: Store) -> Result<Data, StorageError> {
-        let ViewOptions { cluster, serves, format, history, checkpoint_indexes, .. } = self.options.clone();
+        let ViewOptions { cluster, serves, format, history, timeline, checkpoint_indexes, .. } = self.options.clone();
         let held = Arc::new(HeldRanges::new(&serves));
-        let apply = ApplyOptions { cluster, format, history, checkpoint_indexes };
+        let apply = ApplyOptions { cluster, format, history, timeline, checkpoint_indexes };
         let (opened, ranges, status) = (store.clone(), ChecksumRanges::of(&held), self.status.clone());
         let prepare = move || load_checksums(&opened, &ranges, |records| status.add_copied(records));
         self.env.blocking_aside(prepare).await?;

@@ -17,7 +17,7 @@ mod shared;
 mod terms;
 mod version;
 
-pub use changes::ChangeLookup;
+pub use changes::{DifferenceLookup, EffectLookup};
 pub use facts::{Lookup, Request, Slice};
 pub use shared::SharedState;
 pub use terms::{TermLookup, read_term};

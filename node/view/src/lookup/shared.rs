@@ -2,8 +2,8 @@
 
 use super::row_cache::RowCache;
 use crate::storage::checksums::Checksums;
-use crate::verdicts::WriteHistory;
 use crate::verdicts::outcomes::Outcomes;
+use crate::verdicts::{Timeline, WriteHistory};
 use beam_wire::LogIndex;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -13,6 +13,7 @@ use std::sync::{Mutex, MutexGuard, OnceLock};
 /// at the same time.
 pub struct SharedState {
     outcomes: Mutex<Outcomes>,
+    timeline: Mutex<Timeline>,
     history: OnceLock<WriteHistory>,
     row_cache: RowCache,
     checksums: Mutex<Checksums>,
@@ -27,9 +28,10 @@ const POISONED: &str = "no holder of this lock panics";
 
 impl SharedState {
     /// The state of a view that has been opened.
-    pub fn new(outcomes: Outcomes, checksums: Checksums) -> SharedState {
+    pub fn new(outcomes: Outcomes, timeline: Timeline, checksums: Checksums) -> SharedState {
         SharedState {
             outcomes: Mutex::new(outcomes),
+            timeline: Mutex::new(timeline),
             history: OnceLock::new(),
             row_cache: RowCache::new(),
             checksums: Mutex::new(checksums),
@@ -42,6 +44,11 @@ impl SharedState {
     /// The outcomes of recent entries.
     pub fn outcomes(&self) -> MutexGuard<'_, Outcomes> {
         self.outcomes.lock().expect(POISONED)
+    }
+
+    /// When the judged entries were stamped.
+    pub fn timeline(&self) -> MutexGuard<'_, Timeline> {
+        self.timeline.lock().expect(POISONED)
     }
 
     /// The write history; none until it covers all entries that are applied.

@@ -1,6 +1,6 @@
 //! Removes what was deleted from the disks of a node's views, now instead of when the history has passed.
 
-use super::prune;
+use super::prune::{self, CHECKPOINT_WITHIN};
 use crate::lifecycle::instance::Instance;
 use crate::refusal::Refusal;
 use crate::serve::service::ViewService;
@@ -14,9 +14,7 @@ use beam_wire::{CallError, Version};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long the applier may take for a checkpoint before it is asked again.
-const CHECKPOINT_WITHIN: Duration = Duration::from_secs(60);
-/// How often it looks whether clears are settled, or readers have let go of old files.
+/// How often it looks whether the checkpoint is written, or readers have let go of old files.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Erases in all views of a node, one after the other.
@@ -42,18 +40,16 @@ async fn erase(service: &ViewService, oldest: Version) -> Result<Erased, CallErr
         true => CallError::later(beam_wire::Code::Storage, 1000, format!("erasing needs free disk space: {error}")),
         false => service.refuse(error.into()),
     };
-    // The applier raises the oldest version with its next batch, and that of a checkpoint needs no entry.
     let applied = store.progress().applied;
-    service.shared.give_up_before(oldest.index);
+    prune::give_up_before(service, oldest.index).await;
     loop {
-        service.status.ask_for_checkpoint(env, CHECKPOINT_WITHIN).await;
         let snapshot = store.snapshot();
-        let is_expired = snapshot.expired_until() >= oldest.index;
         let checkpoint = service.read(move || checkpoint::version(&snapshot)).await.map_err(refuse)?;
-        if is_expired && checkpoint.is_some_and(|at| at.index >= applied) {
+        if checkpoint.is_some_and(|at| at.index >= applied) {
             break;
         }
         env.sleep(PAUSE).await;
+        service.status.ask_for_checkpoint(env, CHECKPOINT_WITHIN).await;
     }
     prune::pass(service, true).await.map_err(refuse)?;
 

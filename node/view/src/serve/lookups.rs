@@ -2,16 +2,14 @@
 
 use super::inline;
 use super::service::{ViewService, not_held};
-use crate::lookup::{At, ChangeLookup, Lookup, LookupError, Request, Slice, TermLookup};
+use crate::lookup::{At, Lookup, LookupError, Request, Slice, TermLookup};
 use crate::refusal::Refusal;
 use beam_wire::fact::Pattern;
 use beam_wire::message::Call;
 use beam_wire::message::query::ViewScan;
-use beam_wire::message::view::{
-    Counts, KEYS_MAX, LookupChunk, TermsChunk, ViewChanges, ViewCount, ViewLookup, ViewTerms,
-};
+use beam_wire::message::view::{Counts, KEYS_MAX, LookupChunk, TermsChunk, ViewCount, ViewLookup, ViewTerms};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, LogIndex, Range, Space};
+use beam_wire::{CallError, Range, Space};
 
 impl ViewService {
     pub(super) async fn lookup(self, mut call: Handle<ViewLookup>) -> Result<(), CallError> {
@@ -34,17 +32,6 @@ impl ViewService {
             Ok(Lookup::open(&service.store, &service.shared, &request)?.page_from(from))
         };
         self.send_facts(&mut call, Slices::of(false, open, Lookup::slice)).await
-    }
-
-    pub(super) async fn changes(self, mut call: Handle<ViewChanges>) -> Result<(), CallError> {
-        let (request, store) = (call.request.clone(), self.store.clone());
-        self.check(Space::Subject, &request.range, 1)?;
-        self.wait_for(request.at, call.deadline).await?;
-        if request.from.is_some() {
-            self.shared.keep_readable(LogIndex(request.at.index.0.saturating_sub(1)), self.status.reply().applied);
-        }
-        self.send_facts(&mut call, Slices::of(false, move || ChangeLookup::open(&store, request), ChangeLookup::slice))
-            .await
     }
 
     async fn send_facts<C: Call<Reply = LookupChunk>>(
@@ -139,7 +126,7 @@ pub(super) fn check_keys(count: usize) -> Result<(), Refusal> {
 
 /// A look-up that reads each slice where it may block. It is also opened there, together with the first slice:
 /// switching threads takes most of the time of a small look-up.
-struct Slices<S> {
+pub(super) struct Slices<S> {
     read: Option<Read<S>>,
     is_brief: bool,
 }
@@ -147,7 +134,7 @@ struct Slices<S> {
 type Read<S> = Box<dyn FnMut() -> Result<S, LookupError> + Send>;
 
 impl<S: Send + 'static> Slices<S> {
-    fn of<L: Send + 'static>(
+    pub fn of<L: Send + 'static>(
         is_small: bool,
         open: impl FnOnce() -> Result<L, LookupError> + Send + 'static,
         slice: fn(&mut L) -> Result<S, LookupError>,
@@ -162,7 +149,7 @@ impl<S: Send + 'static> Slices<S> {
         Slices { read: Some(Box::new(read)), is_brief: is_small }
     }
 
-    async fn next(&mut self, service: &ViewService) -> Result<S, CallError> {
+    pub async fn next(&mut self, service: &ViewService) -> Result<S, CallError> {
         let mut read = self.read.take().expect("it comes back unless the call was dropped");
         let (read, slice) = service
             .read_slice(std::mem::take(&mut self.is_brief), move |_| {

@@ -1,9 +1,10 @@
 //! Answers the calls of other nodes.
 //!
 //! [`serve`] takes a call, and picks the view of this node that can answer it best. The view's [`service`] answers it:
-//! [`queries`], [`traversals`], [`lookups`] of facts and terms, [`verdicts`] of entries, and [`replication`] by rows or by [`image`]. `maintenance` answers with
+//! [`queries`], [`traversals`], [`lookups`] of facts and terms, [`verdicts`] of entries, [`changes`], and [`replication`] by rows or by [`image`]. `maintenance` answers with
 //! checksums.
 
+mod changes;
 mod image;
 mod inline;
 mod lookups;
@@ -26,8 +27,9 @@ use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::options::{ViewQueryWith, ViewTraverseWith};
 use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
 use beam_wire::message::view::{
-    Served, ViewBlock, ViewChanges, ViewCopy, ViewCount, ViewImage, ViewLoad, ViewLoadReply, ViewLookup, ViewPlace,
-    ViewPlaces, ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
+    Served, Span, ViewBlock, ViewCopy, ViewCount, ViewDifference, ViewEffects, ViewImage, ViewLoad, ViewLoadReply,
+    ViewLookup, ViewMarks, ViewPlace, ViewPlaces, ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewTerms,
+    ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, LogIndex, Range, Space, Version};
@@ -171,13 +173,23 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
                 best(instances, call.request.at, |held| held.covers(call.request.space, &call.request.range))?;
             service.counted(Box::pin(service.clone().scan_page(call))).await
         }
-        Kind::ViewChanges => {
-            let call: Handle<ViewChanges> = call.open()?;
+        Kind::ViewDifference => {
+            let call: Handle<ViewDifference> = call.open()?;
             if call.request.limit == 0 {
                 return Ok(());
             }
-            let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
-            service.counted(Box::pin(service.clone().changes(call))).await
+            let service = spanning(instances, &call.request.span)?;
+            service.counted(Box::pin(service.clone().difference(call))).await
+        }
+        Kind::ViewEffects => {
+            let call: Handle<ViewEffects> = call.open()?;
+            let service = spanning(instances, &call.request.span)?;
+            service.counted(Box::pin(service.clone().effects(call))).await
+        }
+        Kind::ViewMarks => {
+            let call: Handle<ViewMarks> = call.open()?;
+            let service = best(instances, call.request.at, |_| true)?;
+            service.counted(Box::pin(service.clone().marks(call))).await
         }
         Kind::ViewEstimate => {
             let call: Handle<ViewEstimate> = call.open()?;
@@ -191,6 +203,11 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
 /// The best view for a whole query.
 fn whole(instances: Vec<Arc<Instance>>, at: Version) -> Result<ViewService, Refusal> {
     best(instances, at, |held| Space::ALL.iter().all(|space| held.covers(*space, &Range::ALL)))
+}
+
+/// The best view for the changes of a span.
+fn spanning(instances: Vec<Arc<Instance>>, span: &Span) -> Result<ViewService, Refusal> {
+    best(instances, Version { index: span.after, ..span.at }, |held| held.covers(Space::Subject, &span.range))
 }
 
 /// The best view for a traversal.

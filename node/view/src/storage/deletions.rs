@@ -91,6 +91,12 @@ pub struct Deletions {
 }
 
 impl State {
+    /// About how many facts in the live tables of a layer were deleted since it was written.
+    pub(super) fn deleted_facts(&self, layer: &Layer) -> u64 {
+        let groups = self.tombstones.iter().filter_map(|file| file.content.group((layer.number, layer.main_order())));
+        layer.clears.facts + groups.map(|group| group.count).sum::<u64>()
+    }
+
     pub(super) fn deletions(&self, layer: &Layer, order: Order) -> Deletions {
         let (target, segment, clears) = ((layer.number, order), layer.segment(), layer.clears.clone());
         let (mut files, mut first) = (SmallVec::new(), clears.span.map_or(NEVER, |[first, _]| first.0));

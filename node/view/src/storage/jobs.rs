@@ -181,9 +181,7 @@ impl Store {
     /// The candidates for merges among some layers.
     pub(super) fn candidates(&self, state: &State, layers: &[Layer]) -> Candidates {
         let candidate = |layer: &Layer| {
-            let groups =
-                state.tombstones.iter().filter_map(|file| file.content.group((layer.number, layer.main_order())));
-            let deleted = layer.clears.facts + groups.map(|group| group.count).sum::<u64>();
+            let deleted = state.deleted_facts(layer);
             // Readers skip a layer whose graphs were all cleared.
             let is_read =
                 state.deletions(layer, layer.main_order()).lifetimes().deleted[1] > state.progress.written().0;

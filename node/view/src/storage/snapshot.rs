@@ -75,6 +75,16 @@ impl Snapshot {
         self.state.layers.iter().map(Layer::segment)
     }
 
+    /// About how many bytes its deleted facts take: their share of each segment.
+    pub fn past_bytes(&self) -> u64 {
+        let of_layer = |layer: &Layer| {
+            let past = layer.segment().rows_in(Table::Past(layer.main_order()));
+            let deleted = past + self.state.deleted_facts(layer).min(layer.facts());
+            layer.segment().bytes() as f64 * deleted as f64 / (past + layer.facts()).max(1) as f64
+        };
+        self.state.layers.iter().map(of_layer).sum::<f64>() as u64
+    }
+
     /// The layer with the most live facts.
     pub fn base(&self) -> Option<&Layer> {
         self.state.layers.iter().min_by_key(|layer| Reverse(layer.uncleared_facts()))

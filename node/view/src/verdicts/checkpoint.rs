@@ -12,6 +12,7 @@
 //! part/  index(8, BE)     the body of an entry with a part of a large transaction; or, if that is evicted, two zero bytes and
 //!                         postcard: id, whether it is a piece, whether it deletes, hash
 //! sum                     postcard: index judged, hash of history and ids
+//! time/  number(8, BE)    a piece of the timeline, which is in no hash
 //! ```
 //!
 //! Parts are written with the run that they are in, and removed with the first checkpoint after their transaction was
@@ -24,6 +25,7 @@
 use super::judge::{VerdictState, hash_id};
 use super::outcomes::{Outcome, Outcomes};
 use super::parts::{StagedPart, StagedParts, StoredParts};
+use super::timeline;
 use super::write_history::{WriteHistory, hash_chunk, hash_clear};
 use crate::storage::{Batch, Rules, SLOTS, Snapshot, StorageError, Store, slots_key};
 use beam_wire::command::SLOTS_LOG2;
@@ -197,6 +199,7 @@ enum Record<'a> {
     Cleared(LogIndex),
     Part(LogIndex, TransactionId, StagedPart),
     Hash(LogIndex, SetHash),
+    Time,
 }
 
 impl Record<'_> {
@@ -222,6 +225,9 @@ impl Record<'_> {
         }
         if key.starts_with(LOG) {
             return Ok(Record::Log(codec::decode(value).map_err(|_| damaged("a piece"))?));
+        }
+        if key.starts_with(timeline::TIME) {
+            return timeline::read_piece(value).map(|_| Record::Time);
         }
         Err(damaged("a key"))
     }
@@ -259,7 +265,7 @@ impl Verifier {
             }
             Record::Cleared(index) => self.computed += hash_clear(*index),
             Record::Part(index, _, part) if *index <= self.judged => self.computed += part.hash(),
-            Record::Part(..) => {}
+            Record::Part(..) | Record::Time => {}
             Record::Hash(index, hash) => self.stored = Some((*index, *hash)),
         }
         Ok(())
@@ -305,7 +311,7 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
             }
             Record::Cleared(index) => history.clear(index),
             Record::Part(index, id, part) if index <= head.judged => staged.add(index, id, part),
-            Record::Head(_) | Record::Slots { .. } | Record::Part(..) | Record::Hash(..) => {}
+            Record::Head(_) | Record::Slots { .. } | Record::Part(..) | Record::Hash(..) | Record::Time => {}
         }
     }
     let hash = verifier.finish()?;

@@ -20,7 +20,7 @@
 //! such an entry, and stops before it.
 //!
 //! [`VerdictState`] applies these rules, with the [`WriteHistory`] to find conflicts. [`outcomes`] keeps the recent
-//! verdicts for clients that ask. [`checkpoint`] saves all of it, so that a restart need not read the log from its
+//! verdicts for clients that ask, and the [`Timeline`] when entries were stamped. [`checkpoint`] saves all of it, so that a restart need not read the log from its
 //! beginning.
 //!
 //! The files in `stories/` show each rule and its boundaries.
@@ -31,10 +31,12 @@ pub mod evict;
 mod judge;
 pub(crate) mod outcomes;
 mod parts;
+mod timeline;
 mod write_history;
 
 pub(crate) use judge::{CommittedBulk, JudgeError, Judged, UnknownFormat, VerdictState, WrittenFacts};
 pub(crate) use parts::{Joined, StoredParts, read_part};
+pub(crate) use timeline::Timeline;
 pub(crate) use write_history::{SlotSet, WriteHistory};
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use beam_testbed::output::text;
 use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
-use stored::{A26F149, CHECKSUMS, FORMAT_2, FORMAT_3, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS, Sample};
+use stored::{A26F149, CHECKSUMS, FORMAT_2, FORMAT_3, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS, STAMPS, Sample};
 
 const EXAMPLES: [(&str, &str); 6] = [
     ("read_your_write", env!("CARGO_BIN_EXE_a26f149-read_your_write")),
@@ -94,6 +94,23 @@ fn data_and_backups_of_format_3_open_with_the_same_content() {
     FORMAT_3.assert_complete(&home, "latest");
     cluster.stop().unwrap();
     assert_restores(FORMAT_3);
+}
+
+#[test]
+fn stamped_data_opens_with_the_same_history() {
+    let home = Home::new(Nodes::with_logs(&["log-va"]));
+    STAMPS.unpack("beam-data.tar.zst", home.path());
+    let mut cluster = home.start();
+    STAMPS.assert_complete(&home, "latest");
+    let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap()["transactions"].take();
+    let stored = json(&std::fs::read_to_string(STAMPS.file("history.json")).unwrap());
+    assert_eq!(json(&home.succeeds(&["history", "--json"])), stored);
+    for (transaction, answer) in [(3, "true\n"), (2, "false\n"), (1, "true\n")] {
+        let at = stored[transaction]["time"].as_str().unwrap();
+        assert_eq!(home.succeeds(&["query", "ASK { ?s ?p 41 }", "--at", at]), answer, "at {at}");
+    }
+    cluster.stop().unwrap();
+    assert_restores(STAMPS);
 }
 
 #[test]

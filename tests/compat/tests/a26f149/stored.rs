@@ -18,6 +18,9 @@ pub const FORMAT_2: Sample = Sample("format2");
 /// Command format 3. One view has evicted the parts of an abandoned transaction, and the backup is without log.
 pub const FORMAT_3: Sample = Sample("format3");
 
+/// Command format 3 with stamps: a write, its drop, a revert and another write. `history.json` lists them.
+pub const STAMPS: Sample = Sample("stamps");
+
 /// The log of a node that was killed: its newest entries are only in the journal. There are no views, so all facts come from it.
 pub const JOURNAL: Sample = Sample("journal");
 

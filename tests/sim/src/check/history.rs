@@ -9,6 +9,7 @@
 
 use super::log::{Logs, Step};
 use super::model::{Difference, Model};
+use super::past::Asked;
 use super::{Checker, Seen, Violation};
 use crate::recorder::Recorder;
 use crate::work::data::{self, Change, Query, Row};
@@ -24,6 +25,7 @@ pub struct History {
     /// By their numbers. A write is added when its call has ended.
     pub writes: BTreeMap<u64, Write>,
     pub changes: Vec<Changes>,
+    pub past: Vec<Asked>,
     /// The newest version that a query has returned.
     pub newest: Option<Version>,
     numbers: u64,
@@ -98,6 +100,7 @@ pub fn check(history: &History, recorder: &Recorder) -> Result<(), Violation> {
     check.writes();
     check.positions();
     check.watches();
+    check.past();
     check.real_time();
     check.found.into_iter().min_by_key(|violation| violation.at).map_or(Ok(()), Err)
 }
@@ -289,13 +292,7 @@ impl Check<'_> {
                 self.found.push(call.violates(Checker::Positions, format!("a watch goes from {after} to {version}")));
                 continue;
             };
-            let those = |are_inserted| {
-                facts
-                    .iter()
-                    .filter(move |change| change.inserted == are_inserted)
-                    .map(|change| (change.fact.clone(), change.graph.clone()))
-            };
-            let got = Difference { deleted: those(false).collect(), inserted: those(true).collect() };
+            let got = Difference::of_changes(facts);
             if got != *right || facts.len() != right.deleted.len() + right.inserted.len() {
                 let text =
                     format!("a watch says that {version} {}. In the model, it {}", described(&got), described(right));
@@ -305,6 +302,14 @@ impl Check<'_> {
                     call.violates(Checker::Answers, format!("a watch skips changes between {after} and {version}")),
                 );
             }
+        }
+    }
+
+    fn past(&mut self) {
+        for asked in &self.history.past {
+            let replay = self.replays.get(&self.home(asked.version()));
+            let mistake = replay.and_then(|replay| asked.mistake(&replay.steps, &replay.differences));
+            self.found.extend(mistake.map(|text| asked.call.violates(Checker::Answers, text)));
         }
     }
 

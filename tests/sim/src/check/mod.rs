@@ -7,6 +7,7 @@ pub mod cluster;
 pub mod history;
 pub mod log;
 mod model;
+pub mod past;
 
 use serde::{Deserialize, Serialize};
 use std::time::Duration;

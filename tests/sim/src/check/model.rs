@@ -5,6 +5,7 @@ use super::log::Step;
 use crate::work::data::{Facts, Quad};
 use beam_wire::command::{AccessPath, Command, FactRef, Part, Rejection, Transact, Verdict};
 use beam_wire::fact::GraphPattern;
+use beam_wire::message::api::FactChange;
 use beam_wire::message::log::Entry;
 use beam_wire::{Epoch, Fact, LogIndex, Term, TermId, TransactionId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +23,18 @@ impl Difference {
         let inserts = BTreeSet::from_iter(inserts);
         let deleted = deletes.into_iter().filter(|quad| facts.contains(quad) && !inserts.contains(quad)).collect();
         Difference { deleted, inserted: inserts.into_iter().filter(|quad| !facts.contains(quad)).collect() }
+    }
+
+    pub fn of_changes(changes: &[FactChange]) -> Difference {
+        let those = |are_inserted| {
+            let those = changes.iter().filter(move |change| change.inserted == are_inserted);
+            those.map(|change| (change.fact.clone(), change.graph.clone())).collect()
+        };
+        Difference { deleted: those(false), inserted: those(true) }
+    }
+
+    pub fn quads(&self) -> impl Iterator<Item = &Quad> {
+        self.deleted.iter().chain(&self.inserted)
     }
 }
 

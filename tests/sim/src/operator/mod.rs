@@ -56,6 +56,7 @@ impl Operator {
         let expiring: Vec<_> =
             reports.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
         Ok(diagnose(&Reports {
+            past: None,
             status: &status,
             load: Some((&node, &load)),
             checks: Some(&checks),

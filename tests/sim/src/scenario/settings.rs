@@ -27,6 +27,8 @@ pub struct Settings {
     checkpoint: u64,
     block_bytes: u32,
     view_cache_bytes: u64,
+    /// Replaces `history`.
+    history_time: Option<Duration>,
 }
 
 impl Settings {
@@ -57,13 +59,15 @@ impl Settings {
             checkpoint: chance.scaled(8..=100),
             block_bytes: chance.scaled(1 << 10..=64 << 10) as u32,
             view_cache_bytes: chance.scaled(8 << 10..=1 << 20),
+            history_time: chance.one_in(3).then(|| chance.ms(10_000..=300_000)),
         }
     }
 
     pub fn apply(&self, options: &mut NodeOptions) {
         let topology = Arc::make_mut(&mut options.topology);
         topology.log.election = self.election.map(|longest| (longest * 5 / 7, longest));
-        topology.view.history = Some(self.history);
+        topology.view.history = self.history_time.is_none().then_some(self.history);
+        topology.view.history_time = self.history_time;
         topology.view.checkpoint = Some(self.checkpoint);
         let (log, view) = (&mut options.log_store, &mut options.view_store);
         log.segment_bytes = self.segment_bytes;

@@ -243,11 +243,11 @@ fn quad(chance: &Chance) -> Quad {
     ([thing(chance), iri(predicate), object], Some(graph(chance)))
 }
 
-fn thing(chance: &Chance) -> Term {
+pub fn thing(chance: &Chance) -> Term {
     iri(&format!("thing:{}", chance.below(THINGS)))
 }
 
-fn graph(chance: &Chance) -> Term {
+pub fn graph(chance: &Chance) -> Term {
     iri(&format!("graph:{}", chance.below(GRAPHS)))
 }
 

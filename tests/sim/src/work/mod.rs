@@ -1,6 +1,7 @@
 //! What the clients do through the SDK. They judge nothing but errors and deadlines: they record their calls for the checkers.
 
 pub mod data;
+mod past;
 mod reads;
 mod writes;
 
@@ -42,6 +43,8 @@ pub enum Job {
     Watch,
     /// A client that may only read tries to write.
     Trespass,
+    /// Reads the history, differences and versions by time, and reverts.
+    Past,
 }
 
 impl Job {
@@ -57,12 +60,14 @@ impl Job {
         Job::Session,
         Job::Watch,
         Job::Trespass,
+        Job::Past,
     ];
 
     /// How much longer its pauses are than the usual ones.
     pub fn rarity(self) -> f64 {
         match self {
             Job::Query => 0.5,
+            Job::Past => 3.0,
             Job::Bulk => 6.0,
             Job::Load | Job::Trespass => 20.0,
             _ => 1.0,
@@ -100,6 +105,7 @@ pub async fn run(site: &Site) {
                     let has_succeeded = match job {
                         Job::Query => Box::pin(reads::query(&worker)).await,
                         Job::Relay => Box::pin(reads::relay(&worker)).await,
+                        Job::Past => Box::pin(past::ask(&worker)).await,
                         _ => Box::pin(writes::write(&worker, job)).await,
                     };
                     if has_succeeded {

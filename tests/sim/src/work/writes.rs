@@ -40,7 +40,7 @@ pub(super) async fn write(worker: &Worker<'_>, job: Job) -> bool {
         Job::Bulk => bulk(worker).await,
         Job::Load => load(worker).await,
         Job::Trespass => trespass(worker).await,
-        Job::Query | Job::Relay | Job::Session | Job::Watch => unreachable!("{job:?} is not only a write"),
+        Job::Query | Job::Relay | Job::Session | Job::Watch | Job::Past => unreachable!("{job:?} is not only a write"),
     }
 }
 

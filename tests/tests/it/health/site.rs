@@ -105,6 +105,7 @@ impl Site {
         let expiring: Vec<_> =
             reports.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
         Ok(diagnose(&Reports {
+            past: None,
             status: &status,
             load: Some((&node, &load)),
             checks: Some(&checks),

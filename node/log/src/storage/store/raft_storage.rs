@@ -4,7 +4,7 @@ use super::LogStore;
 use super::writer::{Report, Request};
 use crate::storage::files::change::Change;
 use crate::storage::read_budget::entry_bytes;
-use crate::types::{Entry, IoFlushed, LogId, LogTypes, Vote};
+use crate::types::{Entry, IoFlushed, LogId, LogTypes, Vote, time_of};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::probe::{Branch, reached};
 use futures::{Stream, StreamExt, stream};
@@ -143,6 +143,7 @@ impl RaftLogStorage<LogTypes> for LogStore {
         if let Some(last) = entries.last() {
             state.last = Some(last.log_id);
         }
+        state.time = state.time.max(entries.iter().rev().find_map(time_of).unwrap_or_default());
         for entry in &entries {
             state.leaders.push(entry.log_id);
             state.memberships.push(entry);

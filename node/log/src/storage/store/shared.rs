@@ -10,6 +10,7 @@ use crate::storage::free_space::SpaceStatus;
 use crate::storage::machine_state::MachineState;
 use crate::types::{LogId, Vote};
 use beam_disk::DiskSpace;
+use beam_wire::Timestamp;
 use beam_wire::env::Env;
 use beam_wire::ids::{Epoch, Name};
 use std::io;
@@ -38,6 +39,8 @@ pub struct State {
     pub cache: EntryCache,
     pub memberships: Memberships,
     pub leaders: Leaders,
+    /// The latest time in a stamp that this node has appended or given out since its start.
+    pub time: Timestamp,
     pub last: Option<LogId>,
     pub purged: Option<LogId>,
     pub committed: Option<LogId>,

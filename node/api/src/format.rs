@@ -1,0 +1,117 @@
+//! The command format in force, which decides what this node may append. Views know it, because they read the log.
+
+use beam_fanout::position;
+use beam_remote::view::{Asking, RemoteViews, View, Views};
+use beam_wire::command::{BULK_FORMAT, STAMP_FORMAT};
+use beam_wire::env::Env;
+use beam_wire::message::view::{ViewRules, ViewRulesReply};
+use beam_wire::{CallError, Code, Epoch};
+use futures::stream::{FuturesUnordered, StreamExt};
+use std::sync::{Mutex, MutexGuard};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long views may take to report the format.
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// The pause before a further view is asked.
+const NEXT_VIEW_AFTER: Duration = Duration::from_millis(100);
+/// While the format has no stamps, writes ask for it at most so often.
+const ASK_EVERY: Duration = Duration::from_secs(1);
+
+/// See the top of this file.
+pub(crate) struct FormatInForce {
+    env: Env,
+    views: RemoteViews,
+    known: Mutex<Option<Known>>,
+}
+
+/// Within an epoch, the format only rises. A recovery may take it back.
+#[derive(Clone, Copy)]
+struct Known {
+    epoch: Epoch,
+    /// None if no view has answered.
+    format: Option<u16>,
+    since: Instant,
+}
+
+impl FormatInForce {
+    pub fn new(env: &Env, views: RemoteViews) -> FormatInForce {
+        FormatInForce { env: env.clone(), views, known: Mutex::default() }
+    }
+
+    /// Whether a transaction of an epoch may have a stamp.
+    pub async fn has_stamps(&self, epoch: Epoch) -> bool {
+        match self.known_of(epoch) {
+            Some(known) if known.format >= Some(STAMP_FORMAT) => true,
+            Some(known) if self.env.now() < known.since + ASK_EVERY => false,
+            _ => Box::pin(self.ask(epoch)).await >= Some(STAMP_FORMAT),
+        }
+    }
+
+    /// Whether large transactions can be written. None if no view tells.
+    pub async fn takes_bulks(&self) -> Option<bool> {
+        let epoch = position::epoch(self.views.table().iter())?;
+        match self.known_of(epoch) {
+            Some(known) if known.format >= Some(BULK_FORMAT) => Some(true),
+            _ => Box::pin(self.ask(epoch)).await.map(|format| format >= BULK_FORMAT),
+        }
+    }
+
+    /// Refuses a large transaction unless it is known that all views can apply it.
+    pub async fn check_takes_bulks(&self) -> Result<(), CallError> {
+        match self.takes_bulks().await {
+            Some(true) => Ok(()),
+            Some(false) => {
+                let message =
+                    "a transaction of this size needs command format 2: run `beam log upgrade 2`, or split it";
+                Err(CallError::never(Code::TooLarge, message))
+            }
+            None => {
+                let message =
+                    "no view has answered which command format is in force, which a large transaction depends on";
+                Err(CallError::later(Code::Unavailable, 500, message))
+            }
+        }
+    }
+
+    /// The first answer of the views of an epoch.
+    async fn ask(&self, epoch: Epoch) -> Option<u16> {
+        let (table, deadline) = (self.views.table(), self.env.now() + TIMEOUT);
+        // A view that is still being built may not have reached the upgrade.
+        let mut views: Vec<&View> =
+            table.iter().filter(|view| view.status.state.answers() && view.status.epoch == Some(epoch)).collect();
+        views.sort_by_key(|view| !view.home);
+        let mut answers = FuturesUnordered::new();
+        for (turn, view) in (0..).zip(views) {
+            answers.push(self.ask_view(view, NEXT_VIEW_AFTER * turn, deadline));
+        }
+        let mut format = None;
+        while format.is_none()
+            && let Ok(Some(answer)) = self.env.timeout_at(deadline, answers.next()).await
+        {
+            format = answer;
+        }
+        let format = format.max(self.known_of(epoch).and_then(|known| known.format));
+        *self.known() = Some(Known { epoch, format, since: self.env.now() });
+        format
+    }
+
+    async fn ask_view(&self, view: &View, after: Duration, deadline: Instant) -> Option<u16> {
+        if !after.is_zero() {
+            self.env.sleep(after).await;
+        }
+        match self.views.call(view, Asking::Verdict, ViewRules, deadline).next().await? {
+            Ok(ViewRulesReply { format, .. }) => format,
+            // It runs the first release.
+            Err(error) => (error.code == Code::UnknownKind).then_some(1),
+        }
+    }
+
+    fn known_of(&self, epoch: Epoch) -> Option<Known> {
+        self.known().filter(|known| known.epoch == epoch)
+    }
+
+    fn known(&self) -> MutexGuard<'_, Option<Known>> {
+        self.known.lock().expect("no holder panics")
+    }
+}

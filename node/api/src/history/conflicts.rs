@@ -1,0 +1,94 @@
+//! Finds the later changes that conflict with a revert.
+//!
+//! The facts with one subject, predicate and graph are the values of one [`Property`]. If Ann's age was changed from 41 to 42, and
+//! later to 43, undoing the first change would give her two ages. So a later change conflicts if the revert changes another value of its
+//! property. A later change of the very same fact has done a part of the revert's work, and is no conflict.
+//!
+//! This is a join of two differences by subject. It reads the later changes in pages, and asks for the earlier ones of each page's
+//! subjects. If the revert is small, only the later changes of its subjects are read. So a small revert after a large load is cheap, and
+//! so is a large revert after a few writes.
+
+use super::{IDLE_MAX, Past};
+use beam_wire::message::history::CONFLICTS_LISTED_MAX;
+use beam_wire::message::view::{Changed, KEYS_MAX, Span};
+use beam_wire::{CallError, Code, Fact, TermId};
+use foldhash::{HashMap, HashSet};
+use futures::TryStreamExt;
+
+/// A subject, a predicate and a graph.
+pub(super) type Property = [TermId; 3];
+
+/// The properties that one revert can skip. They take 100 MB.
+const SKIPPED_MAX: usize = 1 << 20;
+
+pub(super) fn property(fact: &Fact) -> Property {
+    [fact.subject, fact.predicate, fact.graph]
+}
+
+/// The conflicts that were found so far.
+#[derive(Default)]
+pub(super) struct Conflicts {
+    pub count: u64,
+    /// The first few.
+    pub listed: Vec<Changed>,
+    /// Their properties, if these are to be skipped.
+    pub skipped: Option<HashSet<Property>>,
+}
+
+impl Conflicts {
+    fn add(&mut self, change: Changed) -> Result<(), CallError> {
+        self.count += 1;
+        if self.listed.len() < CONFLICTS_LISTED_MAX {
+            self.listed.push(change);
+        }
+        let Some(skipped) = &mut self.skipped else { return Ok(()) };
+        skipped.insert(property(&change.fact));
+        if skipped.len() <= SKIPPED_MAX {
+            return Ok(());
+        }
+        let message = format!(
+            "more than {SKIPPED_MAX} values were changed again, which are too many to skip: revert one graph at a time, or the \
+             later transactions, too"
+        );
+        Err(CallError::never(Code::TooLarge, message))
+    }
+}
+
+impl Past {
+    /// Adds those changes of `later` that conflict with undoing `undone`.
+    pub(super) async fn find_conflicts(
+        &self,
+        undone: &Span,
+        later: Span,
+        found: &mut Conflicts,
+    ) -> Result<(), CallError> {
+        if later.after >= later.at.index {
+            return Ok(());
+        }
+        let fanout = &self.sources.fanout;
+        let mut pages = fanout.difference(later, None, IDLE_MAX);
+        while let Some(page) = pages.try_next().await? {
+            for changes in page.chunks(KEYS_MAX) {
+                let mut is_undone: HashMap<Property, bool> =
+                    changes.iter().map(|c| (property(&c.fact), false)).collect();
+                let mut others: HashSet<Fact> = changes.iter().map(|change| change.fact).collect();
+                let of_subjects = Span { subjects: Some(subjects(changes)), ..undone.clone() };
+                let mut earlier = fanout.difference(of_subjects, None, IDLE_MAX);
+                while let Some(page) = earlier.try_next().await? {
+                    for Changed { fact, .. } in page {
+                        is_undone.entry(property(&fact)).and_modify(|is_undone| *is_undone = true);
+                        others.remove(&fact);
+                    }
+                }
+                let conflicts = |change: &&Changed| is_undone[&property(&change.fact)] && others.contains(&change.fact);
+                changes.iter().filter(conflicts).try_for_each(|change| found.add(*change))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The distinct subjects of ascending changes.
+pub(super) fn subjects(changes: &[Changed]) -> Vec<TermId> {
+    changes.chunk_by(|a, b| a.fact.subject == b.fact.subject).map(|same| same[0].fact.subject).collect()
+}

@@ -1,0 +1,65 @@
+//! Lists the transactions that have changed some facts, newest first.
+
+use super::{Past, span_of};
+use beam_wire::message::history::{ApiHistory, HISTORY_MAX, History, TransactionRecord};
+use beam_wire::message::view::{EntryEffect, Span};
+use beam_wire::{CallError, Code, LogIndex, Position, Version};
+use tokio::time::Instant;
+
+/// Views read all changes of the entries that they are asked for. So they are asked for the newest few, and then for so many times more.
+const WINDOW_GROWTH: u64 = 8;
+
+impl Past {
+    /// Answers [`ApiHistory`].
+    pub(crate) async fn list(&self, request: &ApiHistory, deadline: Instant) -> Result<History, CallError> {
+        let _admitted = self.limit.enter()?;
+        let ApiHistory { after, until, subset, limit } = request;
+        if !(1..=HISTORY_MAX).contains(limit) {
+            return Err(CallError::never(
+                Code::Invalid,
+                format!("the limit must be from 1 to {HISTORY_MAX}, not {limit}"),
+            ));
+        }
+        let at = self.versions.resolve(*until, deadline).await?;
+        let after = match after {
+            Some(after) => self.versions.resolve(Position::Exact(*after), deadline).await?.index,
+            None => LogIndex(0),
+        };
+        let mut effects = self.effects(span_of(subset, after, at), *limit + 1, deadline).await?;
+        let more_until = effects.get(*limit as usize).map(|effect| Version { index: effect.index, ..at });
+        effects.truncate(*limit as usize);
+
+        let indexes = effects.iter().map(|effect| effect.index).collect();
+        let stamps = self.stamps(at.epoch, indexes, deadline).await.unwrap_or_else(|error| {
+            tracing::info!("the history is listed without writers, because no log node has sent them: {error}");
+            Vec::new()
+        });
+        let mut stamps = stamps.into_iter();
+        let record = |EntryEffect { index, marked, inserted, deleted }| {
+            let (time, writer) = stamps.next().flatten().map(|stamp| (stamp.time, stamp.writer)).unzip();
+            TransactionRecord { version: Version { index, ..at }, time: time.or(marked), writer, inserted, deleted }
+        };
+        Ok(History { transactions: effects.into_iter().map(record).collect(), more_until })
+    }
+
+    /// The newest effects of that part of a span which the history still has.
+    async fn effects(&self, mut span: Span, limit: u32, deadline: Instant) -> Result<Vec<EntryEffect>, CallError> {
+        let (first, mut effects, mut window) = (span.after, Vec::new(), u64::from(limit));
+        while effects.len() < limit as usize {
+            let oldest = self.oldest(span.at)?.index;
+            span.after = LogIndex(span.at.index.0.saturating_sub(window)).max(first).max(oldest);
+            if span.after >= span.at.index {
+                break;
+            }
+            match self.sources.fanout.effects(span.clone(), limit - effects.len() as u32, deadline).await {
+                Ok(found) => effects.extend(found),
+                // The history has moved on meanwhile.
+                Err(error) if error.code == Code::TooOld && self.oldest(span.at)?.index > oldest => continue,
+                Err(error) => return Err(error),
+            }
+            span.at.index = span.after;
+            window = window.saturating_mul(WINDOW_GROWTH);
+        }
+        Ok(effects)
+    }
+}

@@ -1,0 +1,97 @@
+//! The past of the database.
+//!
+//! [`times`] finds the version of a time, [`list`] the transactions that have changed some facts, and [`difference`] what two versions
+//! differ in. [`revert`] commits the inverse of a difference, unless it has [`conflicts`] with later work.
+//!
+//! Views know what has changed, and the time to a second. Only the log has writers and milliseconds. So everything works without the log
+//! nodes, or after a truncation, and is then less exact.
+
+mod conflicts;
+mod difference;
+mod list;
+mod revert;
+mod times;
+
+use crate::admit::Limit;
+use crate::source::Sources;
+use crate::transact::Transactions;
+use crate::version::Versions;
+use beam_fanout::position;
+use beam_remote::log::RemoteLog;
+use beam_remote::view::Views;
+use beam_wire::env::Env;
+use beam_wire::message::history::Subset;
+use beam_wire::message::view::{GraphChoice, Span};
+use beam_wire::settings::RESERVED;
+use beam_wire::{CallError, Code, LogIndex, Position, Range, Space, TermId, Version};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// Lists, differences and reverts that run at once. Each may hold a few pages of changes, of 5 MB for each partition.
+const CALLS_MAX: usize = 16;
+/// How long views may take for one page.
+const IDLE_MAX: Duration = Duration::from_secs(60);
+
+pub(super) fn limit() -> Limit {
+    Limit::new(CALLS_MAX, "calls already read the history on this node", 250)
+}
+
+/// What calls about the past need.
+pub(crate) struct Past {
+    pub env: Env,
+    pub versions: Arc<Versions>,
+    pub sources: Arc<Sources>,
+    pub transactions: Arc<Transactions>,
+    pub log: RemoteLog,
+    /// For how long the log retains entries.
+    pub log_keep: Option<Duration>,
+    pub limit: Limit,
+}
+
+impl Past {
+    /// The changes of a subset between two versions. Refused unless the views can read both.
+    async fn span(
+        &self,
+        after: Version,
+        until: Version,
+        subset: &Subset,
+        deadline: Instant,
+    ) -> Result<Span, CallError> {
+        let at = self.versions.resolve(Position::Exact(until), deadline).await?;
+        let after = self.versions.resolve(Position::Exact(after), deadline).await?;
+        if after.index > at.index {
+            let message = format!("version {after} is later than version {at}: name the earlier one first");
+            return Err(CallError::never(Code::Invalid, message));
+        }
+        let oldest = self.oldest(at)?;
+        if after.index < oldest.index {
+            let message = format!("version {after} is too old: the oldest version of the history is {oldest}");
+            return Err(CallError::never(Code::TooOld, message));
+        }
+        Ok(span_of(subset, after.index, at))
+    }
+
+    /// The oldest version that can be read, in the epoch of another.
+    fn oldest(&self, at: Version) -> Result<Version, CallError> {
+        if !self.sources.fanout.knows_past() {
+            let message = "some views run an older release that cannot read the history: upgrade them";
+            return Err(CallError::never(Code::Unsupported, message));
+        }
+        let table = self.sources.fanout.views().table();
+        let of_space = |space| position::oldest(table.iter(), at.epoch, space, &[Range::ALL]);
+        let oldest = Space::ALL.into_iter().try_fold(LogIndex(0), |oldest, space| Some(oldest.max(of_space(space)?)));
+        let uncovered = || CallError::later(Code::Unavailable, 500, "no view serves some of the data");
+        Ok(Version { index: oldest.ok_or_else(uncovered)?, ..at })
+    }
+}
+
+fn span_of(subset: &Subset, after: LogIndex, at: Version) -> Span {
+    let graphs = match subset.graph.as_ref().map(TermId::of) {
+        None => GraphChoice::Except(RESERVED.settings),
+        Some(graph) if graph == RESERVED.default => GraphChoice::Only(TermId::DEFAULT_GRAPH),
+        Some(graph) => GraphChoice::Only(graph),
+    };
+    let subjects = subset.subject.as_ref().map(|subject| vec![TermId::of(subject)]);
+    Span { after, at, range: Range::ALL, graphs, subjects }
+}

@@ -1,0 +1,132 @@
+//! Who has changed what, the difference of two versions, and reverts.
+//!
+//! All of them read one graph, or all but that of the settings. So a token with rights on some graphs must name one.
+
+use crate::body::{Response, json};
+use crate::exchange::Exchange;
+use crate::problem::Problem;
+use crate::version::parse_when;
+use beam_client::{Client, DEFAULT_GRAPH, GraphSet, OnConflict, Revert, Subset, When};
+use beam_rdf::history::{self as documents, parse_node};
+use beam_wire::command::Builder;
+use beam_wire::message::history::HISTORY_MAX;
+use beam_wire::term::TermError;
+use beam_wire::{ClientRole, Code, Term, Version};
+use serde_json::json;
+
+/// The default number of transactions, and of facts.
+const LIMIT: u32 = 100;
+/// A difference ends after so many bytes of terms.
+const DIFFERENCE_BYTES_MAX: usize = 4 << 20;
+
+/// The newest transactions after `since` up to `until`.
+pub(super) async fn list(exchange: &Exchange<'_>) -> Result<Response, Problem> {
+    let _slot = exchange.caller.enter()?;
+    let (client, subset, limit) = (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
+    let after = match when(exchange, "since")? {
+        Some(since) => client.beginning_of(since).await?,
+        None => None,
+    };
+    let until = client.position_of(when(exchange, "until")?.unwrap_or(When::Latest)).await?;
+    Ok(json(&documents::transactions(&client.history(after, until, &subset, limit).await?)))
+}
+
+/// The first facts in which the versions `after` and `until` differ.
+pub(super) async fn difference(exchange: &Exchange<'_>) -> Result<Response, Problem> {
+    let _slot = exchange.caller.enter()?;
+    let (client, subset, limit) = (exchange.client()?, readable_subset(exchange)?, limit(exchange)?);
+    let (after, until) = versions(exchange, &client).await?;
+    let mut difference = client.difference(after, until, &subset).await?;
+    let (mut changes, mut bytes) = (Vec::new(), 0);
+    let is_complete = loop {
+        let Some(change) = difference.next().await? else { break true };
+        if changes.len() == limit as usize || bytes > DIFFERENCE_BYTES_MAX {
+            break false;
+        }
+        bytes += Builder::bytes_of(&change.fact, change.graph.as_ref());
+        changes.push(documents::change(&change).map_err(not_rdf)?);
+    };
+    let (after, until) = (after.to_string(), until.to_string());
+    Ok(json(&json!({ "after": after, "until": until, "changes": changes, "complete": is_complete })))
+}
+
+/// Undoes what has changed between the versions `after` and `until`. With `plan=true`, it only says what that would change.
+pub(super) async fn revert(exchange: &Exchange<'_>) -> Result<Response, Problem> {
+    let (caller, subset) = (&exchange.caller, readable_subset(exchange)?);
+    caller.require(ClientRole::Writer)?;
+    if let Some(graph) = named_graph(&subset, caller.write.as_ref(), exchange)? {
+        caller.may_write(graph)?;
+    }
+    let _slot = caller.enter()?;
+    let on_conflict = match exchange.parameters.one("conflicts")? {
+        None | Some("refuse") => OnConflict::Refuse,
+        Some("skip") => OnConflict::Skip,
+        Some("force") => OnConflict::Force,
+        Some(other) => {
+            return Err(Problem::invalid(format!("`conflicts` must be refuse, skip or force, not {other:?}")));
+        }
+    };
+    let is_plan = exchange.parameters.switch("plan")?.unwrap_or(false);
+    let (after, until) = versions(exchange, &exchange.client()?).await?;
+    let (client, revert) =
+        (exchange.client_within(caller.limits.transfer_timeout), Revert { after, until, subset, on_conflict });
+    let reverted = if is_plan { client.plan_revert(&revert).await? } else { client.revert(&revert, drop).await? };
+    if !is_plan && reverted.version.is_none() && reverted.conflicts > 0 && on_conflict == OnConflict::Refuse {
+        let detail = "nothing was changed, because later transactions have changed the same values: see them with plan=true, and \
+                      choose conflicts=skip or conflicts=force";
+        return Err(Problem::of_code(Code::Conflict, detail));
+    }
+    Ok(json(&documents::reverted(&reverted).map_err(not_rdf)?))
+}
+
+/// The facts that `graph` and `subject` name, if the caller may read them.
+fn readable_subset(exchange: &Exchange<'_>) -> Result<Subset, Problem> {
+    let node = |name: &'static str| {
+        let parse = |text| parse_node(text).map_err(|why| Problem::invalid(format!("`{name}`: {why}")));
+        exchange.parameters.one(name)?.map(parse).transpose()
+    };
+    let subset = Subset { graph: node("graph")?, subject: node("subject")? };
+    if let Some(graph) = named_graph(&subset, exchange.caller.read.as_ref(), exchange)? {
+        exchange.caller.may_read(graph)?;
+    }
+    Ok(subset)
+}
+
+/// The one graph of a subset, as rights name it. A subset of all graphs is refused if the rights are on some.
+fn named_graph<'s>(
+    subset: &'s Subset,
+    rights: Option<&GraphSet>,
+    exchange: &Exchange<'_>,
+) -> Result<Option<Option<&'s Term>>, Problem> {
+    match &subset.graph {
+        Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH => Ok(Some(None)),
+        Some(graph) => Ok(Some(Some(graph))),
+        None if rights.is_none() => Ok(None),
+        None => {
+            Err(Problem::denied(format!("{} has rights on some graphs only: name one with `graph`", exchange.caller)))
+        }
+    }
+}
+
+/// The versions that `after` and `until` name. The second is the latest by default.
+async fn versions(exchange: &Exchange<'_>, client: &Client) -> Result<(Version, Version), Problem> {
+    let after = when(exchange, "after")?;
+    let after =
+        after.ok_or_else(|| Problem::invalid("name the version or the time before the changes with `after`"))?;
+    let until = when(exchange, "until")?.unwrap_or(When::Latest);
+    Ok((client.named_version(after).await?, client.named_version(until).await?))
+}
+
+fn when(exchange: &Exchange<'_>, name: &'static str) -> Result<Option<When>, Problem> {
+    exchange.parameters.one(name)?.map(|text| parse_when(name, text)).transpose()
+}
+
+fn limit(exchange: &Exchange<'_>) -> Result<u32, Problem> {
+    let Some(text) = exchange.parameters.one("limit")? else { return Ok(LIMIT) };
+    let limit = text.parse().ok().filter(|limit| (1..=HISTORY_MAX).contains(limit));
+    limit.ok_or_else(|| Problem::invalid(format!("`limit` must be from 1 to {HISTORY_MAX}, not {text:?}")))
+}
+
+fn not_rdf(error: TermError) -> Problem {
+    Problem::of_code(Code::Internal, format!("a stored fact is not valid RDF: {error}"))
+}

@@ -1,0 +1,129 @@
+//! The time of the log: the leader sets it in the [stamp](Stamp) of each transaction.
+//!
+//! The time of the log never goes back, so a single clock that is a year ahead would spoil it for a year. Each member therefore knows
+//! the clocks of the voters, and a leader whose own clock is far from their median takes the median.
+
+use crate::consensus::group::Group;
+use crate::consensus::network::{Network, QUICK};
+use crate::readiness::Readiness;
+use crate::types::EntryContent;
+use beam_wire::command::Stamp;
+use beam_wire::env::Env;
+use beam_wire::message::log::{LogClock, LogStamps, STAMPS_MAX, Stamps};
+use beam_wire::{CallError, Code, Name, Timestamp};
+use futures::future::join_all;
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A clock that differs from the median by more than this is wrong.
+const SKEW_MAX: Duration = Duration::from_secs(5);
+/// How often the clocks of the voters are read.
+const READ_EVERY: Duration = Duration::from_secs(10);
+/// The same while that of a voter is unknown. It is also the time for an answer.
+const RETRY_EVERY: Duration = Duration::from_secs(1);
+/// An existing connection is available at once.
+const CONNECTED_WITHIN: Duration = Duration::from_millis(1);
+
+/// What the clocks of the other voters showed, and when. The monotonic clock of this node carries these times forward.
+#[derive(Default)]
+pub(crate) struct Clocks(Mutex<BTreeMap<Name, (Timestamp, Instant)>>);
+
+impl Clocks {
+    /// The time by this node's clock, unless that is wrong.
+    pub fn now(&self, env: &Env) -> Timestamp {
+        let others = self.readings().values().map(|(time, read)| time.after(env.now() - *read)).collect();
+        trusted(Timestamp::from_unix(env.unix_time()), others)
+    }
+
+    fn readings(&self) -> MutexGuard<'_, BTreeMap<Name, (Timestamp, Instant)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Of an even number of clocks, the earlier one in the middle is the median: the log can catch up with a time, but not go back.
+fn trusted(own: Timestamp, mut times: Vec<Timestamp>) -> Timestamp {
+    times.push(own);
+    times.sort_unstable();
+    let median = times[(times.len() - 1) / 2];
+    if (median.before(SKEW_MAX)..=median.after(SKEW_MAX)).contains(&own) { own } else { median }
+}
+
+/// Reads the clocks of the other voters, for as long as the node runs.
+pub(crate) async fn read_clocks(group: Group, network: Network, clocks: Arc<Clocks>) {
+    let env = &group.env;
+    loop {
+        let voters: Vec<Name> = group.other_voters().into_values().map(|voter| voter.node).collect();
+        let deadline = env.now() + RETRY_EVERY;
+        let read = async |voter: &Name| {
+            let peer = env.timeout(CONNECTED_WITHIN, network.peer(voter, QUICK)).await.ok()?.ok()?;
+            let time = env.timeout_at(deadline, peer.ask(&LogClock, deadline)).await.ok()?.ok()?;
+            Some((voter.clone(), (time, env.now())))
+        };
+        let answers = join_all(voters.iter().map(read)).await;
+        let knows_all = {
+            // The last reading of a voter that is down still counts.
+            let mut readings = clocks.readings();
+            readings.extend(answers.into_iter().flatten());
+            readings.retain(|node, _| voters.contains(node));
+            !voters.is_empty() && readings.len() >= voters.len()
+        };
+        env.sleep(if knows_all { READ_EVERY } else { RETRY_EVERY }).await;
+    }
+}
+
+/// The stamps of entries that the caller knows to be committed.
+pub(crate) async fn stamps(readiness: &Readiness, request: &LogStamps) -> Result<Stamps, CallError> {
+    let LogStamps { epoch, indexes } = request;
+    if indexes.len() > STAMPS_MAX {
+        return Err(CallError::never(Code::TooLarge, format!("at most {STAMPS_MAX} stamps are read at once")));
+    }
+    readiness.check_epoch(Some(*epoch))?;
+    let committed = readiness.store.state().committed.map(|id| id.index);
+    let mut stamps = Vec::with_capacity(indexes.len());
+    for index in indexes {
+        if committed < Some(index.0) {
+            return Err(CallError::elsewhere(
+                Code::Ahead,
+                format!("this log node has not committed entry {index} yet"),
+            ));
+        }
+        stamps.push(match readiness.store.read(index.0, index.0, 0).await.as_deref() {
+            Ok([(_, EntryContent::Data { body, .. })]) => Stamp::split(body).map(|(stamp, _)| stamp),
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                return Err(CallError::elsewhere(Code::Storage, error.to_string()));
+            }
+            _ => None,
+        });
+    }
+    Ok(Stamps { stamps })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_clock_far_from_the_median_is_replaced_by_it() {
+        // Seconds on this node's clock, on those of the other voters, and in the stamp.
+        let cases: [(u64, &[u64], u64); 7] = [
+            (100, &[], 100),
+            (105, &[100, 100], 105),
+            (106, &[100, 99], 100),
+            (10, &[100, 101], 100),
+            (100, &[9000, 101], 100),
+            (9000, &[100], 100),
+            (100, &[9000], 100),
+        ];
+        let time = |seconds: u64| Timestamp(seconds * 1000);
+        for (own, others, stamped) in cases {
+            assert_eq!(
+                trusted(time(own), others.iter().copied().map(time).collect()),
+                time(stamped),
+                "{own} {others:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! What `beam history` and `beam revert` share: which transactions and facts are meant, and how a change is printed.
+
+use anyhow::{Context, Result, anyhow, bail};
+use beam_client::{Client, DEFAULT_GRAPH, FactChange, LogIndex, Subset, Term, UNION_GRAPH, Version, When};
+use beam_rdf::history::parse_node;
+use beam_rdf::prefixes::Prefixes;
+use beam_rdf::readable::readable;
+use std::str::FromStr;
+use std::time::Duration;
+
+/// Views may read all their facts, and a revert may write them: Ctrl-C ends the wait.
+pub const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+
+/// One transaction, or all from one to another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Transactions {
+    first: When,
+    last: When,
+}
+
+impl FromStr for Transactions {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Transactions, String> {
+        let (first, last) = text.split_once("..").unwrap_or((text, text));
+        match (first.parse(), last.parse()) {
+            (Ok(first @ When::Index(..)), Ok(last @ (When::Index(..) | When::Latest))) => {
+                Ok(Transactions { first, last })
+            }
+            _ => Err(
+                "expected a version that `beam history` lists, such as 1.4711 or 4711, or a range such as 4711..4720"
+                    .into(),
+            ),
+        }
+    }
+}
+
+impl Transactions {
+    /// The version before the first one, and that of the last.
+    pub async fn versions(self, client: &Client) -> Result<(Version, Version)> {
+        let (first, last) = (client.named_version(self.first).await?, client.named_version(self.last).await?);
+        if first > last {
+            bail!("version {first} is later than version {last}: name the earlier one first");
+        }
+        let before = first.index.0.checked_sub(1).context("no transaction has the index 0")?;
+        Ok((Version { index: LogIndex(before), ..first }, last))
+    }
+}
+
+/// Some facts of the database.
+#[derive(clap::Args)]
+pub struct Facts {
+    /// Only the facts of one named graph
+    #[arg(long, value_name = "IRI")]
+    graph: Option<String>,
+    /// Only the facts of the default graph
+    #[arg(long, conflicts_with = "graph")]
+    default_graph: bool,
+    /// Only the facts with one subject
+    #[arg(long, value_name = "IRI")]
+    subject: Option<String>,
+}
+
+impl Facts {
+    /// Names without angle brackets may have one of these prefixes.
+    pub fn subset(&self, prefixes: &Prefixes) -> Result<Subset> {
+        let node = |option: &str, text: &str| {
+            let namespace = |(name, namespace): (&str, &str)| {
+                text.strip_prefix(name)?.strip_prefix(':').map(|local| format!("{namespace}{local}"))
+            };
+            let text = prefixes.iter().find_map(namespace).unwrap_or_else(|| text.to_owned());
+            parse_node(&text).map_err(|why| anyhow!("{option}: {why}"))
+        };
+        let graph = self.graph.as_deref().or(self.default_graph.then_some(DEFAULT_GRAPH));
+        let graph = graph.map(|graph| node("--graph", graph)).transpose()?;
+        if matches!(&graph, Some(Term::Iri(iri)) if iri == UNION_GRAPH) {
+            bail!("the union of graphs is not stored: leave out --graph for the changes of all graphs");
+        }
+        Ok(Subset { graph, subject: self.subject.as_deref().map(|subject| node("--subject", subject)).transpose()? })
+    }
+}
+
+/// A change for people: its sign, its terms and its graph.
+pub fn line(FactChange { inserted, fact, graph }: &FactChange, prefixes: &Prefixes) -> String {
+    let [subject, predicate, object] = fact.each_ref().map(|term| readable(term, prefixes));
+    let graph = graph.as_ref().map(|graph| format!("  in {}", readable(graph, prefixes))).unwrap_or_default();
+    format!("{} {subject}  {predicate}  {object}{graph}", if *inserted { '+' } else { '-' })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_client::Epoch;
+
+    #[test]
+    fn a_range_has_two_versions_and_no_time() {
+        let (bare, full) = (When::Index(None, LogIndex(7)), When::Index(Some(Epoch(1)), LogIndex(9)));
+        assert_eq!("7".parse(), Ok(Transactions { first: bare, last: bare }));
+        assert_eq!("7..1.9".parse(), Ok(Transactions { first: bare, last: full }));
+        assert_eq!("1.9..latest".parse(), Ok(Transactions { first: full, last: When::Latest }));
+        for wrong in ["", "7..", "..7", "latest", "-10m", "7...9", "2026-12-26T14:05Z"] {
+            assert!(wrong.parse::<Transactions>().is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_name_in_angle_brackets_has_no_prefix() {
+        let subject = |text: &str| {
+            let facts = Facts { graph: None, default_graph: false, subject: Some(text.to_owned()) };
+            facts.subset(&Prefixes::common()).unwrap().subject.unwrap()
+        };
+        assert_eq!(subject("foaf:Person"), Term::Iri("http://xmlns.com/foaf/0.1/Person".into()));
+        assert_eq!(subject("<foaf:Person>"), Term::Iri("foaf:Person".into()));
+        assert_eq!(subject("_:b1"), Term::Blank("b1".into()));
+    }
+}

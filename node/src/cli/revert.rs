@@ -1,0 +1,169 @@
+//! `beam revert`: undoes transactions by a new one.
+
+use super::changes::{Facts, TIMEOUT, Transactions, line};
+use super::confirm::{confirm, refuse};
+use super::connect::Connection;
+use super::plural::count;
+use super::sparql::known_prefixes;
+use super::{Output, runtime};
+use anyhow::Result;
+use beam_client::{Client, OnConflict, Position, Revert, Reverted, When};
+use beam_rdf::history as documents;
+use beam_rdf::prefixes::Prefixes;
+use indicatif::{HumanCount, ProgressBar};
+use std::io::Write;
+
+#[derive(clap::Args)]
+#[command(
+    after_help = "A later change conflicts if the revert would change another value of the same subject and predicate, in the \
+                        same graph."
+)]
+pub struct Args {
+    /// The transaction to undo, or all from FIRST to LAST, as `beam history` lists them
+    #[arg(value_name = "VERSION | FIRST..LAST", required_unless_present = "to")]
+    transactions: Option<Transactions>,
+    /// Undo everything after a version, a time (2026-12-26T14:05Z) or a duration before now (-10m)
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, conflicts_with = "transactions")]
+    to: Option<When>,
+    #[command(flatten)]
+    facts: Facts,
+    /// Show the plan and change nothing
+    #[arg(long, visible_alias = "dry-run", conflicts_with = "yes")]
+    plan: bool,
+    /// Do not ask for confirmation
+    #[arg(long)]
+    yes: bool,
+    /// Leave conflicting values as they are, and undo the rest
+    #[arg(long, conflicts_with = "force")]
+    skip: bool,
+    /// Undo everything, so that old values stand beside conflicting later ones
+    #[arg(long)]
+    force: bool,
+    /// Output format
+    #[arg(long, value_enum, default_value_t = Output::Table)]
+    output: Output,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub fn run(args: Args) -> Result<()> {
+    runtime()?.block_on(args.connection.with_client(async |client| {
+        let prefixes = known_prefixes(client, Position::Recent).await?;
+        let report = Report { revert: revert_of(&args, client, &prefixes).await?, prefixes, output: args.output };
+        let client = client.within(TIMEOUT);
+        if !args.yes {
+            let plan = client.plan_revert(&report.revert).await?;
+            if args.plan {
+                return report.print(&plan);
+            }
+            if report.is_refused(&plan) || plan.inserted + plan.deleted == 0 {
+                return report.finish(&plan);
+            }
+            report.conflicts(&plan).iter().for_each(|line| eprintln!("{line}"));
+            if !confirm(&report.consequence(&plan))? {
+                return Err(refuse("it was not confirmed", false));
+            }
+        }
+        let bar = ProgressBar::new_spinner();
+        let show = |facts| bar.set_message(format!("reverting: {} so far", count(facts, "fact")));
+        let reverted = client.revert(&report.revert, show).await;
+        bar.finish_and_clear();
+        report.finish(&reverted?)
+    }))
+}
+
+async fn revert_of(args: &Args, client: &Client, prefixes: &Prefixes) -> Result<Revert> {
+    let subset = args.facts.subset(prefixes)?;
+    let (after, until) = match (args.transactions, args.to) {
+        (Some(transactions), _) => transactions.versions(client).await?,
+        (None, to) => {
+            let after = client.named_version(to.expect("one of the two is required")).await?;
+            (after, client.named_version(When::Latest).await?)
+        }
+    };
+    let on_conflict = match (args.skip, args.force) {
+        (true, _) => OnConflict::Skip,
+        (_, true) => OnConflict::Force,
+        _ => OnConflict::Refuse,
+    };
+    Ok(Revert { after, until, subset, on_conflict })
+}
+
+/// Says what a revert would do, or has done.
+struct Report {
+    revert: Revert,
+    prefixes: Prefixes,
+    output: Output,
+}
+
+impl Report {
+    fn is_refused(&self, reverted: &Reverted) -> bool {
+        self.revert.on_conflict == OnConflict::Refuse && reverted.version.is_none() && reverted.conflicts > 0
+    }
+
+    /// Prints an outcome, and fails if conflicts have refused the revert.
+    fn finish(&self, reverted: &Reverted) -> Result<()> {
+        self.print(reverted)?;
+        if self.is_refused(reverted) {
+            Err(refuse("later transactions have changed the same values", false))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn print(&self, reverted: &Reverted) -> Result<()> {
+        let mut out = std::io::stdout().lock();
+        if self.output == Output::Json {
+            let mut document = documents::reverted(reverted)?;
+            document["version"] = 1.into();
+            document["after"] = self.revert.after.to_string().into();
+            document["until"] = self.revert.until.to_string().into();
+            return Ok(writeln!(out, "{document:#}")?);
+        }
+        self.conflicts(reverted).iter().try_for_each(|line| writeln!(out, "{line}"))?;
+        let Reverted { version, inserted, deleted, .. } = *reverted;
+        let Revert { after, until, .. } = self.revert;
+        match version {
+            // Its counts are unknown if its api node has failed after the commit.
+            Some(version) if inserted + deleted == 0 => writeln!(out, "committed at version {version}")?,
+            Some(version) => {
+                let (inserted, deleted) = (count(inserted, "fact"), HumanCount(deleted));
+                writeln!(out, "committed at version {version}: {inserted} inserted, {deleted} deleted")?;
+            }
+            None if inserted + deleted > 0 => writeln!(out, "{}.", self.consequence(reverted))?,
+            None if reverted.conflicts > 0 => {}
+            None => writeln!(out, "nothing to undo: no change after version {after} up to {until} is still in effect")?,
+        }
+        Ok(())
+    }
+
+    fn consequence(&self, plan: &Reverted) -> String {
+        let Revert { after, until, .. } = self.revert;
+        let (inserted, deleted) = (count(plan.inserted, "fact"), HumanCount(plan.deleted));
+        format!("Undoing the changes after version {after} up to {until} inserts {inserted} and deletes {deleted}")
+    }
+
+    /// The conflicts and what becomes of them, line by line.
+    fn conflicts(&self, reverted: &Reverted) -> Vec<String> {
+        let Reverted { conflicts, late_conflicts, listed, .. } = reverted;
+        if *conflicts == 0 {
+            return Vec::new();
+        }
+        let mut lines = vec![format!("The revert conflicts with {}:", count(*conflicts, "later change"))];
+        lines.extend(listed.iter().map(|(version, change)| format!("  {version}  {}", line(change, &self.prefixes))));
+        let unlisted = conflicts - listed.len() as u64;
+        lines.extend((unlisted > 0).then(|| format!("  and {} more", HumanCount(unlisted))));
+        lines.extend(match self.revert.on_conflict {
+            OnConflict::Refuse if reverted.version.is_some() => None,
+            OnConflict::Refuse => {
+                Some("--skip leaves these values as they are. --force puts the old values beside them.".into())
+            }
+            OnConflict::Skip => Some("These values stay as they are.".into()),
+            OnConflict::Force => Some("The old values stand beside these.".into()),
+        });
+        lines.extend((*late_conflicts > 0).then(|| {
+            format!("The first {late_conflicts} came just before the commit, so the old values now stand beside them.")
+        }));
+        lines
+    }
+}

@@ -1,0 +1,51 @@
+//! `beam history`, `beam revert` and `--at TIME`, as docs/history.md shows them.
+
+use crate::BEAM;
+use crate::serve::serve;
+use beam_testbed::Home;
+use beam_testbed::output::{fails, succeeds, text};
+use serde_json::Value;
+
+#[test]
+fn a_dropped_graph_is_found_read_and_brought_back() {
+    let home = Home::empty(BEAM).unwrap();
+    let people = "@prefix ex: <http://example.org/> . ex:people { ex:ann ex:age 41 ; ex:knows [ ex:age 7 ] }";
+    std::fs::write(home.path().join("people.trig"), people).unwrap();
+    let _server = serve(&home, &["people.trig"]);
+    let run = |line: &str| home.run(&Vec::from_iter(line.split(' ')));
+    let json = |line: &str| serde_json::from_str::<Value>(&succeeds(&run(&format!("{line} --json")))).unwrap();
+    let export = |at: &str| {
+        let mut lines = Vec::from_iter(succeeds(&run(&format!("export --at {at}"))).lines().map(str::to_owned));
+        lines.sort();
+        lines
+    };
+    let (original, checksum) = (export("latest"), json("verify --checksum")["checksum"].clone());
+    succeeds(&home.run(&["update", "DROP GRAPH ex:people", "--client", "writer"]));
+
+    let history = json("history --since -1h --graph ex:people");
+    let field = |number: usize, key: &str| history["transactions"][number][key].as_str().unwrap();
+    let (dropped, loaded_at) = (field(0, "version"), field(1, "time"));
+    let table = succeeds(&run("history --subject ex:ann -n 1"));
+    assert_eq!(Vec::from_iter(table.split_whitespace().skip(5)), [dropped, field(0, "time"), "writer", "0", "2"]);
+    assert!(succeeds(&run(&format!("history {dropped}"))).contains("- ex:ann  ex:age  41  in ex:people\n"));
+    assert_eq!(json(&format!("history --diff {loaded_at} -0s"))["changes"].as_array().unwrap().len(), 3);
+    assert_eq!(export(loaded_at), original);
+    let then = home.run(&["query", "--at", loaded_at, "ASK { ex:ann ex:age 41 }"]);
+    assert!(succeeds(&then) == "true\n" && text(&then).contains(field(1, "version")), "{}", text(&then));
+    fails(&home.run(&["query", "--at", "-10m", "ASK {}"]), 1, &["the history begins at"]);
+    assert!(succeeds(&run("status")).contains(", and by time from 2"));
+
+    assert!(succeeds(&run(&format!("revert {dropped} --plan"))).contains("inserts 3 facts and deletes 0"));
+    fails(&run(&format!("revert {dropped}")), 2, &["--yes"]);
+    fails(&run(&format!("revert {dropped} --yes --client reader")), 5, &["reader"]);
+    fails(&run("revert 999999 --yes"), 1, &["does not exist yet"]);
+    fails(&run("revert yesterday"), 2, &["4711..4720"]);
+    succeeds(&home.run(&["update", "INSERT DATA { GRAPH ex:people { ex:ann ex:age 42 } }"]));
+    fails(&run(&format!("revert {dropped} --yes")), 1, &["+ ex:ann  ex:age  42", "--skip", "nothing was changed"]);
+    assert_eq!(json(&format!("revert {dropped} --yes --skip"))["inserted"], 2);
+    assert!(succeeds(&run(&format!("revert --to {loaded_at} --yes"))).contains("1 fact inserted, 1 deleted"));
+    assert_eq!(export("latest"), original);
+    assert_eq!(json("verify --checksum")["checksum"], checksum);
+    assert_ne!(json(&format!("verify --checksum --at {dropped}"))["checksum"], checksum);
+    assert!(succeeds(&run(&format!("revert {dropped}..latest"))).contains("nothing to undo"));
+}

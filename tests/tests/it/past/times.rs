@@ -1,0 +1,316 @@
+//! Transactions have a time and a writer, and the history ends by time.
+
+use super::{PATIENCE, before, facts, run, update};
+use anyhow::{Context, Result, ensure};
+use beam_client::{Builder, Client, Position, Subset, Term, Timestamp, TransactionRecord, Version};
+use beam_disk::sim::Loss;
+use beam_testbed::{eventually, name};
+use beam_tests::{SimCluster, seconds};
+use beam_wire::command::FORMAT;
+use beam_wire::env::Sizes;
+use beam_wire::topology::Topology;
+use beam_wire::{Code, Name, Role};
+use std::time::Duration;
+
+async fn listed(client: &Client, subset: Subset) -> Result<Vec<TransactionRecord>> {
+    Ok(client.history(None, Position::Latest, &subset, 1000).await?.transactions)
+}
+
+fn iri(name: &str) -> Term {
+    Term::Iri(format!("urn:{name}"))
+}
+
+/// Writes several facts in some seconds, and none in others. Returns their versions and times, oldest first.
+async fn write_unevenly(client: &Client) -> Result<Vec<(Version, Timestamp)>> {
+    for (number, pause_ms) in [0, 10, 10, 900, 2500, 1, 7000, 300].into_iter().enumerate() {
+        client.env().sleep(Duration::from_millis(pause_ms)).await;
+        update(client, &format!("INSERT DATA {{ :s{number} :p 1 }}")).await?;
+    }
+    let timed = |record: &TransactionRecord| Ok((record.version, record.time.context("a time")?));
+    listed(client, Subset::default()).await?.iter().rev().map(timed).collect()
+}
+
+async fn ensure_exact(client: &Client, written: &[(Version, Timestamp)]) -> Result<()> {
+    for (version, time) in written {
+        ensure!(client.version_at(*time).await? == *version, "at {time}");
+    }
+    for (version, time) in &written[1..] {
+        ensure!(client.version_at(Timestamp(time.0 - 1)).await? == before(*version), "just before {time}");
+    }
+    Ok(())
+}
+
+fn views(cluster: &SimCluster) -> Vec<Name> {
+    cluster.topology.nodes_with(Role::View).map(|node| node.name.clone()).collect()
+}
+
+#[test]
+fn a_time_names_a_version_to_the_millisecond_also_after_a_restart() {
+    run(
+        Sizes::default(),
+        |topology| topology.view.checkpoint = Some(3),
+        async |mut cluster, client| {
+            let refusal = async |time| client.version_at(time).await.err().and_then(|error| error.code());
+            ensure!(refusal(client.now()).await == Some(Code::TooOld), "nothing has a time yet");
+            let began = client.now();
+            let written = write_unevenly(&client).await?;
+            ensure!(
+                written.len() == 8 && written.iter().all(|(_, time)| (began..client.now()).contains(time)),
+                "{written:?}"
+            );
+            ensure_exact(&client, &written).await?;
+            ensure!(refusal(began.before(seconds(1))).await == Some(Code::TooOld));
+            ensure!(refusal(client.now().after(seconds(60))).await == Some(Code::Ahead));
+            ensure!(client.past().await?.earliest == Some(written[0].1));
+
+            update(&client, "INSERT DATA { :last :p 1 }").await?;
+            cluster.env().sleep(seconds(3)).await;
+            cluster.lose_datacenter(&name("va"), Loss::Unsynced).await;
+            cluster.return_datacenter(&name("va")).await?;
+            ensure_exact(&client, &written).await
+        },
+    );
+}
+
+#[test]
+fn copied_views_know_the_seconds_of_truncated_entries() {
+    run(
+        Sizes::default(),
+        |topology| topology.view.checkpoint = Some(3),
+        async |mut cluster, client| {
+            let written = write_unevenly(&client).await?;
+            cluster.env().sleep(seconds(2)).await;
+            cluster.truncate_log(&client, 3, PATIENCE).await?;
+            for view in views(&cluster) {
+                cluster.kill_node(&view, Loss::Nothing).await;
+                cluster.wipe_view(&view)?;
+                cluster.start_node(&view).await?;
+                cluster.env().sleep(seconds(20)).await;
+            }
+            let (version, time) = written[3];
+            ensure!(client.version_at(time.after(seconds(1))).await? == version);
+            let oldest = listed(&client, Subset { graph: None, subject: Some(iri("s0")) }).await?;
+            ensure!(
+                matches!(&oldest[..], [TransactionRecord { time, writer: None, .. }] if *time == Some(written[0].1)),
+                "{oldest:?}"
+            );
+            Ok(())
+        },
+    );
+}
+
+#[test]
+fn the_history_names_writers_and_counts_only_real_changes() {
+    run(
+        Sizes::tiny(),
+        |_| {},
+        async |_cluster, client| {
+            let many: String = (0..40).map(|n| format!(":s{n} :p {n} . ")).collect();
+            update(&client, &format!("INSERT DATA {{ GRAPH :g {{ {many} }} :s1 :p 0 }}")).await?;
+            update(&client, "INSERT DATA { :s1 :p 0 }").await?;
+            let mut write = Builder::new();
+            write.insert(["s1", "p", "o"].map(iri), None)?;
+            client.on_behalf_of(name("ann")).write(write).await?;
+            client.set_union_default_graph(true).await?;
+            let mut replace = client.bulk().await?;
+            replace.clear_graph(Some(&iri("g")));
+            replace.insert(["s1", "p", "o"].map(iri), Some(iri("g"))).await?;
+            replace
+                .insert(
+                    [iri("s2"), iri("p"), Term::Literal { lexical: "2".into(), datatype: INTEGER.into() }],
+                    Some(iri("g")),
+                )
+                .await?;
+            replace.flush().await?;
+            replace.commit().await?;
+            update(&client.on_behalf_of(name("bob")), "DROP ALL").await?;
+
+            let lines = async |graph: Option<&str>, subject: Option<&str>| {
+                let line = |TransactionRecord { writer, inserted, deleted, .. }| {
+                    format!("{} +{inserted} -{deleted}", writer.map(|writer| writer.to_string()).unwrap_or_default())
+                };
+                let records = listed(&client, Subset { graph: graph.map(iri), subject: subject.map(iri) }).await?;
+                anyhow::Ok(Vec::from_iter(records.into_iter().map(line)).join(", ").replace("client-1", "me"))
+            };
+            assert_eq!(lines(None, None).await?, "bob via me +0 -4, me +1 -39, ann via me +1 -0, me +41 -0");
+            assert_eq!(lines(Some("g"), None).await?, "bob via me +0 -2, me +1 -39, me +40 -0");
+            assert_eq!(lines(Some("x-arq:DefaultGraph"), None).await?, "bob via me +0 -2, ann via me +1 -0, me +1 -0");
+            assert_eq!(lines(Some("g"), Some("s2")).await?, "bob via me +0 -1, me +1 -0");
+            assert_eq!(lines(Some("beam:config"), None).await?, "me +1 -0");
+
+            let all = listed(&client, Subset::default()).await?;
+            let first = client.history(None, Position::Latest, &Subset::default(), 3).await?;
+            assert_eq!((&first.transactions[..], first.more_until), (&all[..3], Some(all[3].version)));
+            let since = client.history(Some(all[2].version), Position::Latest, &Subset::default(), 3).await?;
+            assert_eq!((&since.transactions[..], since.more_until), (&all[..2], None));
+            Ok(())
+        },
+    );
+}
+
+const INTEGER: &str = "http://www.w3.org/2001/XMLSchema#integer";
+
+#[test]
+fn one_wrong_clock_does_not_move_the_time_of_the_log() {
+    run(
+        Sizes::default(),
+        |_| {},
+        async |cluster, client| {
+            cluster.env().sleep(seconds(15)).await;
+            // Certificates stay valid for an hour.
+            for shift_ms in [1_800_000, -20_000] {
+                for node in cluster.topology.nodes.iter().filter(|node| !node.has_role(Role::View)) {
+                    cluster.env().sleep(seconds(11)).await;
+                    cluster.world.host(node.name.as_str()).shift_clock(shift_ms);
+                    let sent = client.now();
+                    let version = update(&client, &format!("INSERT DATA {{ :s :p {} }}", sent.0)).await?;
+                    let time = listed(&client, Subset::default()).await?[0].time.context("a time")?;
+                    let true_times = sent.before(seconds(1))..client.now();
+                    ensure!(
+                        true_times.contains(&time),
+                        "{version} has {time} at {sent}, with a wrong clock on {}",
+                        node.name
+                    );
+                    cluster.world.host(node.name.as_str()).shift_clock(-shift_ms);
+                }
+            }
+            Ok(())
+        },
+    );
+}
+
+#[test]
+fn versions_stay_readable_for_the_configured_time() {
+    run(
+        Sizes::default(),
+        |topology| topology.view.history_time = Some(seconds(32)),
+        async |_cluster, client| {
+            let mut written = Vec::new();
+            for number in 0..20 {
+                client.env().sleep(seconds(4)).await;
+                written.push(update(&client, &format!("INSERT DATA {{ :s :p {number} }}")).await?);
+            }
+            client.env().sleep(seconds(600)).await;
+            ensure!(
+                facts(&client, Position::Exact(written[11])).await?.len() == 12,
+                "the time of an idle log stands still"
+            );
+            let refused = client.query_all("ASK { ?s ?p ?o }", Position::Exact(written[9])).await.err();
+            ensure!(refused.as_ref().and_then(|error| error.code()) == Some(Code::TooOld), "{refused:?}");
+            let past = client.past().await?;
+            ensure!(client.version_at(past.earliest.context("a time")?).await? == past.oldest, "{past:?}");
+            ensure!(
+                listed(&client, Subset::default()).await?.len()
+                    == 19 - written.iter().take_while(|v| **v < past.oldest).count()
+            );
+            Ok(())
+        },
+    );
+}
+
+#[test]
+fn a_history_that_takes_too_much_space_is_shortened() {
+    run(
+        Sizes::default(),
+        |topology| topology.view.history_bytes = Some(8000),
+        async |_cluster, client| {
+            let mut deleted = Vec::new();
+            for facts in [400, 2] {
+                let text = |n| {
+                    format!(
+                        ":s{n} :p '{}' . ",
+                        String::from_iter((0..8).map(|_| client.env().random_u64().to_string()))
+                    )
+                };
+                update(&client, &format!("INSERT DATA {{ {} }}", String::from_iter((0..facts).map(text)))).await?;
+                deleted.push(update(&client, "DELETE WHERE { ?s ?p ?o }").await?);
+                for number in 0..5 {
+                    update(&client, &format!("INSERT DATA {{ GRAPH :kept {{ :s :p {facts}, {number} }} }}")).await?;
+                }
+            }
+            client.env().sleep(seconds(1300)).await;
+            let oldest = client.past().await?.oldest;
+            ensure!(
+                (deleted[0]..deleted[1]).contains(&oldest),
+                "the history begins at {oldest}; deletes were at {deleted:?}"
+            );
+            Ok(())
+        },
+    );
+}
+
+#[test]
+fn the_log_keeps_entries_for_the_configured_time() {
+    fn keep_ten_minutes(topology: &mut Topology) {
+        topology.nodes.retain(|node| node.datacenter == name("va") || node.has_role(Role::Log));
+        (topology.log.keep, topology.log.segment_mib, topology.view.checkpoint) =
+            (Some(seconds(600)), Some(1), Some(2));
+    }
+    run(Sizes::default(), keep_ten_minutes, async |_cluster, client| {
+        let first = async || {
+            client
+                .status()
+                .await?
+                .log
+                .iter()
+                .flat_map(|node| &node.status)
+                .map(|info| info.first)
+                .max()
+                .context("a log")
+        };
+        let write_a_mebibyte = async || {
+            for _ in 0..4 {
+                let text = String::from_iter((0..16_384).map(|_| format!("{:016x}", client.env().random_u64())));
+                update(&client, &format!("INSERT DATA {{ :s :p '{text}' }}")).await?;
+            }
+            anyhow::Ok(())
+        };
+        let at_start = update(&client, "INSERT DATA { :s :p 0 }").await?.index;
+        for _ in 0..4 {
+            write_a_mebibyte().await?;
+        }
+        client.env().sleep(seconds(200)).await;
+        let young = update(&client, "INSERT DATA { :s :p 1 }").await?;
+        client.env().sleep(seconds(150)).await;
+        ensure!(first().await? <= at_start, "all entries are younger, but the log begins at {}", first().await?);
+
+        client.env().sleep(seconds(300)).await;
+        write_a_mebibyte().await?;
+        let truncated = eventually("the log is truncated").within(seconds(150)).every_ms(1000);
+        let first = truncated.sees(first, |first| *first > at_start).await?;
+        ensure!(first <= young.index, "the log begins at {first}, after {young}");
+        Ok(())
+    });
+}
+
+/// Views would reject a stamped entry, although its writer was told that it is committed.
+#[test]
+fn transactions_have_no_stamps_until_the_format_is_in_force() {
+    beam_tests::with_large_stack(|| {
+        beam_wire::env::sim::SimWorld::run(40, |world| async move {
+            let mut cluster = SimCluster::prepare(world, 0.0, |topology| topology.verdicts.slots_log2 = 12)?;
+            let nodes: Vec<Name> = cluster.topology.nodes.iter().map(|node| node.name.clone()).collect();
+            for node in &nodes {
+                cluster.formats.insert(node.clone(), 2);
+                cluster.start_node(node).await?;
+            }
+            let client = cluster.clients_everywhere(PATIENCE).await?.remove(&name("va")).context("a client")?;
+            update(&client, "INSERT DATA { :s :p 1 }").await?;
+            cluster.formats.clear();
+            for datacenter in cluster.topology.datacenters.clone() {
+                cluster.lose_datacenter(&datacenter, Loss::Nothing).await;
+                cluster.return_datacenter(&datacenter).await?;
+                cluster.env().sleep(seconds(10)).await;
+            }
+            update(&client, "INSERT DATA { :s :p 2 }").await?;
+            let (env, log) = (cluster.env(), cluster.log(&name("va"))?);
+            beam_control::upgrade::upgrade(&log, FORMAT, env.now() + PATIENCE).await?;
+            env.sleep(seconds(2)).await;
+            update(&client, "INSERT DATA { :s :p 3 }").await?;
+            let has_stamp = |record: TransactionRecord| (record.time.is_some(), record.writer.is_some());
+            let stamps = Vec::from_iter(listed(&client, Subset::default()).await?.into_iter().map(has_stamp));
+            ensure!(stamps == [(true, true), (false, false), (false, false)], "{stamps:?}");
+            Ok(())
+        })
+    });
+}

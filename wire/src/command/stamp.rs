@@ -1,0 +1,122 @@
+//! The stamp of a transaction: when it was appended, and by whom.
+//!
+//! ```text
+//!  0        2    3          11
+//!  +--------+----+----------+-----------------+-----------------------------+
+//!  | format | 02 | time     | writer          | the body of the transaction |
+//!  | 03 00  |    | u64, LE  | postcard        |                             |
+//!  +--------+----+----------+-----------------+-----------------------------+
+//! ```
+//!
+//! An api node puts the stamp before a body, and the leader of the log sets its time. The stamp is a part of the entry, so it stays the
+//! same in every copy, backup and restore of the log.
+
+use super::STAMP_FORMAT;
+use crate::codec;
+use crate::ids::Name;
+use crate::time::Timestamp;
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// In the place where other bodies name their compression, it has a 2.
+const HEAD: [u8; 3] = [STAMP_FORMAT.to_le_bytes()[0], STAMP_FORMAT.to_le_bytes()[1], 2];
+
+/// When a transaction was appended, and by whom.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Stamp {
+    /// By the clock of the log's leader.
+    pub time: Timestamp,
+    /// Who sent it.
+    pub writer: Writer,
+}
+
+/// The sender of a transaction.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Writer {
+    /// The name in the certificate of the client.
+    pub client: Name,
+    /// The user for whom that client says it writes. A gateway names the token.
+    pub user: Option<Name>,
+}
+
+impl fmt::Display for Writer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.user {
+            Some(user) => write!(f, "{user} via {}", self.client),
+            None => self.client.fmt(f),
+        }
+    }
+}
+
+impl Stamp {
+    /// The body of a transaction with this stamp before it.
+    pub fn put_on(&self, body: &[u8]) -> Bytes {
+        [&HEAD[..], &self.time.0.to_le_bytes(), &codec::encode(&self.writer), body].concat().into()
+    }
+
+    /// The stamp of a body, and the rest. None if it has no valid stamp.
+    pub fn split(body: &[u8]) -> Option<(Stamp, &[u8])> {
+        let (time, rest) = body.strip_prefix(&HEAD)?.split_first_chunk()?;
+        let (writer, rest) = codec::take(rest).ok()?;
+        Some((Stamp { time: Timestamp(u64::from_le_bytes(*time)), writer }, rest))
+    }
+
+    /// A body without its stamp, if it has one.
+    pub fn strip(body: &[u8]) -> &[u8] {
+        Stamp::split(body).map_or(body, |(_, rest)| rest)
+    }
+
+    /// The time in the stamp of a body.
+    pub fn time_of(body: &[u8]) -> Option<Timestamp> {
+        Stamp::split(body).map(|(stamp, _)| stamp.time)
+    }
+
+    /// The same body with another time. A body without a stamp stays as it is.
+    pub fn with_time(body: &Bytes, time: Timestamp) -> Bytes {
+        Stamp::split(body).map_or_else(|| body.clone(), |(stamp, rest)| Stamp { time, ..stamp }.put_on(rest))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::{Builder, Command, PartBuilder};
+    use crate::ids::{Epoch, LogIndex, TransactionId};
+
+    const ID: TransactionId = TransactionId { born: LogIndex(7), random: 1 };
+
+    fn stamp() -> Stamp {
+        Stamp { time: Timestamp(258), writer: Writer { client: "g".parse().unwrap(), user: "ann".parse().ok() } }
+    }
+
+    fn transaction() -> Command {
+        Command::Transact(Builder::new().build(Epoch(1), ID, LogIndex(7), vec![]))
+    }
+
+    #[test]
+    fn a_stamped_body_is_the_same_command_in_format_3() {
+        let plain = transaction().encode();
+        let stamped = stamp().put_on(&plain);
+        assert_eq!(stamped[..stamped.len() - plain.len()], *b"\x03\0\x02\x02\x01\0\0\0\0\0\0\x01g\x01\x03ann");
+        assert_eq!(Stamp::split(&stamped), Some((stamp(), &plain[..])));
+        assert_eq!((Command::format_of(&stamped), Command::decode(&stamped)), (Ok(3), Ok(transaction())));
+
+        let later = Stamp::with_time(&stamped, Timestamp(999));
+        assert_eq!((Stamp::time_of(&later), Stamp::strip(&later)), (Some(Timestamp(999)), &plain[..]));
+        assert_eq!(Stamp::with_time(&plain, Timestamp(999)), plain);
+    }
+
+    /// Log nodes check who may propose an upgrade, so a stamp must not hide one.
+    #[test]
+    fn only_a_transaction_has_a_stamp_and_only_one() {
+        let stamped = stamp().put_on(&transaction().encode());
+        let part = Command::Part(PartBuilder::new().build(ID));
+        for inner in [Command::Upgrade(3).encode(), part.encode(), stamped.clone(), Bytes::new()] {
+            assert!(Command::decode(&stamp().put_on(&inner)).is_err(), "{inner:?}");
+        }
+        for length in 0..stamped.len() {
+            assert!(Command::decode(&stamped[..length]).is_err(), "{length} bytes");
+        }
+    }
+}
