@@ -21,7 +21,7 @@ pub(super) type Property = [TermId; 3];
 /// The properties that one revert can skip. They take 100 MB.
 const SKIPPED_MAX: usize = 1 << 20;
 
-pub(super) fn property(fact: &Fact) -> Property {
+fn property(fact: &Fact) -> Property {
     [fact.subject, fact.predicate, fact.graph]
 }
 
@@ -36,6 +36,15 @@ pub(super) struct Conflicts {
 }
 
 impl Conflicts {
+    /// Whether a fact is to stay as it is.
+    pub fn skips(&self, fact: &Fact) -> bool {
+        self.skipped.as_ref().is_some_and(|skipped| skipped.contains(&property(fact)))
+    }
+
+    pub fn skipped_count(&self) -> usize {
+        self.skipped.as_ref().map_or(0, HashSet::len)
+    }
+
     fn add(&mut self, change: Changed) -> Result<(), CallError> {
         self.count += 1;
         if self.listed.len() < CONFLICTS_LISTED_MAX {

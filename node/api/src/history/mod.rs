@@ -1,13 +1,14 @@
 //! The past of the database.
 //!
 //! [`times`] finds the version of a time, [`list`] the transactions that have changed some facts, and [`difference`] what two versions
-//! differ in. [`revert`] commits the inverse of a difference, unless it has [`conflicts`] with later work.
+//! differ in. [`revert`] commits the [`inverse`] of a difference, unless it has [`conflicts`] with later work.
 //!
 //! Views know what has changed, and the time to a second. Only the log has writers and milliseconds. So everything works without the log
 //! nodes, or after a truncation, and is then less exact.
 
 mod conflicts;
 mod difference;
+mod inverse;
 mod list;
 mod revert;
 mod times;

@@ -1,40 +1,37 @@
 //! Undoes the changes between two versions by one ordinary large transaction, while other writes go on.
 //!
 //! 1. It looks for [conflicts](super::conflicts) with all later changes.
-//! 2. It appends the inverse of the difference in parts, without the facts that are skipped or were undone already.
+//! 2. It appends the [inverse](super::inverse) of the difference in parts.
 //! 3. It looks for conflicts with what was committed meanwhile, and commits.
 //!
 //! A small revert has read the subjects and predicates that it changes, so a write between the last two steps makes it begin again. A
 //! read set holds no more than [`READS_MAX`] of those, and a wider one would conflict with every write of a busy cluster. So a large revert
 //! commits without reads, and afterwards reports the conflicts of those few milliseconds.
-//!
-//! Inserted facts carry their terms. A view that was restored or copied meanwhile may lack those of deleted facts, and so may one whose
-//! history passes them before the commit.
 
-use super::conflicts::{Conflicts, property, subjects};
+use super::conflicts::{Conflicts, subjects};
+use super::inverse::{Counts, Inverse};
 use super::{IDLE_MAX, Past};
 use crate::bulk::Parts;
 use crate::transact::{Preconditions, judge, too_large};
-use beam_fanout::past::ChangePages;
-use beam_fanout::snapshot::Batch;
 use beam_wire::command::{AccessPath, Builder, Bulk, Command, READS_MAX, Verdict, Writer};
 use beam_wire::message::history::{ApiRevert, CONFLICTS_LISTED_MAX, OnConflict, Revert, RevertReply, Reverted};
 use beam_wire::message::view::{Changed, GraphChoice, KEYS_MAX, Span};
 use beam_wire::quic::Handle;
 use beam_wire::settings::RESERVED;
-use beam_wire::{CallError, Code, Fact, LogIndex, TransactionId, Version};
+use beam_wire::{CallError, Code, LogIndex, TransactionId, Version};
 use futures::stream::{self, StreamExt, TryStreamExt};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 /// How often the caller learns the progress.
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
 /// How often a revert begins because of conflicts that came while it ran.
 const ATTEMPTS_MAX: usize = 5;
+/// The terms of the conflicts in one report.
+const LISTED_BYTES_MAX: usize = 1 << 20;
 
 /// A revert under way.
 struct Reverting<'a> {
@@ -93,17 +90,10 @@ impl Past {
     }
 }
 
-/// The facts that a revert inserts, and those that it deletes.
-#[derive(Clone, Copy, Default, PartialEq)]
-struct Counts {
-    inserted: u64,
-    deleted: u64,
-}
-
 impl Reverting<'_> {
     async fn plan(&self) -> Result<Reverted, CallError> {
         let (now, conflicts) = self.check().await?;
-        let counts = self.inverse(now, &conflicts, None).await?;
+        let counts = self.inverse(now, &conflicts).count().await?;
         self.report(now, counts, conflicts).await
     }
 
@@ -125,19 +115,19 @@ impl Reverting<'_> {
             return self.report(planned, Counts::default(), conflicts).await.map(Some);
         }
         let mut parts = Parts::new(transactions, id, planned, deadline);
-        let counts = self.inverse(planned, &conflicts, Some(&mut parts)).await?;
+        let counts = self.inverse(planned, &conflicts).write(&mut parts).await?;
         if counts == Counts::default() {
             return self.report(planned, counts, conflicts).await.map(Some);
         }
         let parts = parts.finish().await?;
 
-        let (checked, skipped) = (self.now().await?, conflicts.skipped.as_ref().map(|skipped| skipped.len()));
+        let (checked, skipped) = (self.now().await?, conflicts.skipped_count());
         self.past.find_conflicts(&self.undone, self.later(planned.index, checked), &mut conflicts).await?;
         if self.is_refused(&conflicts) {
             return self.report(checked, Counts::default(), conflicts).await.map(Some);
         }
         // The parts have values that are now to be skipped.
-        if conflicts.skipped.as_ref().map(|skipped| skipped.len()) != skipped {
+        if conflicts.skipped_count() != skipped {
             return Ok(None);
         }
 
@@ -192,73 +182,16 @@ impl Reverting<'_> {
     /// The read set: empty for a large revert, and for one that is forced.
     fn reads(&self, conflicts: &Conflicts) -> Vec<u64> {
         let changes = self.small.iter().flatten().filter(|_| self.on_conflict != OnConflict::Force);
-        let facts = changes.map(|change| change.fact).filter(|fact| !is_skipped(conflicts, fact));
+        let facts = changes.map(|change| change.fact).filter(|fact| !conflicts.skips(fact));
         let reads: BTreeSet<u64> =
             facts.map(|fact| AccessPath::SubjectPredicate(fact.subject, fact.predicate).hash()).collect();
         reads.into_iter().collect()
     }
 
-    /// Counts the facts that undo the changes at the version `now`, and adds them to the parts.
-    async fn inverse(
-        &self,
-        now: Version,
-        conflicts: &Conflicts,
-        mut parts: Option<&mut Parts<'_>>,
-    ) -> Result<Counts, CallError> {
-        self.progress.store(0, Ordering::Relaxed);
-        // The views read the next page while this node deals with one.
-        let (sender, mut pages) = mpsc::channel(1);
-        let writing = async {
-            let mut counts = Counts::default();
-            while let Some(page) = pages.recv().await {
-                let (to_delete, to_insert) = split(page);
-                counts.deleted += to_delete.len() as u64;
-                counts.inserted += to_insert.len() as u64;
-                if let Some(parts) = parts.as_deref_mut() {
-                    self.write(parts, to_delete, to_insert).await?;
-                }
-                self.progress.store(counts.deleted + counts.inserted, Ordering::Relaxed);
-            }
-            Ok(counts)
-        };
-        Ok(futures::try_join!(self.read_remaining(now, conflicts, sender), writing)?.1)
-    }
-
-    /// Sends the changes that are neither skipped nor undone already, page by page.
-    async fn read_remaining(
-        &self,
-        now: Version,
-        conflicts: &Conflicts,
-        to: mpsc::Sender<Vec<Changed>>,
-    ) -> Result<(), CallError> {
-        let fanout = &self.past.sources.fanout;
-        let mut pages = fanout.difference(self.undone.clone(), None, IDLE_MAX);
-        let later = fanout.difference(self.later(self.undone.at.index, now), None, IDLE_MAX);
-        let mut later = Ascending { pages: later.fuse().boxed(), page: VecDeque::new() };
-        while let Some(page) = pages.try_next().await? {
-            let mut remaining = Vec::with_capacity(page.len());
-            for change in page {
-                if !is_skipped(conflicts, &change.fact) && !later.has(&change.fact).await? {
-                    remaining.push(change);
-                }
-            }
-            // Without a receiver, writing has failed, and its error is returned.
-            let _ = to.send(remaining).await;
-        }
-        Ok(())
-    }
-
-    async fn write(&self, parts: &mut Parts<'_>, to_delete: Vec<Fact>, to_insert: Vec<Fact>) -> Result<(), CallError> {
-        for fact in &to_delete {
-            parts.add(false, fact, |_| None).await?;
-        }
-        let mut batches = self.past.batches(self.undone.at, to_insert);
-        while let Some(Batch { facts, terms }) = batches.try_next().await? {
-            for fact in &facts {
-                parts.add(true, fact, |id| terms.get(id)).await?;
-            }
-        }
-        Ok(())
+    /// What is left to undo at the version `now`.
+    fn inverse<'a>(&'a self, now: Version, conflicts: &'a Conflicts) -> Inverse<'a> {
+        let later = self.later(self.undone.at.index, now);
+        Inverse { past: self.past, undone: &self.undone, later, conflicts, progress: self.progress }
     }
 
     /// The report of a revert that was checked at one version, and committed at another.
@@ -292,38 +225,5 @@ impl Reverting<'_> {
         let Counts { inserted, deleted } = counts;
         let listed = fitting.try_collect().await?;
         Ok(Reverted { version: None, inserted, deleted, conflicts: conflicts.count, late_conflicts: 0, listed })
-    }
-}
-
-/// The terms of the conflicts in one report.
-const LISTED_BYTES_MAX: usize = 1 << 20;
-
-fn is_skipped(conflicts: &Conflicts, fact: &Fact) -> bool {
-    conflicts.skipped.as_ref().is_some_and(|skipped| skipped.contains(&property(fact)))
-}
-
-/// The facts that some changes have inserted, and those that they have deleted.
-fn split(changes: Vec<Changed>) -> (Vec<Fact>, Vec<Fact>) {
-    let facts =
-        |inserted| changes.iter().filter(|change| change.inserted == inserted).map(|change| change.fact).collect();
-    (facts(true), facts(false))
-}
-
-/// A difference that is searched for ascending facts.
-struct Ascending<'a> {
-    pages: ChangePages<'a>,
-    page: VecDeque<Changed>,
-}
-
-impl Ascending<'_> {
-    async fn has(&mut self, fact: &Fact) -> Result<bool, CallError> {
-        loop {
-            self.page.drain(..self.page.partition_point(|change| change.fact < *fact));
-            if let Some(next) = self.page.front() {
-                return Ok(next.fact == *fact);
-            }
-            let Some(page) = self.pages.try_next().await? else { return Ok(false) };
-            self.page = page.into();
-        }
     }
 }

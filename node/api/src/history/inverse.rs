@@ -1,0 +1,145 @@
+//! The facts that undo a difference: all of its changes the other way round, without those that are skipped or were undone already.
+//!
+//! Three steps work at the same time, with a short queue between them: views find the next changes, views look up their terms, and this
+//! node builds parts.
+//!
+//! Inserted facts carry their terms, although views still have those. A view that was restored or copied meanwhile may lack the terms of
+//! deleted facts, and so may one whose history passes them before the commit.
+
+use super::conflicts::Conflicts;
+use super::{IDLE_MAX, Past};
+use crate::bulk::Parts;
+use async_fn_stream::try_fn_stream;
+use beam_fanout::past::ChangePages;
+use beam_fanout::snapshot::Batch;
+use beam_wire::message::view::{Changed, Span};
+use beam_wire::{CallError, Fact};
+use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tokio::sync::mpsc;
+
+/// Batches with terms that wait to become parts: a few MB each.
+const BATCHES_QUEUED: usize = 2;
+
+/// The number of facts that a revert inserts, and of those that it deletes.
+#[derive(Clone, Copy, Default, PartialEq)]
+pub(super) struct Counts {
+    pub inserted: u64,
+    pub deleted: u64,
+}
+
+/// See the top of this file.
+pub(super) struct Inverse<'a> {
+    pub past: &'a Past,
+    pub undone: &'a Span,
+    /// The changes since then.
+    pub later: Span,
+    pub conflicts: &'a Conflicts,
+    /// The number of facts that were found so far.
+    pub progress: &'a AtomicU64,
+}
+
+/// What the last step adds to the parts.
+enum Step {
+    Delete(Vec<Fact>),
+    Insert(Batch),
+}
+
+impl Inverse<'_> {
+    pub async fn count(&self) -> Result<Counts, CallError> {
+        self.find(None).await
+    }
+
+    /// Adds the facts to the parts of a transaction. If one step fails, the others are dropped, so no failure to send has to be handled.
+    pub async fn write(&self, parts: &mut Parts<'_>) -> Result<Counts, CallError> {
+        let (to_lookup, mut pages) = mpsc::channel::<Vec<Changed>>(1);
+        let (to_parts, mut steps) = mpsc::channel(BATCHES_QUEUED);
+        let finding = self.find(Some(to_lookup));
+        let looking_up = async move {
+            while let Some(page) = pages.recv().await {
+                let facts = |inserted| page.iter().filter(|c| c.inserted == inserted).map(|c| c.fact).collect();
+                let _ = to_parts.send(Step::Delete(facts(true))).await;
+                let mut batches = self.past.batches(self.undone.at, facts(false));
+                while let Some(batch) = batches.try_next().await? {
+                    let _ = to_parts.send(Step::Insert(batch)).await;
+                }
+            }
+            Ok(())
+        };
+        let building = async {
+            while let Some(step) = steps.recv().await {
+                match step {
+                    Step::Delete(facts) => {
+                        for fact in &facts {
+                            parts.add(false, fact, |_| None).await?;
+                        }
+                    }
+                    Step::Insert(Batch { facts, terms }) => {
+                        for fact in &facts {
+                            parts.add(true, fact, |id| terms.get(id)).await?;
+                        }
+                    }
+                }
+            }
+            Ok(())
+        };
+        Ok(futures::try_join!(finding, looking_up, building)?.0)
+    }
+
+    /// Counts the changes, and passes them on.
+    async fn find(&self, to: Option<mpsc::Sender<Vec<Changed>>>) -> Result<Counts, CallError> {
+        let (mut pages, mut counts) = (self.remaining(), Counts::default());
+        while let Some(page) = pages.try_next().await? {
+            let deleted = page.iter().filter(|change| change.inserted).count() as u64;
+            counts.deleted += deleted;
+            counts.inserted += page.len() as u64 - deleted;
+            if let Some(to) = &to {
+                let _ = to.send(page).await;
+            }
+            self.progress.store(counts.deleted + counts.inserted, Ordering::Relaxed);
+        }
+        Ok(counts)
+    }
+
+    /// The changes that are to be undone. A later change of the same fact has undone it already.
+    fn remaining(&self) -> BoxStream<'_, Result<Vec<Changed>, CallError>> {
+        let fanout = &self.past.sources.fanout;
+        let mut pages = fanout.difference(self.undone.clone(), None, IDLE_MAX);
+        let later = fanout.difference(self.later.clone(), None, IDLE_MAX);
+        let mut later = Ascending { pages: later.fuse().boxed(), page: VecDeque::new() };
+        Box::pin(try_fn_stream(move |out| async move {
+            while let Some(page) = pages.try_next().await? {
+                let mut remaining = Vec::with_capacity(page.len());
+                for change in page {
+                    if !self.conflicts.skips(&change.fact) && !later.has(&change.fact).await? {
+                        remaining.push(change);
+                    }
+                }
+                out.emit(remaining).await;
+            }
+            Ok(())
+        }))
+    }
+}
+
+/// A difference that is searched for ascending facts.
+struct Ascending<'a> {
+    pages: ChangePages<'a>,
+    page: VecDeque<Changed>,
+}
+
+impl Ascending<'_> {
+    async fn has(&mut self, fact: &Fact) -> Result<bool, CallError> {
+        loop {
+            match self.page.front() {
+                Some(next) if next.fact < *fact => _ = self.page.pop_front(),
+                Some(next) => return Ok(next.fact == *fact),
+                None => match self.pages.try_next().await? {
+                    Some(page) => self.page = page.into(),
+                    None => return Ok(false),
+                },
+            }
+        }
+    }
+}
