@@ -194,7 +194,7 @@ impl Transactions {
                 Some(pages) => pages,
                 None => facts::stream(&self.env, self.fanout.views().clone(), wanted),
             };
-            while let Some(batch) = pages.next().await.transpose()? {
+            while let Some(batch) = parts.meanwhile(pages.next()).await?.transpose()? {
                 for fact in batch.iter().filter(|fact| map.matches(fact) && !gone(fact)) {
                     for deleted in map.deletes(fact) {
                         parts.add(false, check_mapped(&deleted)?, term).await?;
@@ -298,6 +298,18 @@ impl<'a> Parts<'a> {
             self.received().await?;
         }
         Ok(())
+    }
+
+    /// Awaits the next facts. Parts on their way advance only while this or another method is awaited.
+    pub async fn meanwhile<T>(&mut self, next: impl Future<Output = T>) -> Result<T, CallError> {
+        let mut next = std::pin::pin!(next);
+        loop {
+            tokio::select! {
+                biased;
+                Some(entries) = self.appending.next() => self.appended.push(entries?),
+                next = &mut next => return Ok(next),
+            }
+        }
     }
 
     async fn received(&mut self) -> Result<(), CallError> {

@@ -15,9 +15,7 @@ use beam_wire::message::api::{ApiTransact, TransactReply};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::view::ViewVerdict;
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{
-    CallError, ClientRole, Code, Epoch, Identity, LogIndex, Name, Range, Timestamp, TransactionId, Version,
-};
+use beam_wire::{CallError, ClientRole, Code, Epoch, Identity, LogIndex, Name, Range, TransactionId, Version};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::time::Duration;
@@ -129,7 +127,7 @@ impl Transactions {
         deadline: Instant,
     ) -> Result<(Version, Option<Verdict>), CallError> {
         if self.format.has_stamps(preconditions.epoch).await {
-            body = Stamp { time: Timestamp::from_unix(self.env.unix_time()), writer: writer.clone() }.put_on(&body);
+            body = Stamp::untimed(writer.clone()).put_on(&body);
         }
         self.append(preconditions, body, wait, deadline).await
     }
@@ -382,7 +380,7 @@ mod tests {
         let part = Command::Part(PartBuilder::new().build(id));
         assert!(matches!(copied(check(&part.encode())), Ok(Checked::Part(of)) if of == id));
         assert_eq!(copied(check(&Command::Upgrade(1).encode())).err(), Some(Code::Denied));
-        let forged = Stamp { time: Timestamp(0), writer: Writer { client: "another".parse().unwrap(), user: None } };
+        let forged = Stamp::untimed(Writer { client: "another".parse().unwrap(), user: None });
         assert_eq!(copied(check(&forged.put_on(&blind.encode()))).err(), Some(Code::Denied));
         assert_eq!(copied(check(&[1, 0, 0])).err(), Some(Code::Invalid));
         // It compresses well on disk, but is sent uncompressed to readers.

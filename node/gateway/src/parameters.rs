@@ -1,4 +1,4 @@
-//! Parameters in the URL and in forms. Unknown ones are ignored: clients add their own.
+//! Parameters in the URL and in forms. Unknown ones are usually ignored: clients add their own.
 
 use super::problem::Problem;
 use beam_wire::Code;
@@ -42,6 +42,13 @@ impl Parameters {
 
     pub fn all(&self, name: &'static str) -> impl Iterator<Item = &str> {
         self.0.iter().filter(move |(own, _)| own == name).map(|(_, value)| value.as_str())
+    }
+
+    /// Refuses unknown parameters, where a misspelt one would do harm.
+    pub fn only(&self, known: &[&str]) -> Result<(), Problem> {
+        let Some((name, _)) = self.0.iter().find(|(name, _)| !known.contains(&name.as_str())) else { return Ok(()) };
+        let name: String = name.chars().take(100).collect();
+        Err(Problem::invalid(format!("the parameter {name:?} is unknown: use only {}", known.join(", "))))
     }
 
     /// The value of a parameter that may be given once at most.

@@ -1,6 +1,6 @@
 //! The time of the log: the leader sets it in the [stamp](Stamp) of each transaction.
 //!
-//! The time of the log never goes back, so a single clock that is a year ahead would spoil it for a year. Each member therefore knows
+//! The timeline of a view never goes back, so a single clock that is a year ahead would spoil it for a year. Each member therefore knows
 //! the clocks of the voters, and a leader whose own clock is far from their median takes the median.
 
 use crate::consensus::group::Group;

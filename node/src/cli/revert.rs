@@ -77,7 +77,11 @@ async fn revert_of(args: &Args, client: &Client, prefixes: &Prefixes) -> Result<
     let (after, until) = match (args.transactions, args.to) {
         (Some(transactions), _) => transactions.versions(client).await?,
         (None, to) => {
-            let after = client.named_version(to.expect("one of the two is required")).await?;
+            let to = to.expect("one of the two is required");
+            let after = client.named_version(to).await?;
+            if matches!(to, When::Ago(_)) {
+                eprintln!("that is version {after}: to run this revert again, use --to {after}");
+            }
             (after, client.named_version(When::Latest).await?)
         }
     };
@@ -131,7 +135,8 @@ impl Report {
                 writeln!(out, "committed at version {version}: {inserted} inserted, {deleted} deleted")?;
             }
             None if inserted + deleted > 0 => writeln!(out, "{}.", self.consequence(reverted))?,
-            None if reverted.conflicts > 0 => {}
+            None if self.is_refused(reverted) => {}
+            None if reverted.conflicts > 0 => writeln!(out, "nothing else is left to undo")?,
             None => writeln!(out, "nothing to undo: no change after version {after} up to {until} is still in effect")?,
         }
         Ok(())

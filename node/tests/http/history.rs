@@ -44,14 +44,21 @@ fn tokens_are_writers_and_undo_only_within_their_rights() {
     {
         beam.get(path).bearer_auth(&confined).refused(403, "permission denied");
     }
-    for path in
-        ["/api/history?limit=0", "/api/history?graph=a b", "/api/difference", "/api/difference?after=latest&until=1"]
-    {
+    for path in [
+        "/api/history?limit=0",
+        "/api/history?since=latest&until=1",
+        "/api/history?graph=a b",
+        "/api/difference",
+        "/api/difference?after=latest&until=1",
+    ] {
         beam.get(path).bearer_auth(&reader).expect(400);
     }
 
     let until = dropped["version"].as_str().unwrap();
     let revert = |more: &str| beam.request(Method::POST, &format!("/api/revert?after={version}&until={until}&{more}"));
+    revert("plann=true").bearer_auth(&writer).refused(400, "plann");
+    revert("").body("plan=true").bearer_auth(&writer).refused(400, "no body");
+    revert("graph=urn:x-arq:UnionGraph").bearer_auth(&writer).refused(400, "union");
     revert("").bearer_auth(&reader).refused(403, "role");
     revert("").bearer_auth(&confined).refused(403, "name one");
     revert("graph=urn:h").bearer_auth(&confined).refused(403, "may not write");

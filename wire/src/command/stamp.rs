@@ -22,6 +22,8 @@ use std::fmt;
 /// In the place where other bodies name their compression, it has a 2.
 const HEAD: [u8; 3] = [STAMP_FORMAT.to_le_bytes()[0], STAMP_FORMAT.to_le_bytes()[1], 2];
 
+const NO_TIME: Timestamp = Timestamp(0);
+
 /// When a transaction was appended, and by whom.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stamp {
@@ -50,6 +52,11 @@ impl fmt::Display for Writer {
 }
 
 impl Stamp {
+    /// A stamp whose time the log is to set.
+    pub fn untimed(writer: Writer) -> Stamp {
+        Stamp { time: NO_TIME, writer }
+    }
+
     /// The body of a transaction with this stamp before it.
     pub fn put_on(&self, body: &[u8]) -> Bytes {
         [&HEAD[..], &self.time.0.to_le_bytes(), &codec::encode(&self.writer), body].concat().into()
@@ -72,9 +79,12 @@ impl Stamp {
         Stamp::split(body).map(|(stamp, _)| stamp.time)
     }
 
-    /// The same body with another time. A body without a stamp stays as it is.
+    /// The same body with a time, if it has a stamp without one. Any other body stays as it is.
     pub fn with_time(body: &Bytes, time: Timestamp) -> Bytes {
-        Stamp::split(body).map_or_else(|| body.clone(), |(stamp, rest)| Stamp { time, ..stamp }.put_on(rest))
+        match Stamp::split(body) {
+            Some((stamp, rest)) if stamp.time == NO_TIME => Stamp { time, ..stamp }.put_on(rest),
+            _ => body.clone(),
+        }
     }
 }
 
@@ -102,9 +112,10 @@ mod tests {
         assert_eq!(Stamp::split(&stamped), Some((stamp(), &plain[..])));
         assert_eq!((Command::format_of(&stamped), Command::decode(&stamped)), (Ok(3), Ok(transaction())));
 
-        let later = Stamp::with_time(&stamped, Timestamp(999));
+        let later = Stamp::with_time(&Stamp::untimed(stamp().writer).put_on(&plain), Timestamp(999));
         assert_eq!((Stamp::time_of(&later), Stamp::strip(&later)), (Some(Timestamp(999)), &plain[..]));
         assert_eq!(Stamp::with_time(&plain, Timestamp(999)), plain);
+        assert_eq!(Stamp::with_time(&stamped, Timestamp(999)), stamped);
     }
 
     /// Log nodes check who may propose an upgrade, so a stamp must not hide one.

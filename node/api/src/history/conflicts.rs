@@ -9,11 +9,13 @@
 //! so is a large revert after a few writes.
 
 use super::{IDLE_MAX, Past};
+use beam_fanout::past::ChangePages;
 use beam_wire::message::history::CONFLICTS_LISTED_MAX;
 use beam_wire::message::view::{Changed, KEYS_MAX, Span};
 use beam_wire::{CallError, Code, Fact, TermId};
 use foldhash::{HashMap, HashSet};
-use futures::TryStreamExt;
+use futures::{StreamExt, TryStreamExt};
+use std::collections::VecDeque;
 
 /// A subject, a predicate and a graph.
 pub(super) type Property = [TermId; 3];
@@ -75,17 +77,21 @@ impl Past {
             return Ok(());
         }
         let fanout = &self.sources.fanout;
-        let mut pages = fanout.difference(later, None, IDLE_MAX);
+        let mut pages = fanout.difference(later.clone(), None, IDLE_MAX);
         while let Some(page) = pages.try_next().await? {
             for changes in page.chunks(KEYS_MAX) {
                 let mut is_undone: HashMap<Property, bool> =
                     changes.iter().map(|c| (property(&c.fact), false)).collect();
                 let mut others: HashSet<Fact> = changes.iter().map(|change| change.fact).collect();
                 let of_subjects = Span { subjects: Some(subjects(changes)), ..undone.clone() };
+                let since = Span { after: undone.at.index, at: later.at, ..of_subjects.clone() };
+                let mut done_already = Ascending::of(fanout.difference(since, None, IDLE_MAX));
                 let mut earlier = fanout.difference(of_subjects, None, IDLE_MAX);
                 while let Some(page) = earlier.try_next().await? {
                     for Changed { fact, .. } in page {
-                        is_undone.entry(property(&fact)).and_modify(|is_undone| *is_undone = true);
+                        if !done_already.has(&fact).await? {
+                            is_undone.entry(property(&fact)).and_modify(|is_undone| *is_undone = true);
+                        }
                         others.remove(&fact);
                     }
                 }
@@ -100,4 +106,29 @@ impl Past {
 /// The distinct subjects of ascending changes.
 pub(super) fn subjects(changes: &[Changed]) -> Vec<TermId> {
     changes.chunk_by(|a, b| a.fact.subject == b.fact.subject).map(|same| same[0].fact.subject).collect()
+}
+
+/// A difference that is searched for ascending facts.
+pub(super) struct Ascending<'a> {
+    pages: ChangePages<'a>,
+    page: VecDeque<Changed>,
+}
+
+impl<'a> Ascending<'a> {
+    pub fn of(pages: ChangePages<'a>) -> Self {
+        Ascending { pages: pages.fuse().boxed(), page: VecDeque::new() }
+    }
+
+    pub async fn has(&mut self, fact: &Fact) -> Result<bool, CallError> {
+        loop {
+            match self.page.front() {
+                Some(next) if next.fact < *fact => _ = self.page.pop_front(),
+                Some(next) => return Ok(next.fact == *fact),
+                None => match self.pages.try_next().await? {
+                    Some(page) => self.page = page.into(),
+                    None => return Ok(false),
+                },
+            }
+        }
+    }
 }

@@ -6,16 +6,14 @@
 //! Inserted facts carry their terms, although views still have those. A view that was restored or copied meanwhile may lack the terms of
 //! deleted facts, and so may one whose history passes them before the commit.
 
-use super::conflicts::Conflicts;
+use super::conflicts::{Ascending, Conflicts};
 use super::{IDLE_MAX, Past};
 use crate::bulk::Parts;
 use async_fn_stream::try_fn_stream;
-use beam_fanout::past::ChangePages;
 use beam_fanout::snapshot::Batch;
 use beam_wire::message::view::{Changed, Span};
 use beam_wire::{CallError, Fact};
-use futures::stream::{BoxStream, StreamExt, TryStreamExt};
-use std::collections::VecDeque;
+use futures::stream::{BoxStream, TryStreamExt};
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::mpsc;
 
@@ -68,7 +66,7 @@ impl Inverse<'_> {
             Ok(())
         };
         let building = async {
-            while let Some(step) = steps.recv().await {
+            while let Some(step) = parts.meanwhile(steps.recv()).await? {
                 match step {
                     Step::Delete(facts) => {
                         for fact in &facts {
@@ -106,8 +104,7 @@ impl Inverse<'_> {
     fn remaining(&self) -> BoxStream<'_, Result<Vec<Changed>, CallError>> {
         let fanout = &self.past.sources.fanout;
         let mut pages = fanout.difference(self.undone.clone(), None, IDLE_MAX);
-        let later = fanout.difference(self.later.clone(), None, IDLE_MAX);
-        let mut later = Ascending { pages: later.fuse().boxed(), page: VecDeque::new() };
+        let mut later = Ascending::of(fanout.difference(self.later.clone(), None, IDLE_MAX));
         Box::pin(try_fn_stream(move |out| async move {
             while let Some(page) = pages.try_next().await? {
                 let mut remaining = Vec::with_capacity(page.len());
@@ -120,26 +117,5 @@ impl Inverse<'_> {
             }
             Ok(())
         }))
-    }
-}
-
-/// A difference that is searched for ascending facts.
-struct Ascending<'a> {
-    pages: ChangePages<'a>,
-    page: VecDeque<Changed>,
-}
-
-impl Ascending<'_> {
-    async fn has(&mut self, fact: &Fact) -> Result<bool, CallError> {
-        loop {
-            match self.page.front() {
-                Some(next) if next.fact < *fact => _ = self.page.pop_front(),
-                Some(next) => return Ok(next.fact == *fact),
-                None => match self.pages.try_next().await? {
-                    Some(page) => self.page = page.into(),
-                    None => return Ok(false),
-                },
-            }
-        }
     }
 }

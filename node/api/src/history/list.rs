@@ -1,6 +1,6 @@
 //! Lists the transactions that have changed some facts, newest first.
 
-use super::{Past, span_of};
+use super::{Past, check_order, span_of};
 use beam_wire::message::history::{ApiHistory, HISTORY_MAX, History, TransactionRecord};
 use beam_wire::message::view::{EntryEffect, Span};
 use beam_wire::{CallError, Code, LogIndex, Position, Version};
@@ -25,6 +25,7 @@ impl Past {
             Some(after) => self.versions.resolve(Position::Exact(*after), deadline).await?.index,
             None => LogIndex(0),
         };
+        check_order(after, at)?;
         let mut effects = self.effects(span_of(subset, after, at), *limit + 1, deadline).await?;
         let more_until = effects.get(*limit as usize).map(|effect| Version { index: effect.index, ..at });
         effects.truncate(*limit as usize);

@@ -61,10 +61,7 @@ impl Past {
     ) -> Result<Span, CallError> {
         let at = self.versions.resolve(Position::Exact(until), deadline).await?;
         let after = self.versions.resolve(Position::Exact(after), deadline).await?;
-        if after.index > at.index {
-            let message = format!("version {after} is later than version {at}: name the earlier one first");
-            return Err(CallError::never(Code::Invalid, message));
-        }
+        check_order(after.index, at)?;
         let oldest = self.oldest(at)?;
         if after.index < oldest.index {
             let message = format!("version {after} is too old: the oldest version of the history is {oldest}");
@@ -85,6 +82,17 @@ impl Past {
         let uncovered = || CallError::later(Code::Unavailable, 500, "no view serves some of the data");
         Ok(Version { index: oldest.ok_or_else(uncovered)?, ..at })
     }
+}
+
+fn check_order(after: LogIndex, at: Version) -> Result<(), CallError> {
+    if after <= at.index {
+        return Ok(());
+    }
+    let after = Version { index: after, ..at };
+    Err(CallError::never(
+        Code::Invalid,
+        format!("version {after} is later than version {at}: name the earlier one first"),
+    ))
 }
 
 fn span_of(subset: &Subset, after: LogIndex, at: Version) -> Span {

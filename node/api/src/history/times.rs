@@ -4,7 +4,7 @@ use super::Past;
 use beam_wire::command::Stamp;
 use beam_wire::message::history;
 use beam_wire::message::log::STAMPS_MAX;
-use beam_wire::message::view::{MarkKey, Marks};
+use beam_wire::message::view::{Mark, MarkKey, Marks};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Timestamp, Version};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -21,14 +21,17 @@ impl Past {
         let mut at = self.versions.recent(deadline).await?;
         let oldest = self.oldest(at)?;
         let mut marks = fanout.marks(at, key, deadline).await?;
+        let now = || Timestamp::from_unix(self.env.unix_time());
         // Only a later mark shows that the views have all entries up to the time.
         if marks.after.is_none() {
-            let now = Timestamp::from_unix(self.env.unix_time());
-            if time > now.after(SKEW_MAX) {
-                return Err(CallError::never(Code::Ahead, format!("{time} is in the future: it is now {now}")));
+            if time > now().after(SKEW_MAX) {
+                return Err(CallError::never(Code::Ahead, format!("{time} is in the future: it is now {}", now())));
             }
             at = self.versions.tail(deadline).await?;
             marks = fanout.marks(at, key, deadline).await?;
+        }
+        if let Some(wrong) = marks.after.filter(|after| after.time > now().after(SKEW_MAX)) {
+            return Err(stamped_ahead(wrong, now()));
         }
         let last = marks.after.map_or(at.index, |after| LogIndex(after.index.0 - 1));
         let index = match marks.before {
@@ -50,19 +53,21 @@ impl Past {
         last: Version,
         deadline: Instant,
     ) -> Result<LogIndex, CallError> {
+        // Until a stamp is found, the entries may be those that the log has truncated, whose times are unknown.
+        let (mut found, mut has_stamps) = (first, false);
         for from in (first.0..=last.index.0).step_by(STAMPS_MAX) {
             let indexes = (from..=last.index.0).take(STAMPS_MAX).map(LogIndex).collect();
-            let stamps = self.stamps(last.epoch, indexes, deadline).await?;
-            if from == first.0 && stamps.first().is_none_or(Option::is_none) {
-                // The log has truncated that second.
-                return Ok(first);
-            }
-            let is_later = |stamp: &Option<Stamp>| stamp.as_ref().is_some_and(|stamp| stamp.time > time);
-            if let Some(later) = stamps.iter().position(is_later) {
-                return Ok(LogIndex(from + later as u64 - 1));
+            for (index, stamp) in (from..).zip(self.stamps(last.epoch, indexes, deadline).await?) {
+                if stamp.as_ref().is_some_and(|stamp| stamp.time > time) {
+                    return Ok(found);
+                }
+                has_stamps |= stamp.is_some();
+                if has_stamps {
+                    found = LogIndex(index);
+                }
             }
         }
-        Ok(last.index)
+        Ok(found)
     }
 
     pub(super) async fn stamps(
@@ -90,6 +95,14 @@ impl Past {
         let next_second = before.map(|mark| Timestamp((mark.time.second() + 1) * 1000));
         Ok(next_second.or(after.map(|mark| mark.time)))
     }
+}
+
+/// The true times of that entry and the next ones are unknown, so any of them may be meant.
+fn stamped_ahead(Mark { index, time }: Mark, now: Timestamp) -> CallError {
+    let message = format!(
+        "entry {index} has the time {time}, but it is now {now}, so a clock is or was wrong: name a version that `beam history` lists"
+    );
+    CallError::never(Code::Ahead, message)
 }
 
 fn too_old(time: Timestamp, earliest: Option<Timestamp>) -> CallError {

@@ -9,7 +9,7 @@ use beam_wire::env::{Env, Size};
 use beam_wire::message::view::KEYS_MAX;
 use beam_wire::{CallError, Code, Fact, Term, TermId, Version};
 use futures::future::try_join_all;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -42,8 +42,10 @@ impl<'a, V: Views> Terms<'a, V> {
     pub async fn of(&self, facts: &[Fact]) -> Result<Option<Found>, CallError> {
         let ids = facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph]);
         // In ascending order, views read adjacent terms together.
-        let ids: BTreeSet<TermId> = ids.filter(|id| *id != TermId::DEFAULT_GRAPH).collect();
-        let (known, unknown) = self.cache.find(ids.iter().copied().collect());
+        let mut ids: Vec<TermId> = ids.filter(|id| *id != TermId::DEFAULT_GRAPH).collect();
+        ids.sort_unstable();
+        ids.dedup();
+        let (known, unknown) = self.cache.find(ids.clone());
         let usual_bytes = self.env.sizes().get(Size::ExportTermBytes);
         let max = if facts.len() > 1 { usual_bytes } else { usize::MAX };
         let limit = BytesLimit { received: AtomicUsize::new(0), max };

@@ -2,16 +2,17 @@
 //!
 //! All of them read one graph, or all but that of the settings. So a token with rights on some graphs must name one.
 
-use crate::body::{Response, json};
+use crate::body::{Incoming, Response, json};
 use crate::exchange::Exchange;
 use crate::problem::Problem;
 use crate::version::parse_when;
-use beam_client::{Client, DEFAULT_GRAPH, GraphSet, OnConflict, Revert, Subset, When};
+use beam_client::{Client, DEFAULT_GRAPH, GraphSet, OnConflict, Revert, Subset, UNION_GRAPH, When};
 use beam_rdf::history::{self as documents, parse_node};
 use beam_wire::command::Builder;
 use beam_wire::message::history::HISTORY_MAX;
 use beam_wire::term::TermError;
 use beam_wire::{ClientRole, Code, Term, Version};
+use http_body_util::{BodyExt, Limited};
 use serde_json::json;
 
 /// The default number of transactions, and of facts.
@@ -51,13 +52,18 @@ pub(super) async fn difference(exchange: &Exchange<'_>) -> Result<Response, Prob
 }
 
 /// Undoes what has changed between the versions `after` and `until`. With `plan=true`, it only says what that would change.
-pub(super) async fn revert(exchange: &Exchange<'_>) -> Result<Response, Problem> {
+pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let (caller, subset) = (&exchange.caller, readable_subset(exchange)?);
     caller.require(ClientRole::Writer)?;
     if let Some(graph) = named_graph(&subset, caller.write.as_ref(), exchange)? {
         caller.may_write(graph)?;
     }
     let _slot = caller.enter()?;
+    // To overlook `plan` or `graph` would undo more than the caller wants.
+    exchange.parameters.only(&["after", "until", "graph", "subject", "plan", "conflicts", "timeout"])?;
+    if Limited::new(body, 0).collect().await.is_err() {
+        return Err(Problem::invalid("a revert takes no body: put its parameters into the URL"));
+    }
     let on_conflict = match exchange.parameters.one("conflicts")? {
         None | Some("refuse") => OnConflict::Refuse,
         Some("skip") => OnConflict::Skip,
@@ -86,6 +92,11 @@ fn readable_subset(exchange: &Exchange<'_>) -> Result<Subset, Problem> {
         exchange.parameters.one(name)?.map(parse).transpose()
     };
     let subset = Subset { graph: node("graph")?, subject: node("subject")? };
+    if matches!(&subset.graph, Some(Term::Iri(iri)) if iri == UNION_GRAPH) {
+        return Err(Problem::invalid(
+            "the union of graphs is not stored: leave out `graph` for the changes of all graphs",
+        ));
+    }
     if let Some(graph) = named_graph(&subset, exchange.caller.read.as_ref(), exchange)? {
         exchange.caller.may_read(graph)?;
     }

@@ -95,7 +95,7 @@ pub(super) async fn api(
         (&Method::GET, ["where"]) => settings::where_facts_are(&exchange).await,
         (&Method::GET, ["history"]) => history::list(&exchange).await,
         (&Method::GET, ["difference"]) => history::difference(&exchange).await,
-        (&Method::POST, ["revert"]) => history::revert(&exchange).await,
+        (&Method::POST, ["revert"]) => history::revert(&exchange, body).await,
         (&Method::GET, ["queries"]) => Ok(exchange.running.list(&exchange).await),
         (&Method::DELETE, ["queries", id]) => exchange.running.cancel(&exchange, id).await,
         (&Method::POST, ["plan"]) => plan::plan(exchange, body).await,

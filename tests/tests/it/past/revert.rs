@@ -130,6 +130,7 @@ fn conflicts_refuse_a_revert_unless_they_are_skipped_or_forced() {
             assert_eq!(values(&client).await?, "ann=43 bob=120 bob=7 cy=1");
             assert_eq!(revert(OnConflict::Force).await?, (true, 1, 0, 1));
             assert_eq!(values(&client).await?, "ann=41 ann=43 bob=120 bob=7 cy=1");
+            assert_eq!(revert(OnConflict::Refuse).await?, (false, 0, 0, 0), "nothing is left that could conflict");
             Ok(())
         },
     );

@@ -180,6 +180,27 @@ fn one_wrong_clock_does_not_move_the_time_of_the_log() {
 }
 
 #[test]
+fn no_version_is_guessed_from_stamps_in_the_future() {
+    run(
+        Sizes::default(),
+        |_| {},
+        async |cluster, client| {
+            let early = write_unevenly(&client).await?;
+            for shift_ms in [3_600_000, -3_600_000] {
+                for node in cluster.topology.nodes_with(Role::Log) {
+                    cluster.world.host(node.name.as_str()).shift_clock(shift_ms);
+                }
+                client.env().sleep(seconds(15)).await;
+                update(&client, &format!("INSERT DATA {{ :s :p {shift_ms} }}")).await?;
+            }
+            let refused = client.version_at(client.now()).await.err();
+            ensure!(refused.as_ref().and_then(|error| error.code()) == Some(Code::Ahead), "{refused:?}");
+            ensure_exact(&client, &early[..4]).await
+        },
+    );
+}
+
+#[test]
 fn versions_stay_readable_for_the_configured_time() {
     run(
         Sizes::default(),
