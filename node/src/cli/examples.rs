@@ -178,6 +178,6 @@ mod tests {
         let export = command.find_subcommand("export").unwrap().clone().render_help().to_string();
         assert!(export.contains("Examples:\n  beam export all.nq.zst\n"), "{export}");
         let verify = command.find_subcommand("verify").unwrap().clone().render_help().to_string();
-        assert!(verify.contains("beam verify --scan\n\nExit code 3"), "{verify}");
+        assert!(verify.contains("beam verify --checksum --at -10m\n\nExit code 3"), "{verify}");
     }
 }
