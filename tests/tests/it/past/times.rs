@@ -186,7 +186,7 @@ fn no_version_is_guessed_from_stamps_in_the_future() {
         |_| {},
         async |cluster, client| {
             let early = write_unevenly(&client).await?;
-            for shift_ms in [3_600_000, -3_600_000] {
+            for shift_ms in [60_000, -60_000] {
                 for node in cluster.topology.nodes_with(Role::Log) {
                     cluster.world.host(node.name.as_str()).shift_clock(shift_ms);
                 }
