@@ -106,7 +106,7 @@ impl Client {
         Ok(Difference { node, replies: Some(replies), ready: first.changes.into_iter(), _client: self.clone() })
     }
 
-    async fn ask_any<C: Call>(&self, request: &C) -> Result<C::Reply, ClientError> {
+    pub(crate) async fn ask_any<C: Call>(&self, request: &C) -> Result<C::Reply, ClientError> {
         self.anywhere(C::KIND, Changes::Nothing, |peer, deadline| {
             Box::pin(async move { peer.ask(request, deadline).await })
         })

@@ -59,6 +59,7 @@
 #![deny(missing_docs)]
 
 mod answer;
+mod backup;
 mod bulk;
 mod client;
 mod condition;
@@ -105,6 +106,7 @@ pub use beam_wire as wire;
 pub use beam_wire::command::{Builder, TooLarge, Writer};
 pub use beam_wire::ids::{Epoch, LogIndex, Position, TransactionId, Version};
 pub use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, Effect, FactChange, Outcome, Shape, TransactReply};
+pub use beam_wire::message::backup::BackupStatus;
 pub use beam_wire::message::condition::{Condition, Receipt};
 pub use beam_wire::message::contain::{Incident, QueryText, Suspect};
 pub use beam_wire::message::health::ApiHealthReply;

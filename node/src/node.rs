@@ -4,34 +4,35 @@
 //! same node. If a task that owns state ends, the whole node stops, and its replicas take over. A log disk that fails takes
 //! only the log role out of service.
 
+mod restore;
 mod roles;
+mod start;
+
+pub use restore::{BackupUse, FromBackup};
 
 use crate::trust::{self, Trust};
 use anyhow::{Context, Result};
-use beam_api::{ApiOptions, ApiRole};
 use beam_certs::Credentials;
 use beam_control::truncation::TruncateOptions;
-use beam_control::upgrade;
 use beam_disk::private;
 use beam_disk::{Disk, open_or_unavailable};
-use beam_log::consensus::options::Admission;
+use beam_log::LogOptions;
 use beam_log::consensus::timers::TimerSettings;
 use beam_log::storage::options::StoreOptions as LogStoreOptions;
 use beam_log::types::LogNode;
-use beam_log::{LogOptions, LogRole};
 use beam_quarantine as quarantine;
 use beam_quarantine::{HUNG_AFTER, WatchOptions};
 use beam_remote::log::RemoteLog;
 use beam_view::storage::StoreOptions;
-use beam_view::{ClusterContext, History, ViewOptions, ViewRole};
-use beam_wire::command::{Command, FORMAT, Genesis, NewEpoch};
-use beam_wire::env::Env;
+use beam_wire::command::{Command, FORMAT, NewEpoch};
+use beam_wire::env::{Env, Watched};
 use beam_wire::message::metrics::NodeMetricsReply;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers};
 use beam_wire::topology::{self, Topology};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Role};
 use futures::future::{BoxFuture, FutureExt};
 use roles::Roles;
+use start::Start;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -65,6 +66,8 @@ pub struct NodeOptions {
     pub watch: Option<WatchOptions>,
     /// QUIC's stateless reset key, kept over restarts, so that peers notice at once that their old connections are gone.
     pub reset_key: [u8; 64],
+    /// The backup that it is restored from, or that it follows.
+    pub backup: Option<FromBackup>,
 }
 
 impl NodeOptions {
@@ -99,6 +102,7 @@ impl NodeOptions {
         });
         Ok(NodeOptions {
             watch,
+            backup: None,
             format: FORMAT,
             listen: node.bind(),
             log_disk,
@@ -146,10 +150,13 @@ pub struct Node {
     env: Env,
     endpoint: Endpoint,
     roles: Arc<Roles>,
+    /// Why it must restart, once it must.
+    restart: Arc<Watched<Option<String>>>,
 }
 
 impl Node {
-    /// Starts the node's transport, then its roles. Returns when they run, before they have caught up.
+    /// Starts the node's transport, then its roles. Returns when they run, before they have caught up. With a backup, it returns before
+    /// the roles run.
     pub async fn start(env: Env, options: NodeOptions) -> Result<Node> {
         let scope = env.clone();
         scope.scope(Self::start_in_scope(env, options)).await
@@ -191,56 +198,35 @@ impl Node {
             env.tasks().serve("remote.log.connect", log.clone().stay_connected()).detach();
         }
 
-        if let Some(disk) = options.log_disk {
-            let mut role_options = LogOptions { store: options.log_store, ..log_options(&topology, node) };
-            let format = options.format;
-            role_options.admission = Admission(Arc::new(move |who, body| upgrade::may_propose(who, body, format)));
-            let genesis = genesis(&topology, format);
-            match LogRole::start(&env, role_options, peers.clone(), directory.clone(), disk, genesis).await {
-                Ok(role) => roles.start(|running| running.log = Some(role)),
-                Err(error) => {
-                    // The repair of damaged files needs the node stopped, so it starts only if it is of use without them.
-                    let is_of_use = node.roles.len() > 1 && topology.nodes_with(Role::Log).count() > 1;
-                    let refusal = error.outage(is_of_use).ok_or(error)?;
-                    tracing::error!("{}", refusal.message);
-                    roles.start(|running| running.log_outage = Some(refusal));
-                }
-            }
+        let restart = Arc::new(Watched::default());
+        let start = Start {
+            env: env.clone(),
+            node: node.clone(),
+            topology,
+            format: options.format,
+            guard,
+            peers,
+            directory,
+            log,
+            roles: roles.clone(),
+            restart: restart.clone(),
+            log_disk: options.log_disk,
+            log_store: options.log_store,
+            view_directory: options.view_directory,
+            view_store: options.view_store,
+        };
+        match options.backup {
+            None => start.all().await?,
+            Some(backup) => env.tasks().own("node.restore", restore::run(start, backup)).detach(),
         }
-        if node.has_role(Role::View) {
-            let mut view_options = view_options(&topology, node, options.view_directory, options.view_store);
-            view_options.format = options.format;
-            view_options.guard = guard.clone();
-            let cluster = ClusterContext {
-                node: node.name.clone(),
-                datacenter: node.datacenter.clone(),
-                peers: peers.clone(),
-                directory: directory.clone(),
-                log: log.clone(),
-            };
-            let role = ViewRole::start(&env, view_options, cluster).await?;
-            roles.start(|running| running.view = Some(role));
-        }
-        if node.has_role(Role::Api) {
-            let names = (node.name.clone(), node.datacenter.clone());
-            let api = ApiRole::start(&env, api_options(&topology), names, guard, peers, directory, log);
-            roles.start(|running| running.api = Some(api));
-        }
-        Ok(Node { env, endpoint, roles })
+        Ok(Node { env, endpoint, roles, restart })
     }
 
     /// Waits until the node must stop or restart.
     pub async fn ended(&self) -> Ending {
-        let log = self.roles.running().log.clone();
-        let restart = async {
-            match &log {
-                Some(log) => log.restart().await,
-                None => std::future::pending().await,
-            }
-        };
         tokio::select! { biased;
             ended = self.env.tasks().ended() => Ending::Failed(format!("{}: {}", ended.name, ended.why)),
-            why = restart => Ending::Restart(why),
+            why = self.restart.wait_for(Option::clone) => Ending::Restart(why),
         }
     }
 
@@ -263,7 +249,7 @@ impl Node {
 
     /// Waits until a killed node has closed its files and its socket.
     pub async fn gone(self) {
-        let Node { env, endpoint, roles } = self;
+        let Node { env, endpoint, roles, .. } = self;
         roles.clear();
         drop(endpoint);
         env.tasks().join().await;
@@ -319,65 +305,4 @@ pub fn log_options(topology: &Topology, node: &topology::Node) -> LogOptions {
         options.store.reserve_bytes = u64::from(mib) << 20;
     }
     options
-}
-
-/// View settings of the topology, else the view's defaults.
-fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf, store: StoreOptions) -> ViewOptions {
-    let mut options = ViewOptions::new(topology.cluster.clone(), node.serves.clone(), directory);
-    let topology::View {
-        history,
-        history_time,
-        history_bytes,
-        checkpoint,
-        copy_mib_per_second,
-        scan_hours,
-        calls,
-        cache_mib,
-    } = topology.view;
-    let cache_bytes = cache_mib.map_or(store.cache_bytes, |mib| u64::from(mib) << 20);
-    // Heartbeats of the log must not wait for a view.
-    options.reads_inline = !node.has_role(Role::Log);
-    options.store = StoreOptions { cache_bytes, ..store };
-    options.history = history.map(History::Entries).or(history_time.map(History::Time)).unwrap_or(options.history);
-    options.history_bytes = history_bytes.unwrap_or(options.history_bytes);
-    options.timeline = topology.log.retained_for().unwrap_or_default();
-    options.checkpoint_indexes = checkpoint.unwrap_or(options.checkpoint_indexes);
-    if let Some(hours) = scan_hours {
-        options.scan_every = (hours > 0).then(|| Duration::from_secs(u64::from(hours) * 3600));
-    }
-    options.calls_max = calls.unwrap_or(options.calls_max);
-    if let Some(mib) = copy_mib_per_second {
-        options.copy_bytes_per_second = Some(u64::from(mib) << 20);
-    }
-    options
-}
-
-/// Query settings of the topology, else the api node's defaults.
-fn api_options(topology: &Topology) -> ApiOptions {
-    let mut options = ApiOptions::new(TruncateOptions::of(topology));
-    let topology::Query { memory_mib, hedge, running, waiting, writes } = topology.query;
-    if let Some(mib) = memory_mib {
-        options.limits.memory_bytes_max = (mib as usize) << 20;
-    }
-    options.hedging = hedge.unwrap_or(options.hedging);
-    let admit = &mut options.admit;
-    for (set, max) in
-        [(running, &mut admit.running_max), (waiting, &mut admit.waiting_max), (writes, &mut admit.writes_max)]
-    {
-        *max = set.map_or(*max, |set| set as usize);
-    }
-    options
-}
-
-/// The first entry of the log. It holds everything that verdicts depend on besides later entries.
-fn genesis(topology: &Topology, format: u16) -> bytes::Bytes {
-    let verdicts = &topology.verdicts;
-    let genesis = Genesis {
-        cluster: topology.cluster.clone(),
-        epoch: Epoch(1),
-        format: format.min(FORMAT),
-        slots_log2: verdicts.slots_log2,
-        window: verdicts.window,
-    };
-    Command::Genesis(genesis).encode()
 }

@@ -3,6 +3,7 @@
 //! [`SimCluster`] runs the nodes of a topology in one thread on virtual time. Its network is in memory, with latency and packet
 //! loss; its logs, and the tiny segments of its views, lose unsynced writes when they crash.
 
+pub mod backups;
 pub mod checked;
 pub mod recover;
 pub mod view_disks;
@@ -13,7 +14,7 @@ use beam_client::{Client, ClientOptions};
 use beam_disk::budget::Budget;
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::demo::checks;
-use beam_node::node::{Ending, Node, NodeOptions, log_options};
+use beam_node::node::{Ending, FromBackup, Node, NodeOptions, log_options};
 use beam_remote::log::RemoteLog;
 use beam_testbed::{TopologyBuilder, eventually};
 use beam_view::storage::StoreOptions;
@@ -48,6 +49,8 @@ pub struct SimCluster {
     authority: Authority,
     disks: BTreeMap<Name, Arc<SimDisk>>,
     views: tempfile::TempDir,
+    /// Replaces `views`.
+    views_at: Option<PathBuf>,
     segments: Arc<ViewDisks>,
     running: BTreeMap<Name, Node>,
     /// How long new certificates are valid.
@@ -60,6 +63,8 @@ pub struct SimCluster {
     pub room: Option<fn(&Path) -> u64>,
     /// Changes the options that nodes start with.
     pub adjust: fn(&mut NodeOptions),
+    /// The backup that nodes start from.
+    pub backup: Option<FromBackup>,
     clients: u8,
     joined: u8,
 }
@@ -96,6 +101,7 @@ impl SimCluster {
             topology: Arc::new(topology),
             disks: BTreeMap::new(),
             views: tempfile::tempdir()?,
+            views_at: None,
             segments: Arc::new(ViewDisks::new(world.env("segments"))),
             running: BTreeMap::new(),
             formats: BTreeMap::new(),
@@ -103,6 +109,7 @@ impl SimCluster {
             certs: None,
             room: None,
             adjust: |_| {},
+            backup: None,
             clients: 0,
             joined: 0,
             authority,
@@ -196,6 +203,7 @@ impl SimCluster {
             view_directory: self.view_directory(name),
             view_store: self.store_options(),
             reset_key,
+            backup: self.backup.clone(),
         };
         (self.adjust)(&mut options);
         Ok(options)
@@ -218,7 +226,7 @@ impl SimCluster {
 
     /// The data directory of a view.
     pub fn view_directory(&self, name: &Name) -> PathBuf {
-        self.views.path().join(name.as_str())
+        self.views_at.as_deref().unwrap_or(self.views.path()).join(name.as_str())
     }
 
     /// The options with which its views are opened.
@@ -486,7 +494,7 @@ pub fn ms(ms: u64) -> Duration {
 }
 
 /// This many seconds.
-pub fn seconds(seconds: u64) -> Duration {
+pub const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 

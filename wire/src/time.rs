@@ -31,6 +31,11 @@ impl Timestamp {
         Timestamp(self.0.saturating_add(Timestamp::from_unix(duration).0))
     }
 
+    /// The time since an earlier one; zero if that is later.
+    pub fn since(self, earlier: Timestamp) -> Duration {
+        Duration::from_millis(self.0.saturating_sub(earlier.0))
+    }
+
     /// The whole seconds since 1970.
     pub fn second(self) -> u64 {
         self.0 / 1000

@@ -139,6 +139,7 @@ impl Cluster {
         let (status, (node, load)) = tokio::try_join!(site.client.status(), site.client.api_load())?;
         let reports = Reports {
             past: None,
+            backups: &[],
             status: &status,
             load: Some((&node, &load)),
             checks: None,

@@ -11,6 +11,7 @@ use beam_wire::message::api::{
     ApiCommitted, ApiLoad, ApiPlace, ApiQuery, ApiRead, ApiStatus, ApiTransact, ApiUpdate, ApiUpdateCounted,
     CountedOutcome,
 };
+use beam_wire::message::backup::ApiBackups;
 use beam_wire::message::condition::ApiVersion;
 use beam_wire::message::contain::{ApiProgress, ApiProgressReply, ApiQuarantine, ApiRetry, NodeSuspects};
 use beam_wire::message::health::ApiHealth;
@@ -165,6 +166,11 @@ impl ApiRole {
                     let mut call = call.open::<ApiHealth>()?;
                     call.reply(&Box::pin(api.status.health()).await).await
                 }
+                Kind::ApiBackups => {
+                    let mut call = call.open::<ApiBackups>()?;
+                    let backups = Box::pin(api.status.backups(call.request.archived, deadline)).await?;
+                    call.reply(&backups).await
+                }
                 Kind::ApiMetrics => {
                     let mut call = call.open::<ApiMetrics>()?;
                     call.reply(&Box::pin(api.status.metrics()).await).await
@@ -187,7 +193,7 @@ impl ApiRole {
         match kind {
             _ if is_update => self.admission.write().map(Some),
             ApiTransact | ApiTransactFor | ApiCommitted => self.admission.write().map(Some),
-            ApiPlace | ApiVersionAt => self.admission.version().map(Some),
+            ApiPlace | ApiVersionAt | ApiBackups => self.admission.version().map(Some),
             ApiProgress => self.inquiries.enter().map(Some),
             ApiQueries | ApiLoad | ApiStatus | ApiHealth | ApiMetrics | ApiPast => self.status_calls.enter().map(Some),
             _ => Ok(None),

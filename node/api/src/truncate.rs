@@ -10,7 +10,7 @@ use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::{CallError, Code, LogIndex};
-use futures::future::join_all;
+use futures::future::{join_all, try_join};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,13 +51,13 @@ async fn truncate(
     fanout: &Fanout<RemoteViews>,
     options: &TruncateOptions,
 ) -> Result<Option<(LogIndex, Truncation)>, CallError> {
-    let nodes = log_reports(env, log).await?;
+    let (nodes, backups) = try_join(log_reports(env, log), log.backups(env.now() + INFO_TIMEOUT)).await?;
     let all = fanout.views().all();
     let reports = all.iter().filter_map(|(address, status)| {
         let status = status.as_ref().ok()?;
         Some(ViewReport { node: &address.node, datacenter: &address.datacenter, status })
     });
-    let options = options.with(all.iter().map(|(address, _)| &address.datacenter));
+    let options = options.with(all.iter().map(|(address, _)| &address.datacenter)).with_backups(&backups.backups);
     let options = TruncateOptions { keep_from: fanout.kept_from(options.keep).await, ..options };
     let Some(truncation) = decide(&options, &reports.collect::<Vec<_>>(), &nodes) else { return Ok(None) };
     let epoch = nodes.iter().filter_map(|info| info.epoch).max();

@@ -1,5 +1,6 @@
-//! Backups of the database, or of its log alone, in a directory outside of the cluster: taken while it runs, extended later,
-//! verified, and restored.
+//! Backups of the database, or of its log alone, outside of the cluster: taken while it runs, extended later, verified, and restored.
+//!
+//! A [`continuous`] backup follows the log into a [`bucket`]. The other modules are about backups in a directory, which a command extends.
 //!
 //! A backup of the log consists of committed entries in *chunks*: compressed files that are named by their first and last index and
 //! never change. The [`manifest`] lists the valid chunks with their hashes, cluster and epochs. It is replaced atomically after
@@ -15,10 +16,12 @@
 //!
 //! [`export`] writes one version as an RDF file instead. Neither a backup nor an export changes the data of the cluster.
 //!
-//! Missing: moving the base forward. A restore replays the log from the base on.
+//! A backup in a directory has one base, and its restore replays the log from there on.
 
 pub mod base;
+pub mod bucket;
 mod chunk;
+pub mod continuous;
 pub mod database;
 pub mod export;
 pub mod fill;

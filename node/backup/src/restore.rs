@@ -117,7 +117,7 @@ pub async fn restore(
     if last == LogIndex(0) || to < first.min(last) || to > last {
         return Err(RestoreError::NotThere { to, first, last });
     }
-    let epoch = Epoch(manifest.epoch().0 + EPOCHS_SKIPPED + env.random_below(EPOCHS_DRAWN) as u64);
+    let epoch = new_epoch_after(env, manifest.epoch());
     let new_epoch = NewEpoch { epoch, raft_id: env.random_u64(), node, body };
     let epochs = manifest.epochs.iter().filter(|began| began.kept < to).copied().collect();
     let identity = place::log_of(directory)?;
@@ -142,4 +142,9 @@ pub async fn restore(
     env.blocking(move || log.finish(to)).await?;
     settle.settled().await.map_err(StoreError::from)?;
     Ok(Restored { first, kept: to, epoch })
+}
+
+/// The epoch of a log that is restored from a backup with this newest epoch.
+pub(crate) fn new_epoch_after(env: &Env, newest: Epoch) -> Epoch {
+    Epoch(newest.0 + EPOCHS_SKIPPED + env.random_below(EPOCHS_DRAWN) as u64)
 }

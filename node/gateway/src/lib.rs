@@ -15,6 +15,7 @@
 //! What it never does: it keeps no state of its own, and it does not change the text of a query. Api nodes enforce the rights on graphs.
 
 pub mod access;
+mod archived;
 mod body;
 mod connection;
 mod deliver;

@@ -5,7 +5,7 @@ use super::encoding::Coding;
 use super::exchange::Exchange;
 use super::problem::Problem;
 use super::tls::Tls;
-use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, Client, ClientError, Past, Suspect};
+use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, BackupStatus, Client, ClientError, Past, Suspect};
 use beam_control::expiry::Expiring;
 use beam_control::health::{Health, Reports, diagnose};
 use beam_control::telemetry::metrics::Failure;
@@ -28,7 +28,8 @@ const TIMEOUT: Duration = Duration::from_secs(6);
 const FRESH_FOR: Duration = Duration::from_millis(300);
 
 /// What api nodes report for the findings.
-type Status = (ApiStatusReply, (Name, ApiLoadReply), Option<ApiHealthReply>, Vec<Suspect>, Option<Past>);
+type Status =
+    (ApiStatusReply, (Name, ApiLoadReply), Option<ApiHealthReply>, Vec<Suspect>, Option<Past>, Vec<BackupStatus>);
 
 /// See the top of this file.
 pub struct Monitor {
@@ -151,12 +152,14 @@ impl Monitor {
                 found => found.map(Some),
             }
         };
-        // The findings say why it is unknown.
+        // The findings say why these are unknown.
         let past = async { Ok(self.client.past().await.ok()) };
-        let asking =
-            async { Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined, past)?) };
+        let backups = async { Ok(self.client.backups().await.unwrap_or_default()) };
+        let asking = async {
+            Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined, past, backups)?)
+        };
         let (status, metrics) = futures::join!(self.status.get(self.client.env(), asking), self.metrics());
-        let (status, (node, load), checks, quarantined, past) = &*status?;
+        let (status, (node, load), checks, quarantined, past, backups) = &*status?;
         // Api nodes of earlier releases have no metrics. Findings about disks and certificates are missing then.
         let nodes = metrics.iter().flat_map(|metrics| &metrics.1.nodes);
         let nodes = nodes.filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
@@ -166,6 +169,7 @@ impl Monitor {
             nodes.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
         let reports = Reports {
             past: *past,
+            backups,
             status,
             load: Some((node, load)),
             checks: checks.as_ref(),

@@ -107,7 +107,7 @@ pub(super) fn protect(headers: &mut HeaderMap, allowed_origin: Option<HeaderValu
         headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
         headers.insert(
             header::ACCESS_CONTROL_EXPOSE_HEADERS,
-            value("Beam-Version, Beam-Session, Beam-Time, ETag, Idempotent-Replayed, Location, Retry-After"),
+            value("Beam-Version, Beam-Session, Beam-Time, ETag, Idempotent-Replayed, Location, Preference-Applied, Retry-After"),
         );
     }
 }

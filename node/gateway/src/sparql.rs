@@ -1,6 +1,7 @@
 //! The SPARQL 1.1 Protocol: queries and updates.
 
 use super::access::Slot;
+use super::archived;
 use super::body::{self, Incoming, Response, SizeLimit, empty, header, json};
 use super::encoding::Coding;
 use super::exchange::Exchange;
@@ -189,19 +190,22 @@ async fn update(exchange: &Exchange<'_>, text: &str) -> Result<Response, Problem
     let mut write = Write::of(exchange, Subject::Database)?;
     let statement = statement(exchange, Request::Update, text)?;
     let counted = exchange.wants_representation();
+    archived::check(exchange).await?;
     let updating = async {
         if write.is_plain() {
             let (outcome, effect) = exchange.client()?.update_statement(&statement, write.session.0, counted).await?;
-            return Ok(write.session.label(updated(counted, outcome.version, effect), outcome.version));
+            let response = write.session.label(updated(counted, outcome.version, effect), outcome.version);
+            return Ok((outcome.version, response));
         }
         let (id, look) = write.begin().await?;
         let record = Record { id, request: request(&statement), facts: 0, has_created: false };
         let written = write.commit(look, Change::Update(&statement), record, exchange.timeout()?).await?;
-        Ok::<_, Problem>(written.label(write.session, updated(counted, written.version, written.effect)))
+        let response = written.label(write.session, updated(counted, written.version, written.effect));
+        Ok::<_, Problem>((written.version, response))
     };
     match updating.await {
         Err(problem) => Err(explain(exchange, Request::Update, text, problem).await),
-        response => response,
+        Ok((version, response)) => archived::wait(exchange, version, response).await,
     }
 }
 

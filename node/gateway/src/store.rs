@@ -3,6 +3,7 @@
 //! A named graph exists while it has facts. The default graph is always the stored one, never the union.
 
 use super::access::Slot;
+use super::archived;
 use super::body::{Incoming, Response, empty, json, streamed};
 use super::exchange::Exchange;
 use super::key::{Record, fingerprint};
@@ -129,6 +130,7 @@ async fn write(exchange: &Exchange<'_>, target: &Target, body: Incoming) -> Resu
         exchange.caller.may_write(term(graph).as_ref())?;
     }
     let upload = (method != Method::DELETE).then(|| Upload::of(exchange, body)).transpose()?;
+    archived::check(exchange).await?;
     let (id, look) = write.begin().await?;
     let mut transaction = exchange.client()?.bulk_as(id, look.version);
     let (destination, is_new) = match target {
@@ -160,7 +162,7 @@ async fn write(exchange: &Exchange<'_>, target: &Target, body: Incoming) -> Resu
         response.headers_mut().insert(LOCATION, location);
     }
     keep_prefixes(exchange, uploaded.prefixes).await;
-    Ok(written.label(write.session, response))
+    archived::wait(exchange, written.version, written.label(write.session, response)).await
 }
 
 /// The IRI of the graph that a transaction creates. A repeat finds it again.

@@ -89,6 +89,7 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppend>) -> Re
                     for proposal in proposals {
                         if !forwarded {
                             (group.options.admission.0)(&call.peer.identity, &proposal.body)?;
+                            appends.clocks.check(&group.env, &proposal.body)?;
                         }
                         let new = queue.push(&group.options.node, proposal, forwarded, deadline)?;
                         pending_bytes += new.bytes;

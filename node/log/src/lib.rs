@@ -35,6 +35,7 @@
 //! it ([`search`](consensus::search)). For other followers openraft bisects from index 0, one round trip per step.
 
 mod append;
+mod backups;
 pub mod consensus;
 mod contact;
 mod contexts;
@@ -75,6 +76,7 @@ use std::sync::Arc;
 /// One log node. It lives as long as the tasks of its [`Env`].
 pub struct LogRole {
     log: Arc<contexts::Log>,
+    backups: Arc<backups::KnownBackups>,
 }
 
 impl LogRole {
@@ -92,11 +94,12 @@ impl LogRole {
         Box::pin(async move {
             // The role has tasks of its own, so that it can end without its node.
             let role = env.child("log");
+            let backups = Arc::new(backups::KnownBackups::open(&role, disk.clone()).await);
             let starting = start::start(role.clone(), options, peers, directory, disk, first_entry);
             // openraft takes the environment of the task in which it spawns others.
             let log = role.scope(starting).await.inspect_err(|_| role.tasks().kill())?;
             env.tasks().own("log", outage::supervise(role, log.readiness.store.clone(), log.outage.clone())).detach();
-            Ok(Arc::new(Self { log: Arc::new(log) }))
+            Ok(Arc::new(Self { log: Arc::new(log), backups }))
         })
     }
 
@@ -111,12 +114,12 @@ impl LogRole {
     }
 
     pub fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
-        let log = self.log.clone();
+        let (log, backups) = (self.log.clone(), self.backups.clone());
         Box::pin(async move {
             let kind = call.kind;
             tokio::select! { biased;
                 refusal = log.outage.refusal(kind) => Err(refusal),
-                served = log.group.env.scope(serve::serve(&log, call)) => served,
+                served = log.group.env.scope(serve::serve(&log, &backups, call)) => served,
             }
         })
     }
@@ -144,10 +147,11 @@ impl LogRole {
     /// Waits until the node must restart, and returns the reason.
     pub async fn restart(&self) -> String {
         let mut requested = self.log.restart.subscribe();
-        match requested.wait_for(Option::is_some).await {
-            Ok(why) => why.clone().unwrap_or_default(),
+        let why = requested.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
+        match why {
+            Some(why) => why,
             // The sender is in `self`, and does not end before this does.
-            Err(_) => std::future::pending().await,
+            None => std::future::pending().await,
         }
     }
 

@@ -1,17 +1,19 @@
 //! Dispatches each call to the module that answers it.
 
+use super::backups::KnownBackups;
 use super::contexts::Log;
 use super::{append, contact, info, read, time, truncate};
 use crate::membership::change;
 use crate::recovery::recover;
 use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
+use beam_wire::message::backup::{LogBackupNote, LogBackups};
 use beam_wire::message::{Kind, log as message};
 use beam_wire::quic::{Handle, Incoming};
 use openraft::async_runtime::WatchSender;
 
 /// Large futures are boxed: otherwise each heartbeat would allocate and copy as much as the largest of them.
-pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
+pub(super) async fn serve(log: &Log, backups: &KnownBackups, call: Incoming) -> Result<(), CallError> {
     match call.kind {
         Kind::LogAppend => Box::pin(append::append(&log.appends(), call.open()?)).await,
         Kind::LogRead | Kind::LogFollow => {
@@ -58,6 +60,16 @@ pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
             let mut call: Handle<message::LogStamps> = call.open()?;
             let stamps = Box::pin(time::stamps(&log.readiness, &call.request)).await?;
             call.reply(&stamps).await
+        }
+        Kind::LogBackups => {
+            let mut call: Handle<LogBackups> = call.open()?;
+            let known = Box::pin(backups.get(&log.readiness, &call.request)).await?;
+            call.reply(&known).await
+        }
+        Kind::LogBackupNote => {
+            let mut call: Handle<LogBackupNote> = call.open()?;
+            let before = Box::pin(backups.note(&log.readiness, call.request.clone())).await?;
+            call.reply(&before).await
         }
         Kind::LogStatus => {
             let mut call: Handle<message::LogStatus> = call.open()?;

@@ -38,6 +38,20 @@ impl Clocks {
         trusted(Timestamp::from_unix(env.unix_time()), others)
     }
 
+    /// Refuses a body whose stamp has a time in the future: views would take their whole history for expired.
+    pub fn check(&self, env: &Env, body: &[u8]) -> Result<(), CallError> {
+        let time = Stamp::time_of(body).filter(|time| *time != Timestamp::default());
+        match time.filter(|time| *time > self.now(env).after(SKEW_MAX)) {
+            None => Ok(()),
+            Some(time) => Err(CallError::never(
+                Code::Invalid,
+                format!(
+                    "the body begins with a stamp of the future time {time}: give it the time 0, and the log sets it"
+                ),
+            )),
+        }
+    }
+
     fn readings(&self) -> MutexGuard<'_, BTreeMap<Name, (Timestamp, Instant)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -7,6 +7,7 @@
 
 mod append;
 mod ask;
+mod backups;
 mod contact;
 mod frames;
 mod nodes;

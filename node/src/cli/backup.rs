@@ -1,34 +1,29 @@
 //! `beam backup`, `beam verify-backup` and `beam restore`: database backups in a directory.
 
+use super::bucket::{BucketArgs, is_continuous};
 use super::connect::topology_at;
 use super::log::backup::make_log;
 use super::plural::count;
-use super::restoring::{BackupArgs, RestoreArgs, Restoring, VerifyArgs};
-use super::runtime;
+use super::restoring::{BackupArgs, RestoreArgs, Restoring};
+use super::{continuous, runtime};
 use anyhow::{Context, Result, bail, ensure};
 use beam_backup::base::{BaseManifest, Kind};
-use beam_backup::database::{Source, Taken, back_up_database, base_in, check, log_in};
+use beam_backup::database::{Taken, back_up_database, base_in, check, log_in};
 use beam_backup::fill::{Filled, fill};
 use beam_backup::verify::{verify, verify_base};
-use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::topology::{Node, Topology};
-use beam_wire::{LogIndex, Name, Role};
+use beam_wire::{LogIndex, Role};
 use indicatif::{HumanBytes, HumanCount, ProgressBar};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Creates a backup, or brings it up to date.
 pub fn backup(args: BackupArgs) -> Result<()> {
     runtime()?.block_on(async {
-        let topology = topology_at(&args.connection.topology)?;
-        let (peers, directory, log, env) = args.connection.open_nodes().await?;
-        let views = RemoteViews::start(&env, peers, directory, args.connection.near(&topology)?);
-        // The caller is no view: any name that no view has will do.
-        let me = Name::new("backup")?;
-        let source = Source { cluster: topology.cluster, me, log, views, idle: args.connection.limit() };
+        let (env, source) = continuous::connect(&args.connection).await?;
         let progress = spinner();
         let report = |taken: &Taken| progress.set_message(so_far(taken));
         let began = env.now();
@@ -81,8 +76,19 @@ fn describe(base: &BaseManifest) -> String {
     format!("{version}, {} versions of facts, {} terms, {bytes}", records(Kind::Facts), records(Kind::Terms))
 }
 
+#[derive(clap::Args)]
+pub struct VerifyArgs {
+    /// The directory or the URL of the backup
+    directory: PathBuf,
+    #[command(flatten)]
+    bucket: BucketArgs,
+}
+
 /// Checks all files of a backup.
 pub fn verify_backup(args: VerifyArgs) -> Result<()> {
+    if is_continuous(&args.directory) {
+        return runtime()?.block_on(continuous::verify(&args.directory, &args.bucket));
+    }
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     runtime()?.block_on(async {
         let (base, whole, log) = check(&args.directory)?;
@@ -136,6 +142,11 @@ pub fn verify_backup(args: VerifyArgs) -> Result<()> {
 
 /// Creates the data directory of a node.
 pub fn restore(args: RestoreArgs) -> Result<()> {
+    let from = args.directory.display();
+    ensure!(
+        !is_continuous(&args.directory),
+        "{from} is a continuous backup: start each node with --restore-from {from}"
+    );
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     let topology = topology_at(&args.topology)?;
     let node = topology.node(&args.node).with_context(|| format!("the topology has no node {}", args.node))?;

@@ -5,6 +5,7 @@
 
 mod allow;
 mod backup;
+mod bucket;
 mod cert;
 mod changes;
 mod closed_pipe;
@@ -12,11 +13,13 @@ mod completions;
 mod config;
 mod confirm;
 mod connect;
+mod continuous;
 mod demo;
 mod dev;
 mod erase;
 mod examples;
 mod export;
+mod from_backup;
 mod history;
 mod http;
 mod json;
@@ -113,10 +116,10 @@ enum Command {
     Cancel(queries::CancelArgs),
     /// Allow a query again that was quarantined because nodes ended under it
     Allow(allow::Args),
-    /// Back up the database into a directory, or bring that backup up to date
-    Backup(restoring::BackupArgs),
+    /// Back up the database into a bucket or a directory, once or continuously
+    Backup(Box<continuous::Args>),
     /// Check every file of a database backup
-    VerifyBackup(restoring::VerifyArgs),
+    VerifyBackup(backup::VerifyArgs),
     /// Create the data directory of a node from a database backup (offline)
     Restore(restoring::RestoreArgs),
     /// Check that all replicas hold the same data
@@ -167,7 +170,7 @@ pub fn run() -> ExitCode {
         Command::Status(args) => status::run(args),
         Command::Cancel(args) => queries::cancel(args),
         Command::Allow(args) => allow::run(args),
-        Command::Backup(args) => backup::backup(args),
+        Command::Backup(args) => continuous::run(*args),
         Command::VerifyBackup(args) => backup::verify_backup(args),
         Command::Restore(args) => backup::restore(args),
         Command::Verify(args) => verify::run(args),

@@ -1,6 +1,7 @@
 //! `beam node`: runs one node as one process.
 
 use super::connect::{default_node_certs, resolver, topology_at};
+use super::from_backup::FromBackupArgs;
 use super::logging::note;
 use super::signals::StopSignals;
 use super::threads::Process;
@@ -43,6 +44,8 @@ pub struct Args {
     #[arg(long, env = "BEAM_HUNG_AFTER", value_name = "SECONDS", default_value_t = HUNG_AFTER.as_secs(),
           value_parser = clap::value_parser!(u64).range(1..))]
     hung_after: u64,
+    #[command(flatten)]
+    backup: FromBackupArgs,
 }
 
 pub fn run(args: Args) -> Result<()> {
@@ -57,8 +60,9 @@ pub fn run(args: Args) -> Result<()> {
     let certs = args.certs.clone().unwrap_or_else(|| default_node_certs(&args.topology));
     Process::Node(&node.roles).serve(async {
         let resolver = resolver(&topology)?;
-        let mut signals = StopSignals::listen()?;
         let process = Env::real(resolver.clone());
+        let backup = args.backup.prepare(&process, &topology.cluster, &args.data).await?;
+        let mut signals = StopSignals::listen()?;
         let _watchdog = service::watchdog(&process);
         let (cluster, planned) = (&topology.cluster, node);
         loop {
@@ -70,6 +74,7 @@ pub fn run(args: Args) -> Result<()> {
                 watch.hung_after = Duration::from_secs(args.hung_after);
                 watch.directory = service::runtime_directory(&args.name).unwrap_or_else(|| args.data.clone());
             }
+            options.backup.clone_from(&backup);
             let listen = options.listen;
             let node = Node::start(env, options).await.map_err(|error| {
                 let hint =

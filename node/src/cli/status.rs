@@ -40,15 +40,23 @@ pub fn run(args: Args) -> Result<()> {
     if args.queries {
         return super::queries::list(&args.connection, args.output);
     }
-    let (status, load, checks, quarantined, past, topology, (log, expiring)) = runtime()?.block_on(async {
+    let (status, load, checks, quarantined, past, backups, topology, (log, expiring)) = runtime()?.block_on(async {
         let (client, topology) = args.connection.open().await?;
-        let (status, load, checks, quarantined, past) =
-            tokio::join!(client.status(), load(&client), checks(&client), quarantined(&client), client.past());
-        // The findings say why it is unknown.
+        let (status, load, checks, quarantined, past, backups) = tokio::join!(
+            client.status(),
+            load(&client),
+            checks(&client),
+            quarantined(&client),
+            client.past(),
+            client.backups()
+        );
+        // The findings say why these are unknown.
+        let backups =
+            backups.inspect_err(|error| tracing::debug!("the backups are unknown: {error}")).unwrap_or_default();
         let past = past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
         let (status, checks) = (status?, checks?);
         let node_reports = node_reports(&args.connection, checks.is_none()).await?;
-        anyhow::Ok((status, load?, checks, quarantined?, past, topology, node_reports))
+        anyhow::Ok((status, load?, checks, quarantined?, past, backups, topology, node_reports))
     })?;
     let reported_load = load.as_ref().map(|(node, load)| (node, load));
     let reports = Reports {
@@ -59,6 +67,7 @@ pub fn run(args: Args) -> Result<()> {
         expiring: &expiring,
         quarantined: &quarantined,
         past,
+        backups: &backups,
         topology: &topology,
     };
     let health = diagnose(&reports);
@@ -171,6 +180,7 @@ fn print(reports: &Reports<'_>, health: &Health) {
         let time = earliest.map(|earliest| format!(", and by time from {earliest}")).unwrap_or_default();
         println!("the past can be read from version {oldest}{time}");
     }
+    health.backups.iter().for_each(|backup| println!("{}", beam_control::health::backup_sentence(backup)));
     let is_finding = health.findings.iter().any(|finding| matches!(finding.cause, Cause::LogRetention { .. }));
     if let Some((truncation, options)) = health.truncation.as_ref().filter(|_| !is_finding) {
         println!("{}", truncation.sentence(options));
@@ -194,6 +204,9 @@ fn summary(health: &Health) -> Option<String> {
         .any(|finding| matches!(finding.cause, Cause::DatacenterDown { .. } | Cause::SinglePointOfFailure { .. }));
     let alone = "this is a single node without redundancy: if its disk is lost, so is the data";
     match health.severity() {
+        None if health.is_single_node && !health.backups.is_empty() => Some(
+            "HEALTHY      this is a single node without redundancy: if its disk is lost, restore the backup".to_owned(),
+        ),
         None if health.is_single_node => Some(format!(
             "HEALTHY      {alone}\n{:13}back it up with `beam backup DIR`, or add datacenters: see docs/growing.md",
             ""

@@ -4,8 +4,8 @@ use super::connect::Connection;
 use super::sparql::DefaultGraph;
 use super::sparql::hint::{self, Caller};
 use super::{Output, runtime, sparql};
-use anyhow::Result;
-use beam_client::{Client, Effect, Outcome, Position, Statement};
+use anyhow::{Result, ensure};
+use beam_client::{Client, Effect, Outcome, Position, Statement, Version};
 use beam_engine::{Request, Written};
 use beam_rdf::prefixes::Prefixes;
 use serde_json::{Value, json};
@@ -14,6 +14,9 @@ use serde_json::{Value, json};
 pub struct Args {
     /// A SPARQL 1.1 update; - reads it from stdin, @FILE from a file
     sparql: String,
+    /// Return only once a continuous backup has the update
+    #[arg(long)]
+    archived: bool,
     /// Output format
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
@@ -31,18 +34,28 @@ pub fn run(args: Args) -> Result<()> {
             false => sparql::known_prefixes(client, Position::Latest).await?,
         };
         let written = Written::new(&text, Request::Update, &known);
-        commit(client, &written, &args.default_graph.statement(&written), args.output, Caller::Command).await
+        ensure!(
+            !args.archived || !client.backups().await?.is_empty(),
+            "--archived needs a continuous backup, and the cluster has none. Nothing was changed: start one with \
+             `beam backup URL --follow`"
+        );
+        let statement = args.default_graph.statement(&written);
+        let version = commit(client, &written, &statement, args.output, Caller::Command).await?;
+        if args.archived {
+            client.archived(version).await?;
+        }
+        Ok(())
     }))
 }
 
-/// Runs an update, and prints to stdout what it did.
+/// Runs an update, prints to stdout what it did, and returns its version.
 pub async fn commit(
     client: &Client,
     written: &Written<'_>,
     statement: &Statement,
     output: Output,
     caller: Caller,
-) -> Result<()> {
+) -> Result<Version> {
     let updated = client.update_statement(statement, None, true).await;
     let (outcome, effect) = updated.map_err(|error| sparql::explain(error, written))?;
     match output {
@@ -52,7 +65,7 @@ pub async fn commit(
     if let Some(Effect { inserted: 0, deleted: 0, .. }) = effect {
         hint::after_update(client, written, statement, outcome.version, caller).await;
     }
-    Ok(())
+    Ok(outcome.version)
 }
 
 /// What an update did, for people. The effect may be unknown.

@@ -2,6 +2,7 @@
 
 use crate::trust::Trust;
 use beam_api::ApiRole;
+use beam_backup::continuous::standby::StandbyLog;
 use beam_control::telemetry::calls::Calls;
 use beam_log::LogRole;
 use beam_quarantine::Guard;
@@ -42,8 +43,19 @@ pub struct Running {
     pub log: Option<Arc<LogRole>>,
     /// The answer to all calls of a log role that its disk has kept from starting.
     pub log_outage: Option<CallError>,
+    /// It takes the place of the log role in a standby.
+    pub standby: Option<Arc<StandbyLog>>,
     pub view: Option<Arc<ViewRole>>,
     pub api: Option<Arc<ApiRole>>,
+}
+
+impl Running {
+    fn serve_log(&self, call: Incoming) -> Option<BoxFuture<'static, Result<(), CallError>>> {
+        match &self.log {
+            Some(log) => Some(log.serve(call)),
+            None => self.standby.as_ref().map(|standby| standby.serve(call)),
+        }
+    }
 }
 
 impl Roles {
@@ -85,7 +97,7 @@ impl Roles {
 
     /// The state and the counters of all roles.
     pub fn metrics(&self) -> impl Future<Output = Result<NodeMetricsReply, CallError>> + use<> {
-        let Running { peers, log, view, api, .. } = self.running().clone();
+        let Running { peers, log, standby, view, api, .. } = self.running().clone();
         let Hello { software, roles, .. } = self.hello.clone();
         let (started, panics, calls) = (self.started, self.env.tasks().panics(), self.calls.report());
         async move {
@@ -101,7 +113,9 @@ impl Roles {
                 panics: panics + log.as_ref().map_or(0, |log| log.panics()),
                 round_trips: round_trips(&peers),
                 calls,
-                log: OptionFuture::from(log.as_ref().map(|log| log.status())).await,
+                log: OptionFuture::from(log.as_ref().map(|log| log.status()))
+                    .await
+                    .or(standby.map(|standby| standby.status())),
                 views: OptionFuture::from(view.as_ref().map(|view| view.reply(true))).await,
                 api: api.map(|api| api.own_load()),
             })
@@ -181,12 +195,12 @@ impl Service for Roles {
             }
             LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover | RaftPipe
             | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve | LogPlace | LogWitness
-            | LogSeal | LogClock | LogStamps => {
+            | LogSeal | LogClock | LogStamps | LogBackups | LogBackupNote => {
                 let running = self.running();
                 let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
-                running.log.as_ref().map(|log| log.serve(call)).or_else(refusal)
+                running.serve_log(call).or_else(refusal)
             }
-            LogContact => self.running().log.as_ref().map(|log| log.serve(call)),
+            LogContact => self.running().serve_log(call),
             ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
             | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop
             | ViewVerify | ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse | ViewPieceOf
@@ -198,7 +212,7 @@ impl Service for Roles {
             | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics | ApiExplain | ApiQueries
             | ApiPlace | ApiWatchFrom | ApiRetry | ApiProgress | ApiQuarantine | ApiHealth | ApiQueryWith
             | ApiExplainWith | ApiUpdateWith | ApiAddPrefixes | ApiVersion | ApiTransactFor | ApiVersionAt
-            | ApiPast | ApiHistory | ApiDifference | ApiRevert => {
+            | ApiPast | ApiHistory | ApiDifference | ApiRevert | ApiBackups => {
                 self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call)))
             }
         };

@@ -2,6 +2,7 @@
 
 use crate::BEAM;
 use crate::serve::serve;
+use beam_control::telemetry::traces::plain_http;
 use beam_node::local::ports::{free_address, lasting_ports};
 use beam_testbed::output::{succeeds, text};
 use beam_testbed::{Home, Process, eventually};
@@ -48,7 +49,7 @@ fn a_single_node_grows_to_three_datacenters_without_losing_a_write() {
             until_next_write();
             follow_page(&mut machines, until_next_write);
         });
-        let client = Client::builder().no_proxy().build().unwrap();
+        let client = plain_http().no_proxy().build().unwrap();
         for n in (0_u64..).take_while(|_| !operator.is_finished()) {
             let update = format!("INSERT DATA {{ <urn:s> <urn:written> {n} }}");
             if post(&client, &endpoint, "update", update).is_ok() {
@@ -60,7 +61,7 @@ fn a_single_node_grows_to_three_datacenters_without_losing_a_write() {
 
     // The others have all of it without the machine on which it began.
     machines[0].processes.clear();
-    let client = Client::builder().no_proxy().build().unwrap();
+    let client = plain_http().no_proxy().build().unwrap();
     let rows = |machine: &Machine, query: &str| {
         let ask = || post(&client, &machine.http, "query", query.to_owned());
         let csv = eventually("the gateway answers").sees_blocking(ask, Result::is_ok).unwrap().unwrap();

@@ -1,11 +1,11 @@
 //! `beam serve` in a folder, and the commands that find it there.
 
 use crate::BEAM;
+use beam_control::telemetry::traces::plain_http;
 use beam_node::local::ports::free_address;
 use beam_testbed::output::{fails, succeeds, text};
 use beam_testbed::{Home, Process};
 use beam_wire::topology::Topology;
-use reqwest::blocking::Client;
 use serde_json::{Value, json};
 use std::fs;
 use std::net::{TcpListener, UdpSocket};
@@ -139,7 +139,7 @@ fn a_database_that_exists_keeps_its_default_graph_and_takes_tokens() {
     let listen = free_address().unwrap().to_string();
     let _server = serve(&home, &["--tokens", "tokens.json", "--listen", &listen]);
     assert_eq!(objects(&home, &[]), "1");
-    let client = Client::builder().no_proxy().build().unwrap();
+    let client = plain_http().no_proxy().build().unwrap();
     let ask = || client.get(format!("http://{listen}/sparql?query=ASK%7B%7D"));
     assert_eq!(ask().send().unwrap().status(), 401);
     assert_eq!(ask().bearer_auth(token.trim()).send().unwrap().status(), 200);

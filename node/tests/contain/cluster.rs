@@ -1,5 +1,6 @@
 //! A cluster of one datacenter whose nodes are processes on loopback. Nothing restarts them unless a test does.
 
+use beam_control::telemetry::traces::plain_http;
 use beam_node::local::ports::free_address;
 use beam_testbed::output::succeeds;
 use beam_testbed::{Processes, TopologyBuilder, eventually, name};
@@ -139,5 +140,5 @@ fn post(gateway: SocketAddr, operation: &str, text: &str, timeout_seconds: u32) 
 }
 
 fn http_client() -> reqwest::blocking::Client {
-    reqwest::blocking::Client::builder().no_proxy().timeout(None).build().unwrap()
+    plain_http().no_proxy().timeout(None).build().unwrap()
 }

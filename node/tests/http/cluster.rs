@@ -1,5 +1,6 @@
 //! A cluster in a temporary directory, its gateways, and requests to them.
 
+use beam_control::telemetry::traces::plain_http;
 use beam_testbed::{Process, TopologyBuilder, eventually};
 use beam_wire::Role;
 use reqwest::Method;
@@ -132,7 +133,7 @@ impl Server {
         };
         let mut process = Process::spawn(command).unwrap();
         process.wait_until("an address is printed", |log| url(log).is_some()).unwrap();
-        let client = Client::builder().no_proxy().timeout(PATIENCE).build().unwrap();
+        let client = plain_http().no_proxy().timeout(PATIENCE).build().unwrap();
         Server { url: url(&process.output()).unwrap(), process, client }
     }
 

@@ -1,6 +1,7 @@
 //! Behind Debian's nginx and HAProxy with their defaults, and what they rely on: health checks, draining, and HTTP/1.0.
 
 use crate::cluster::{Expect, Home, Server, becomes, numbers, skip};
+use beam_control::telemetry::traces::plain_http;
 use beam_node::local::ports::free_address;
 use beam_testbed::Process;
 use rustix::process::Signal;
@@ -28,7 +29,7 @@ fn start(command: &mut Command, address: SocketAddr) -> Process {
 
 /// The lines of a result that a client takes for complete.
 fn complete_lines(url: &str, form: &str) -> Option<usize> {
-    let client = reqwest::blocking::Client::builder().no_proxy().build().unwrap();
+    let client = plain_http().no_proxy().build().unwrap();
     let request = client.post(format!("{url}/sparql?format=csv")).body(form.to_owned());
     let response = request.header("content-type", "application/x-www-form-urlencoded").send().ok()?;
     Some(response.error_for_status().ok()?.text().ok()?.lines().count())

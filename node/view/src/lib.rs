@@ -17,6 +17,7 @@
 //! | [`serve`] | answers calls of other nodes; [`refusal`] lists why one is refused |
 //! | [`integrity`] | whether the data on disk is what was applied |
 //! | [`maintenance`] | merging, regular scans, and removal of old versions |
+//! | [`restore`] | what continuous backups need of views |
 //! | [`stopped`] | reads the directory of a view that does not run |
 //! | [`status`] | the state of a view, shared by its tasks |
 //!
@@ -43,6 +44,7 @@ mod lookup;
 mod maintenance;
 mod query;
 mod refusal;
+pub mod restore;
 mod serve;
 mod status;
 pub mod stopped;

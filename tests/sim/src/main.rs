@@ -7,6 +7,7 @@
 //!
 //! It does not simulate the HTTP gateway, the time that computing takes between two awaits, or nodes of older releases.
 
+mod backups;
 mod batch;
 mod chance;
 mod check;

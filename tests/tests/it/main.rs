@@ -6,6 +6,7 @@ mod backup;
 mod bulk;
 mod certificates;
 mod containment;
+mod continuous;
 mod cuts;
 mod erase;
 mod export;

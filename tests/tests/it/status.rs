@@ -15,6 +15,7 @@ async fn findings(cluster: &SimCluster, client: &Client) -> Result<Vec<Finding>>
     let status = client.status().await?;
     Ok(diagnose(&Reports {
         past: None,
+        backups: &[],
         status: &status,
         load: None,
         checks: None,

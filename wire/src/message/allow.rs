@@ -51,6 +51,10 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // For the change feed, the history and reverts.
         ViewDifference | ViewEffects | ViewMarks | LogStamps => (&[Api], Some(ClientRole::Admin)),
         LogClock => (&[Log], None),
+        LogBackups => (&[Api], Some(ClientRole::Admin)),
+        // A false report would let the log be truncated, and acknowledge writes that no bucket has.
+        LogBackupNote => (&[], Some(ClientRole::Admin)),
+        ApiBackups => (&[], Some(ClientRole::Reader)),
         ApiVersionAt | ApiPast | ApiHistory | ApiDifference => (&[], Some(ClientRole::Reader)),
         // A writer could make the changes of a revert by an update, too.
         ApiTransactFor | ApiRevert => (&[], Some(ClientRole::Writer)),
@@ -180,6 +184,9 @@ mod tests {
         ApiHistory     - - -  r w a
         ApiDifference  - - -  r w a
         ApiRevert      - - -  - w a
+        LogBackups     - - A  - - a
+        LogBackupNote  - - -  - - a
+        ApiBackups     - - -  r w a
     ";
 
     fn identity(uri: &str) -> Identity {

@@ -20,6 +20,7 @@ macro_rules! call {
 
 pub mod allow;
 pub mod api;
+pub mod backup;
 pub mod condition;
 pub mod contain;
 pub mod health;
@@ -147,6 +148,9 @@ kinds! {
     ApiHistory = 148,
     ApiDifference = 149,
     ApiRevert = 150,
+    LogBackups = 151,
+    LogBackupNote = 152,
+    ApiBackups = 153,
 }
 
 impl Kind {

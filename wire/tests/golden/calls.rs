@@ -4,6 +4,7 @@ use super::values::*;
 use super::{Samples, type_name};
 use beam_wire::command::Verdict;
 use beam_wire::message::api::*;
+use beam_wire::message::backup;
 use beam_wire::message::condition::*;
 use beam_wire::message::contain::*;
 use beam_wire::message::health::*;
@@ -512,6 +513,9 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("one", ViewProblemsReply { problems: vec![(2, ViewProblem::DiskFull)] });
             names::<ViewProblems>(kind)
         }
+        Kind::LogBackups => names::<backup::LogBackups>(kind),
+        Kind::LogBackupNote => names::<backup::LogBackupNote>(kind),
+        Kind::ApiBackups => names::<backup::ApiBackups>(kind),
         Kind::LogClock => names::<LogClock>(kind),
         Kind::LogStamps => names::<LogStamps>(kind),
         Kind::ViewDifference => names::<ViewDifference>(kind),

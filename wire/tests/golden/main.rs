@@ -3,6 +3,7 @@
 //! There is one file per type, and one line per value: a name, then the bytes in hex. `BEAM_GOLDEN=add` adds missing lines.
 //! Existing lines must never change: that would break compatibility, and needs a new format or protocol version instead.
 
+mod backups;
 mod calls;
 mod nouns;
 mod past;
@@ -62,6 +63,7 @@ fn encodings_have_not_changed() {
     let mut samples = Samples::default();
     nouns::nouns(&mut samples);
     past::add(&mut samples);
+    backups::add(&mut samples);
     let mut sent = BTreeSet::new();
     for kind in Kind::ALL {
         sent.extend(calls::of_kind(&mut samples, kind));

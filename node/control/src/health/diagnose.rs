@@ -4,11 +4,12 @@ use super::finding::{Cause, Finding, Remedy, Severity};
 use super::log::Log;
 use super::survival::{Loss, Nodes};
 use super::views::Views;
-use super::{datacenters, survival};
+use super::{backups, datacenters, survival};
 use crate::coverage::{Newest, RangeReplicas};
 use crate::expiry::Expiring;
 use crate::truncation::{self, TruncateOptions, Truncation};
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
+use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::contain::Suspect;
 use beam_wire::message::health::ApiHealthReply;
 use beam_wire::message::history::Past;
@@ -36,6 +37,8 @@ pub struct Reports<'a> {
     pub quarantined: &'a [Suspect],
     /// How far back the database can be read, if an api node knows that.
     pub past: Option<Past>,
+    /// The continuous backups.
+    pub backups: &'a [BackupStatus],
     /// What the cluster should be.
     pub topology: &'a Topology,
 }
@@ -61,6 +64,8 @@ pub struct Health {
     pub newest: Newest,
     /// How far back the database can be read, if that is known.
     pub past: Option<Past>,
+    /// The continuous backups.
+    pub backups: Vec<BackupStatus>,
     /// What the log is retained for, and the limits; none if no log node responds.
     pub truncation: Option<(Truncation, TruncateOptions)>,
 }
@@ -90,6 +95,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     let (log, views) = (Log::of(reports), Views::of(reports));
     let options = TruncateOptions::of(topology).with(status.views.iter().map(|view| &view.datacenter));
     let options = TruncateOptions { keep_from: past.and_then(|past| past.log_kept_from), ..options };
+    let options = options.with_backups(reports.backups);
     let log_infos = status.log.iter().filter_map(|node| node.status.as_ref().ok());
     let truncation = truncation::decide(&options, &views.responding, log_infos);
 
@@ -122,6 +128,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         None => survival::add_finding(&mut findings, unexplained, &log),
     }
     datacenters::merge_findings(&mut findings, reports, views.serve_everything(), &losses);
+    findings.extend(backups::findings(reports.backups));
     findings.sort_by_key(|finding| Reverse((finding.severity, finding.is_outage())));
 
     Health {
@@ -134,6 +141,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         is_single_node: single_node.is_some(),
         newest: views.newest,
         past,
+        backups: reports.backups.to_vec(),
         truncation: truncation.map(|truncation| (truncation, options)),
     }
 }

@@ -1,6 +1,6 @@
 //! The state of a cluster as one JSON document. Its keys never change.
 
-use super::Health;
+use super::{Health, backups};
 use crate::coverage::RangeReplicas;
 use crate::partitions::range_name;
 use beam_wire::Name;
@@ -54,6 +54,7 @@ pub fn document(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, h
         "history": health.past.map(|past| json!({
             "oldest": past.oldest.to_string(), "earliest": past.earliest.map(|time| time.to_string()),
         })),
+        "backups": health.backups.iter().map(backups::document).collect::<Vec<_>>(),
         "log": log.collect::<Vec<_>>(),
         "views": views.collect::<Vec<_>>(),
         "requests": status.requests,

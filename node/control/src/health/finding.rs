@@ -1,5 +1,6 @@
 //! Findings: how bad, why, and what helps.
 
+use super::backups::BackupFault;
 use super::survival::Loss;
 use crate::coverage::{self, Gap};
 use crate::truncation::{TruncateOptions, Truncation};
@@ -204,6 +205,13 @@ pub enum Cause {
     },
     /// Nodes refuse a query that was running when nodes ended or hung, twice. Its text is empty unless an administrator asks.
     QueryQuarantined(Suspect),
+    /// A continuous backup would not restore the newest data.
+    Backup {
+        /// Its URL.
+        url: String,
+        /// Why not.
+        fault: BackupFault,
+    },
     /// The log grows because it cannot be truncated, or is truncated although some nodes need the entries.
     LogRetention {
         /// What may be truncated, and what prevents more.
@@ -311,4 +319,10 @@ pub enum Remedy {
     RenewCertificates,
     /// Allow the query with this fingerprint again, once it is known to be harmless.
     AllowQuery(u64),
+    /// Start a writer of the backup at this URL, or repair what it reports. Or forget the backup.
+    ResumeBackup(String),
+    /// Wait while the writer of a backup copies a base.
+    AwaitBase,
+    /// Repair the backup at this URL, and run a drill again.
+    DrillBackup(String),
 }

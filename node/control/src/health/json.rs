@@ -102,6 +102,7 @@ fn cause_fields(cause: &Cause) -> Value {
         Cause::CertificatesExpire { nodes, days } => {
             json!({ "kind": "certificates_expire", "nodes": names(nodes), "days": days })
         }
+        Cause::Backup { url, fault } => fault.document(url),
         Cause::QueryQuarantined(Suspect { query, incidents, .. }) => json!({
             "kind": "query_quarantined", "id": format!("{:016x}", query.fingerprint),
             "query": Some(&query.beginning).filter(|text| !text.is_empty()),
@@ -177,6 +178,9 @@ fn remedy_fields(remedy: &Remedy) -> Value {
             json!({ "kind": "update_topology", "node": node.as_str(), "topology": lines.lines().collect::<Vec<_>>() })
         }
         Remedy::RenewCertificates => json!({ "kind": "renew_certificates" }),
+        Remedy::ResumeBackup(url) => json!({ "kind": "resume_backup", "url": url }),
+        Remedy::AwaitBase => json!({ "kind": "wait_for_base" }),
+        Remedy::DrillBackup(url) => json!({ "kind": "drill_backup", "url": url }),
         Remedy::AllowQuery(id) => json!({ "kind": "allow_query", "id": format!("{id:016x}") }),
         Remedy::FreeDisk(node) => json!({ "kind": "free_disk", "node": node.as_str() }),
         Remedy::ReturnDatacenter(datacenter) => {

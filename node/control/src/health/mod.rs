@@ -9,6 +9,7 @@
 //! or queries fail wherever they are sent, and otherwise *degraded*. A topology of a single node declares that there is no
 //! redundancy, so its lack is no finding there, and [`Health::is_single_node`] says so instead.
 
+mod backups;
 mod datacenters;
 mod diagnose;
 mod document;
@@ -22,6 +23,7 @@ mod tests;
 mod text;
 mod views;
 
+pub use backups::{BackupFault, backup_sentence};
 pub use diagnose::{Health, Reports, diagnose};
 pub use document::{document, load_document};
 pub use excerpt::{excerpt, one_line};

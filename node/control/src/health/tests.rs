@@ -268,6 +268,7 @@ impl Cluster {
         let load = Some((&status.node, &load));
         let health = diagnose(&Reports {
             past: None,
+            backups: &[],
             status: &status,
             load,
             checks: Some(&checks),

@@ -162,6 +162,7 @@ impl fmt::Display for Cause {
                     in_days(*days)
                 ),
             },
+            Cause::Backup { url, fault } => f.write_str(&fault.sentence(url)),
             Cause::QueryQuarantined(suspect) => {
                 let (id, nodes) = (suspect.query.fingerprint, nodes_of(suspect));
                 write!(f, "query {id:016x} is refused, because it was running when nodes ended or hung ({nodes})")?;
@@ -354,6 +355,18 @@ impl fmt::Display for Remedy {
             Remedy::ReturnDatacenter(datacenter) => {
                 write!(f, "when maintenance is over: beam log return {datacenter}")
             }
+            Remedy::ResumeBackup(url) => write!(
+                f,
+                "start its writer, or repair what that reports: beam backup {url} --follow\n\
+                 if the backup is no longer wanted: beam backup forget {url}"
+            ),
+            Remedy::AwaitBase => f.write_str("wait while the writer copies a base, or repair what it reports"),
+            Remedy::DrillBackup(url) => {
+                write!(
+                    f,
+                    "repair the backup, or begin one at another URL. Then check it again: beam backup drill {url}"
+                )
+            }
             Remedy::AllowQuery(id) => {
                 write!(
                     f,
@@ -402,6 +415,9 @@ impl Remedy {
             Remedy::FreeDisk(_) => vec!["beam log truncate INDEX".to_owned()],
             Remedy::AwaitElection => vec!["beam log members".to_owned()],
             Remedy::AllowQuery(id) => vec![format!("beam allow {id:016x}")],
+            Remedy::ResumeBackup(url) => vec![format!("beam backup {url} --follow")],
+            Remedy::DrillBackup(url) => vec![format!("beam backup drill {url}")],
+            Remedy::AwaitBase => Vec::new(),
             Remedy::RenewCertificates => vec!["beam cert renew".to_owned()],
             Remedy::Replicas(Replicas::Wait(_) | Replicas::Add(_) | Replicas::Restore)
             | Remedy::PublishNodes(_)

@@ -3,7 +3,9 @@
 use super::prometheus::{Exposition, Labels};
 use crate::health::{Cause, Health, Severity};
 use crate::partitions::describe;
+use beam_wire::Timestamp;
 use beam_wire::message::api::{ApiLoadReply, NodeStatus};
+use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::log::LogStatusReply;
 use beam_wire::message::metrics::{Histogram, NodeMetricsReply};
 use beam_wire::message::view::{ViewInstancesReply, ViewState};
@@ -25,6 +27,7 @@ pub fn of_cluster(to: &mut Exposition, health: Option<&Health>) {
         &[],
         quarantined.count(),
     );
+    health.backups.iter().for_each(|backup| of_backup(to, backup));
     to.add("cluster_sound_voters", "Voters that are members and keep up with the log.", &[], health.sound_voters);
     for datacenter in &health.datacenters {
         let labels = [("datacenter", datacenter.as_str())];
@@ -152,6 +155,33 @@ fn of_log(to: &mut Exposition, node: &Labels<'_>, status: &LogStatusReply) {
     add("log_disk_full", "Whether the disk is too full to accept entries.", status.full.into());
     if let Some(free) = status.free_bytes {
         add("log_disk_free_bytes", "Free space on the disk of the log.", free);
+    }
+}
+
+fn of_backup(to: &mut Exposition, backup: &BackupStatus) {
+    let labels = [("url", backup.report.url.as_str())];
+    let mut add = |name, help, value: f64| to.add(name, help, &labels, value);
+    let seconds = |time: Timestamp| time.0 as f64 / 1000.0;
+    add("backup_lag_seconds", "Age of the oldest write that the backup may lack.", backup.lag().as_secs_f64());
+    let restorable = backup.report.restorable;
+    add(
+        "backup_restorable",
+        "Whether a base leads to the backup's newest entry.",
+        u8::from(restorable.is_some()).into(),
+    );
+    if let Some(period) = restorable {
+        add("backup_restorable_from_time_seconds", "The earliest time that can be restored.", seconds(period.from));
+        add("backup_restorable_to_time_seconds", "The latest time that can be restored.", seconds(period.to));
+    }
+    let Some(drill) = &backup.drill else { return };
+    add("backup_drill_time_seconds", "When the last drill ended.", seconds(drill.time));
+    add("backup_drill_passed", "Whether the last drill has passed.", u8::from(drill.outcome.is_ok()).into());
+    if let Ok(took) = drill.outcome {
+        add(
+            "backup_drill_restore_seconds",
+            "How long the last drill took for its slowest partition.",
+            took.as_secs_f64(),
+        );
     }
 }
 

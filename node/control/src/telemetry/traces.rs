@@ -10,6 +10,7 @@ use opentelemetry::trace::{
     Span as _, SpanContext, SpanKind, Status, TraceContextExt, TraceState, Tracer, TracerProvider,
 };
 use opentelemetry::{Context, KeyValue, TraceFlags};
+use opentelemetry_otlp::WithHttpConfig;
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::{Sampler, SdkTracer, SdkTracerProvider};
 use std::sync::OnceLock;
@@ -19,6 +20,9 @@ static TRACER: OnceLock<SdkTracer> = OnceLock::new();
 
 /// Exports spans. Dropping it sends the last ones.
 pub struct Exporter(SdkTracerProvider);
+
+/// The default timeout of OTLP.
+const EXPORT_WITHIN: std::time::Duration = std::time::Duration::from_secs(10);
 
 /// The configuration of traces is wrong.
 #[derive(Debug, thiserror::Error)]
@@ -40,7 +44,8 @@ impl Exporter {
         let ratio = ratio(variable("OTEL_TRACES_SAMPLER").as_deref(), variable("OTEL_TRACES_SAMPLER_ARG").as_deref())?;
         let attributes = variable("OTEL_RESOURCE_ATTRIBUTES").unwrap_or_default();
         let service = variable("OTEL_SERVICE_NAME").unwrap_or(service_name(&attributes).unwrap_or(service).into());
-        let exporter = opentelemetry_otlp::SpanExporter::builder().with_http().build();
+        let client = plain_http().timeout(EXPORT_WITHIN).build().map_err(|error| TracesError(error.to_string()))?;
+        let exporter = opentelemetry_otlp::SpanExporter::builder().with_http().with_http_client(client).build();
         let provider = SdkTracerProvider::builder()
             .with_batch_exporter(exporter.map_err(|error| TracesError(error.to_string()))?)
             .with_sampler(Sampler::TraceIdRatioBased(ratio))
@@ -49,6 +54,13 @@ impl Exporter {
         TRACER.get_or_init(|| provider.tracer("beam"));
         Ok(Some(Exporter(provider)))
     }
+}
+
+/// A client for `http://` URLs. It has no root certificates, so that it also starts on a machine without any.
+pub fn plain_http() -> reqwest::blocking::ClientBuilder {
+    // The library demands a provider of cryptography even without TLS. This fails only if there is one already.
+    drop(rustls::crypto::ring::default_provider().install_default());
+    reqwest::blocking::Client::builder().tls_certs_only([])
 }
 
 /// The share of traces that a sampler records. Calls do not carry their parent's decision, so each sampler decides as for a root.

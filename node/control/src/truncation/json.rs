@@ -32,6 +32,7 @@ fn retention(retention: &Retention) -> Value {
         Retention::View { node, datacenter, from } => json!({
             "kind": "view", "node": node.as_str(), "datacenter": datacenter.as_str(), "from": from.0,
         }),
+        Retention::Backup { url, from } => json!({ "kind": "backup", "url": url, "from": from.0 }),
         Retention::KeepEntries { from } => json!({ "kind": "keep_entries", "from": from.0 }),
         Retention::Keep { duration, from } => json!({ "kind": "keep", "seconds": duration.as_secs(), "from": from.0 }),
     }

@@ -4,7 +4,7 @@
 //! A view that restarts replays the entries after its verdict checkpoint; everything before is on its disk. So the log may start at
 //! the oldest checkpoint of any view, as soon as every range has two durable replicas in each datacenter. While that is not so in one
 //! datacenter, nothing is truncated: its views may need all of the log. A log node that responds and lags is sent what it lacks, so
-//! that is retained, too.
+//! that is retained, too. So are the entries that a continuous backup lacks.
 //!
 //! Past `hold_bytes`, the log no longer waits for nodes that lag or do not respond. It is truncated until it fits: those views
 //! bootstrap from replicas, and a log node continues at the log's first entry. Even then each truncated entry must be durable on two views,
@@ -18,11 +18,12 @@ mod tests;
 mod text;
 
 use crate::coverage::{ViewReport, datacenters, planned};
+use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::view::{ViewState, ViewStatusReply};
 use beam_wire::space::overlay;
 use beam_wire::topology::Topology;
-use beam_wire::{LogIndex, Name, Range, Space};
+use beam_wire::{LogIndex, Name, Range, Space, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -35,6 +36,8 @@ pub struct TruncateOptions {
     pub keep: Option<Duration>,
     /// The first entry that is retained for that reason. Views know it, if entries have times.
     pub keep_from: Option<LogIndex>,
+    /// The continuous backups: the URL of each, and the newest entry that it has.
+    pub backups: Vec<(String, Version)>,
     /// The number of newest entries that are retained likewise.
     pub keep_entries: u64,
     /// The size beyond which the log does not wait for nodes that lag or do not respond.
@@ -64,6 +67,7 @@ impl TruncateOptions {
             datacenters: datacenters(&planned, &[]).into_iter().cloned().collect(),
             keep: topology.log.retained_for(),
             keep_from: None,
+            backups: Vec::new(),
             keep_entries: topology.log.keep_entries.unwrap_or(if topology.log.keep.is_some() {
                 0
             } else {
@@ -73,6 +77,12 @@ impl TruncateOptions {
             min_bytes: u64::from(topology.log.segment_mib.unwrap_or(SEGMENT_MIB)) << 20,
             is_single_node,
         }
+    }
+
+    /// Adds the continuous backups. The log does not wait for one that has no entry yet.
+    pub fn with_backups(self, backups: &[BackupStatus]) -> TruncateOptions {
+        let archived = |status: &BackupStatus| Some((status.report.url.clone(), status.report.archived?));
+        TruncateOptions { backups: backups.iter().filter_map(archived).collect(), ..self }
     }
 
     /// Adds the datacenters of views that DNS names and the topology does not: they count also while none of their views responds.
@@ -126,6 +136,13 @@ pub enum Retention {
         /// The first entry that it lacks.
         from: LogIndex,
     },
+    /// A continuous backup has yet to receive entries.
+    Backup {
+        /// Its URL.
+        url: String,
+        /// The first entry that it lacks.
+        from: LogIndex,
+    },
     /// A view replays entries when it restarts.
     View {
         /// Its node.
@@ -153,9 +170,10 @@ impl Retention {
     /// The first retained entry, if this is a reason that a healthy cluster has.
     fn usual_from(&self) -> Option<LogIndex> {
         match self {
-            Retention::View { from, .. } | Retention::KeepEntries { from } | Retention::Keep { from, .. } => {
-                Some(*from)
-            }
+            Retention::View { from, .. }
+            | Retention::Backup { from, .. }
+            | Retention::KeepEntries { from }
+            | Retention::Keep { from, .. } => Some(*from),
             Retention::MissingReplica { .. } | Retention::LastReplica { .. } | Retention::LogNode { .. } => None,
         }
     }
@@ -198,6 +216,13 @@ pub fn decide<'a>(
         Some((duration, from)) if from < newest_from => Retention::Keep { duration, from },
         _ => Retention::KeepEntries { from: newest_from },
     };
+    // After a recovery, it is unknown how much of a backup the log still has, until the writer has looked.
+    let lacked_by = |(url, archived): &(String, Version)| {
+        let from = if Some(archived.epoch) == log.epoch { archived.index.next().max(first) } else { first };
+        Retention::Backup { url: url.clone(), from }
+    };
+    let backups: Vec<Retention> = options.backups.iter().map(lacked_by).collect();
+    let kept = [&kept].into_iter().chain(&backups).min_by_key(|reason| reason.usual_from()).unwrap_or(&kept).clone();
     let retained_for = match (missing.first(), oldest) {
         (Some(missing), _) => missing.clone(),
         (None, Some(replay)) if Some(replay.from) < kept.usual_from() => replay.into(),
@@ -227,6 +252,7 @@ pub fn decide<'a>(
     let mut despite = Vec::new();
     if before > unneeded {
         despite.extend(missing);
+        despite.extend(backups.into_iter().filter(|backup| backup.usual_from() < Some(before)));
         despite.extend(views.iter().filter_map(replay_of).filter(|replay| replay.from < before).map(Retention::from));
     }
     let overtaken = lacking.into_iter().filter(|(from, _)| *from < before);

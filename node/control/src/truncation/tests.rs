@@ -77,6 +77,7 @@ fn options(hold: u64) -> TruncateOptions {
         datacenters,
         keep: None,
         keep_from: None,
+        backups: Vec::new(),
         keep_entries: 50,
         hold_bytes: hold * 1000,
         min_bytes: 10_000,

@@ -12,6 +12,13 @@ impl Truncation {
     pub fn sentence(&self, options: &TruncateOptions) -> String {
         let Truncation { first, bytes, retained_for, despite, .. } = self;
         let (bytes, limit) = (HumanBytes(*bytes), HumanBytes(options.hold_bytes));
+        if !despite.is_empty() && despite.iter().all(|reason| matches!(reason, Retention::Backup { .. })) {
+            return format!(
+                "the log takes {bytes}, more than hold_gib ({limit}), and is truncated although {}; the backup then has a gap, \
+                 and continues with a new base",
+                list(despite, "and")
+            );
+        }
         if !despite.is_empty() {
             return format!(
                 "the log takes {bytes}, more than hold_gib ({limit}), and is truncated although {}; these nodes then copy \
@@ -31,6 +38,9 @@ impl Truncation {
                 format!(
                     "log truncation waits for a log node: {retained_for}; {size} and waits up to hold_gib ({limit})"
                 )
+            }
+            Retention::Backup { .. } => {
+                format!("log truncation waits for a backup: {retained_for}; {size} and waits up to hold_gib ({limit})")
             }
             Retention::LastReplica { .. } => format!(
                 "log truncation blocked: {retained_for}, and the next failure could lose what is truncated; {size}, more than \
@@ -65,6 +75,7 @@ impl fmt::Display for Retention {
             Retention::LastReplica { space, range } => {
                 write!(f, "{} is not durable on two views in two datacenters", range_of(&[*space], range))
             }
+            Retention::Backup { url, from } => write!(f, "the backup in {url} lacks entries from {from}"),
             Retention::LogNode { node, from } => write!(f, "{node} lacks entries from {from}"),
             Retention::View { node, datacenter, from: LogIndex(0) } => {
                 write!(f, "{node} in {datacenter} has no durable verdict checkpoint yet and needs all entries")

@@ -8,16 +8,59 @@ use crate::storage::files::open::{OpenedLog, open};
 use crate::storage::files::write_queue::WriteQueue;
 use crate::storage::lineage_file;
 use crate::storage::machine_state::MachineState;
+use crate::storage::marker_file::MarkerFile;
 use crate::storage::options::StoreOptions;
 use crate::types::{Course, Entry, EntryContent, EpochStart, LogCommand};
 use beam_disk::Disk;
 use beam_wire::ids::LogIndex;
 use beam_wire::message::log::{Lineage, LogIdentity};
 use openraft::EntryPayload;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// The term of all restored entries: a backup does not hold the original terms.
 const RESTORED_TERM: u64 = 1;
+
+const STAGE: MarkerFile = MarkerFile { name: "restore", temporary_name: "restore.new", format: 1, if_damaged: "" };
+
+/// How far a node is with a restore that it carries out by itself. The file `restore` has it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Stage {
+    /// The log is being written, and of no use yet.
+    Writing,
+    /// The log is complete, and the other log nodes have yet to become its members.
+    AddingMembers,
+}
+
+impl Stage {
+    /// None if no restore is under way.
+    pub fn read(disk: &dyn Disk) -> Result<Option<Stage>, StoreError> {
+        STAGE.read(disk)
+    }
+
+    /// Notes the stage durably.
+    pub fn write(self, disk: &dyn Disk) -> Result<(), StoreError> {
+        STAGE.write(disk, &self)
+    }
+
+    /// Begins to write, and removes what an interrupted attempt has written.
+    pub fn begin(disk: &dyn Disk) -> Result<(), StoreError> {
+        Stage::Writing.write(disk)?;
+        disk.list()?.iter().filter(|name| *name != STAGE.name).try_for_each(|name| disk.remove(name))?;
+        Ok(disk.sync_dir()?)
+    }
+
+    /// Whether a disk has no log, or only that of an interrupted restore.
+    pub fn is_vacant(disk: &dyn Disk) -> Result<bool, StoreError> {
+        Ok(Stage::read(disk)? == Some(Stage::Writing) || disk.list()?.iter().all(|name| name == STAGE.temporary_name))
+    }
+
+    /// Notes that the restore is complete.
+    pub fn end(disk: &dyn Disk) -> Result<(), StoreError> {
+        disk.remove(STAGE.name)?;
+        Ok(disk.sync_dir()?)
+    }
+}
 
 /// A log that is being restored.
 pub struct RestoredLog {

@@ -9,7 +9,6 @@ use beam_fanout::Fanout;
 use beam_remote::view::{RemoteViews, Views};
 use beam_wire::env::Env;
 use beam_wire::message::log::LogInfoReply;
-use beam_wire::topology::Topology;
 use beam_wire::{CallError, LogIndex, Name};
 use comfy_table::{Table, presets};
 use serde_json::json;
@@ -32,7 +31,10 @@ pub async fn run(output: Output, connection: Connection) -> Result<()> {
     }
     let answered = infos.iter().filter(|i| i.is_ok()).count();
     let keep_from = Fanout::new(env.clone(), views.clone(), true).kept_from(topology.log.retained_for()).await;
-    let truncation = truncation(&topology, &views, &infos, keep_from);
+    // It fails only if no log node responds, which is reported below.
+    let backups = log.backups(env.now() + VIEWS_TIMEOUT).await.unwrap_or_default().backups;
+    let options = TruncateOptions { keep_from, ..TruncateOptions::of(&topology) }.with_backups(&backups);
+    let truncation = truncation(&options, &views, &infos);
     let retention = truncation.as_ref().map(|(truncation, options)| truncation.sentence(options));
     match output {
         Output::Table => {
@@ -80,17 +82,15 @@ async fn await_views(env: &Env, views: &RemoteViews) {
 
 /// What may be truncated, and what the rest is retained for; none if no log node responds.
 fn truncation(
-    topology: &Topology,
+    options: &TruncateOptions,
     views: &RemoteViews,
     infos: &[Result<LogInfoReply, CallError>],
-    keep_from: Option<LogIndex>,
 ) -> Option<(Truncation, TruncateOptions)> {
     let views = views.all();
     let reports = views.iter().filter_map(|(address, status)| {
         Some(ViewReport { node: &address.node, datacenter: &address.datacenter, status: status.as_ref().ok()? })
     });
-    let options = TruncateOptions::of(topology).with(views.iter().map(|(address, _)| &address.datacenter));
-    let options = TruncateOptions { keep_from, ..options };
+    let options = options.with(views.iter().map(|(address, _)| &address.datacenter));
     let truncation = decide(&options, &reports.collect::<Vec<_>>(), infos.iter().flatten())?;
     Some((truncation, options))
 }

@@ -4,7 +4,7 @@
 //! fails, the next one asks for a new image, and fetches only the blocks that are not on the disk yet.
 
 use crate::disk_space::Reserve;
-use crate::storage::{Download, Image, LAYOUT, Snapshot, StorageError, Store};
+use crate::storage::{Download, Image, LAYOUT, Snapshot, StorageError, Store, is_block};
 use crate::verdicts::evict::log_needed_after;
 use beam_remote::copy::error::{COPY_WITHIN, SILENCE_MAX, silent};
 use beam_remote::copy::target::wait_for_room;
@@ -49,6 +49,52 @@ pub fn chunks_of(saved: &Snapshot) -> Result<Vec<ImageChunk>, StorageError> {
     Ok(chunks)
 }
 
+/// What a view says of its image: all but the content of its files.
+pub struct Description {
+    /// Its files.
+    pub files: Vec<FileHashes>,
+    /// The bytes of `image`.
+    pub manifest: Vec<u8>,
+    /// The state that the files belong to.
+    pub image: Image,
+    /// The index after which it needs the log.
+    pub needs_log_after: LogIndex,
+}
+
+/// Asks a view for its image. The view keeps the files for as long as blocks of them are asked for every few minutes.
+pub async fn describe(env: &Env, views: &impl Views, source: &View) -> Result<Description, CallError> {
+    let request = ViewImage { serves: source.status.serves.clone(), layout: LAYOUT };
+    let mut chunks = views.call(source, Asking::Copy, request, env.now() + COPY_WITHIN);
+    let (mut files, mut manifest) = (Vec::new(), Vec::new());
+    loop {
+        let chunk = env.timeout(SILENCE_MAX, chunks.next()).await.map_err(|_| silent())?;
+        match chunk.ok_or_else(|| invalid("an incomplete image"))?? {
+            ImageChunk::Segment(file) if file.is_valid() => files.push(file),
+            ImageChunk::Segment(_) | ImageChunk::History(_) => return Err(invalid("invalid hashes of a file")),
+            ImageChunk::Rows { rows, .. } => rows.iter().for_each(|(_, bytes)| manifest.extend_from_slice(bytes)),
+            ImageChunk::End { progress } => {
+                let decoded = Image::decode(&manifest, files.len()).zip(codec::decode(&progress).ok());
+                let (image, needs_log_after) = decoded.ok_or_else(|| invalid("an invalid manifest"))?;
+                return Ok(Description { files, manifest, image, needs_log_after });
+            }
+        }
+    }
+}
+
+/// Asks a view for a block of a file, and checks its hash. `id` is that of the file.
+pub async fn fetch_block(
+    env: &Env,
+    views: &impl Views,
+    source: &View,
+    (file, id): (&FileHashes, [u8; 32]),
+    block: usize,
+) -> Result<Bytes, CallError> {
+    let request = ViewBlock { serves: source.status.serves.clone(), file: id, block: block as u32 };
+    let mut replies = views.call(source, Asking::Copy, request, env.now() + BLOCK_WITHIN);
+    let bytes = replies.next().await.ok_or_else(|| invalid("no block"))??.bytes;
+    if is_block(file, block, &bytes) { Ok(bytes) } else { Err(invalid("a block with a wrong hash")) }
+}
+
 /// An image whose files are still to be fetched.
 pub struct ImageCopy<'a, V> {
     env: &'a Env,
@@ -63,22 +109,8 @@ pub struct ImageCopy<'a, V> {
 impl<'a, V: Views> ImageCopy<'a, V> {
     /// Asks a replica for its image, for an empty store.
     pub async fn begin(env: &'a Env, views: &'a V, source: &View, store: &'a Store) -> Result<Self, ImageError> {
-        let request = ViewImage { serves: source.status.serves.clone(), layout: LAYOUT };
-        let mut chunks = views.call(source, Asking::Copy, request, env.now() + COPY_WITHIN);
-        let (mut files, mut manifest) = (Vec::new(), Vec::new());
-        loop {
-            let chunk = env.timeout(SILENCE_MAX, chunks.next()).await.map_err(|_| silent())?;
-            match chunk.ok_or_else(|| invalid("an incomplete image"))?? {
-                ImageChunk::Segment(file) if file.is_valid() => files.push(file),
-                ImageChunk::Segment(_) | ImageChunk::History(_) => return Err(invalid("invalid hashes of a file")),
-                ImageChunk::Rows { rows, .. } => rows.iter().for_each(|(_, bytes)| manifest.extend_from_slice(bytes)),
-                ImageChunk::End { progress } => {
-                    let decoded = Image::decode(&manifest, files.len()).zip(codec::decode(&progress).ok());
-                    let (image, needs_log_after) = decoded.ok_or_else(|| invalid("an invalid manifest"))?;
-                    return Ok(ImageCopy { env, views, store, files, image, needs_log_after });
-                }
-            }
-        }
+        let Description { files, image, needs_log_after, .. } = describe(env, views, source).await?;
+        Ok(ImageCopy { env, views, store, files, image, needs_log_after })
     }
 
     /// Fetches the files from those of `sources` that have them. After each block, `report` is called with about how many facts
@@ -138,16 +170,13 @@ impl<'a, V: Views> ImageCopy<'a, V> {
         source: &View,
     ) -> Result<(), ImageError> {
         wait_for_room(self.env, || self.store.has_room(Reserve::Copying)).await;
-        let request = ViewBlock { serves: source.status.serves.clone(), file, block: block as u32 };
-        let mut replies = self.views.call(source, Asking::Copy, request, self.env.now() + BLOCK_WITHIN);
-        let (reply, download) = (replies.next().await.ok_or_else(|| invalid("no block"))??, download.clone());
-        match self.env.blocking_aside(move || download.put(block, &reply.bytes)).await? {
-            true => Ok(()),
-            false => Err(invalid("a block with a wrong hash")),
-        }
+        let bytes = fetch_block(self.env, self.views, source, (download.hashes(), file), block).await?;
+        let download = download.clone();
+        self.env.blocking_aside(move || download.put(block, &bytes)).await?;
+        Ok(())
     }
 }
 
-fn invalid(what: &str) -> ImageError {
-    CallError::elsewhere(Code::Internal, format!("it sent {what}")).into()
+fn invalid(what: &str) -> CallError {
+    CallError::elsewhere(Code::Internal, format!("it sent {what}"))
 }

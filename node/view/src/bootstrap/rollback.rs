@@ -28,14 +28,7 @@ pub async fn roll_back(
     new.begin_rollback();
     env.blocking(move || copy_checkpoint(&from, &into, to)).await?;
     for served in serves.iter().copied() {
-        let mut next = Some(Bytes::new());
-        while let Some(key) = next {
-            wait_for_room(env, || Target::has_room(new)).await;
-            let (from, into) = (old.clone(), new.clone());
-            let (records, rest) = env.blocking_aside(move || copy_some(&from, &into, served, to, key)).await?;
-            report(records);
-            next = rest;
-        }
+        copy_range(env, old, new, served, to, &report).await?;
     }
     let (from, into) = (old.clone(), new.clone());
     env.blocking(move || {
@@ -48,7 +41,28 @@ pub async fn roll_back(
     .await
 }
 
-fn copy_checkpoint(old: &Store, new: &Store, to: LogIndex) -> Result<(), StorageError> {
+/// Adds to `new` what `old` held of a range at an index. `report` is called with the number of records after each write.
+pub async fn copy_range(
+    env: &Env,
+    old: &Store,
+    new: &Store,
+    served: Served,
+    at: LogIndex,
+    report: impl Fn(u64),
+) -> Result<(), StorageError> {
+    let mut next = Some(Bytes::new());
+    while let Some(key) = next {
+        wait_for_room(env, || Target::has_room(new)).await;
+        let (from, into) = (old.clone(), new.clone());
+        let (records, rest) = env.blocking_aside(move || copy_some(&from, &into, served, at, key)).await?;
+        report(records);
+        next = rest;
+    }
+    Ok(())
+}
+
+/// Gives `new` the verdict checkpoint of `old`, unless that is of a later index than `to`.
+pub fn copy_checkpoint(old: &Store, new: &Store, to: LogIndex) -> Result<(), StorageError> {
     // An interrupted copy may have left that of a replica.
     new.remove_checkpoint()?;
     let snapshot = old.snapshot();

@@ -11,7 +11,7 @@ mod contain;
 pub(crate) mod crashes;
 mod fill;
 pub mod follow;
-mod holdings;
+pub(super) mod holdings;
 pub(super) mod instance;
 pub(super) mod log_entries;
 pub(crate) mod options;

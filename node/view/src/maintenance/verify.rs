@@ -12,7 +12,7 @@ use beam_control::verify::newer_half;
 use beam_wire::env::Env;
 use beam_wire::message::view::{ScanReport, ViewState, ViewVerify, ViewVerifyReply};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Code, LogIndex, Space};
+use beam_wire::{CallError, Code, LogIndex, Space, Version};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -33,17 +33,27 @@ impl ViewService {
         let ViewVerify { at, scan, .. } = call.request;
         let patience = self.env.now() + APPLY_WITHIN;
         let patience = Some(call.deadline.map_or(patience, |deadline| deadline.min(patience)));
+        let reply = self.checksums_at(at, patience).await?;
+        let scanned = match scan {
+            Some(after) => Some(self.scan(after, at.index).await?),
+            None => None,
+        };
+        call.reply(&ViewVerifyReply { scanned, ..reply }).await
+    }
+
+    /// Waits for a version until `patience`, and returns the checksums of what was applied up to it.
+    pub(crate) async fn checksums_at(
+        &self,
+        at: Version,
+        patience: Option<Instant>,
+    ) -> Result<ViewVerifyReply, CallError> {
         self.wait_for(at, patience).await?;
         self.wait_until_judged(at, patience).await?;
         self.settled(patience).await?;
         let ChecksumsAt { ranges, verdicts } = self.checksums(at.index)?;
         let of_space = |space| self.shared.checksums().ranges().to_message(space, &ranges);
         let sums = [Space::Subject, Space::Object].map(of_space).concat();
-        let scanned = match scan {
-            Some(after) => Some(self.scan(after, at.index).await?),
-            None => None,
-        };
-        call.reply(&ViewVerifyReply { sums, verdicts, scanned }).await
+        Ok(ViewVerifyReply { sums, verdicts, scanned: None })
     }
 
     /// Waits until the rows of facts are of one index. Only then they have checksums.

@@ -76,6 +76,7 @@ pub use download::Download;
 pub use draft::Draft;
 pub use error::{OpenError, StorageError};
 pub use files::StoredFile;
+pub(crate) use files::is_block;
 pub use graph_counts::GraphCounts;
 pub use held::HeldRanges;
 pub use image::Image;

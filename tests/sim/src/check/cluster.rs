@@ -100,6 +100,7 @@ pub async fn at_the_end(site: &Rc<Site>) {
             site.recorder.violate(Checker::Healing, format!("the status was HEALTHY, but a backup fails: {error:#}"));
         }
     }
+    Box::pin(crate::backups::check::at_the_end(site)).await;
     check_leaks(site).await;
     if site.scenario.last_loss == Some(LastLoss::AtRest) {
         if site.recorder.is_damaged(site.scenario.fragile_log.as_str(), Role::Log) {

@@ -108,7 +108,7 @@ impl Logs {
         true
     }
 
-    fn step(&self, version: Version) -> Option<Step> {
+    pub fn step(&self, version: Version) -> Option<Step> {
         let origin = self.origins.get(&version.epoch);
         if origin.is_some_and(|origin| origin.is_from_views && version.index == origin.kept.next()) {
             return Some(Step::Rebase(version.epoch));

@@ -31,6 +31,8 @@ pub enum Checker {
     Durability,
     /// Replicas have equal checksums at equal versions.
     Checksums,
+    /// A continuous backup has the entries of the log, and restores all that it has promised.
+    Backups,
     /// The cluster becomes healthy in time, and then serves clients, watches and backups.
     Healing,
     /// A healthy cluster survives the loss of a datacenter.

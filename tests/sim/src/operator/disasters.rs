@@ -138,7 +138,7 @@ pub async fn restore_backup(site: &Site, event: &Event, chance: &Chance) -> Resu
     Ok(())
 }
 
-async fn cut_power(site: &Site, machines: &[Rc<Machine>]) -> Vec<Hold> {
+pub async fn cut_power(site: &Site, machines: &[Rc<Machine>]) -> Vec<Hold> {
     join_all(machines.iter().map(|machine| machine.cut_power(site, Loss::Torn))).await
 }
 

@@ -3,7 +3,7 @@
 //! During a run, the operator carries out planned [`operations`] and deals with [`disasters`]. After it, the operator knows nothing but
 //! the remedies of the status ([`repair`]).
 
-mod disasters;
+pub mod disasters;
 pub mod operations;
 pub mod repair;
 
@@ -27,9 +27,9 @@ use tokio::sync::Mutex;
 const PATIENCE: Duration = Duration::from_secs(30);
 
 pub struct Operator {
-    client: Client,
+    pub client: Client,
     nodes: Nodes,
-    log: RemoteLog,
+    pub log: RemoteLog,
     home: Name,
     /// The operator changes one thing at a time.
     pub busy: Mutex<()>,
@@ -50,13 +50,15 @@ impl Operator {
     /// What `beam status` concludes.
     pub async fn health(&self, site: &Site) -> Result<Health> {
         let client = &self.client;
-        let (status, (node, load), checks, quarantined, metrics) = tokio::try_join!(biased; client.status(), client.api_load(), client.health(), client.quarantined(), client.metrics())?;
+        let backups = async { Ok(client.backups().await) };
+        let (status, (node, load), checks, quarantined, metrics, backups) = tokio::try_join!(biased; client.status(), client.api_load(), client.health(), client.quarantined(), client.metrics(), backups)?;
         let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = site.env.unix_time();
         let expiring: Vec<_> =
             reports.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
         Ok(diagnose(&Reports {
             past: None,
+            backups: &backups.unwrap_or_default(),
             status: &status,
             load: Some((&node, &load)),
             checks: Some(&checks),
@@ -83,7 +85,7 @@ impl Operator {
         RemoteViews::start(&env, peers, directory, self.home.clone())
     }
 
-    async fn log_infos(&self, site: &Site, within: Duration) -> Vec<LogInfoReply> {
+    pub async fn log_infos(&self, site: &Site, within: Duration) -> Vec<LogInfoReply> {
         let (nodes, deadline) = (self.log.nodes(), site.env.now() + within);
         join_all(nodes.iter().map(|node| self.log.info(&node.node, deadline))).await.into_iter().flatten().collect()
     }

@@ -2,9 +2,9 @@
 
 use super::{PATIENCE, disasters};
 use crate::chance::Chance;
-use crate::check;
 use crate::scenario::{Event, Kind};
 use crate::site::{CERTIFICATE_LIFETIME, Site};
+use crate::{backups, check};
 use anyhow::{Context, Result, bail, ensure};
 use beam_backup::database::{Source, back_up_database};
 use beam_control::coverage::ViewReport;
@@ -35,6 +35,7 @@ pub async fn carry_out(site: &Rc<Site>, event: &Event) {
             site.fire(event, "of all nodes");
             renew_certificates(site)
         }
+        kind if kind.is_of_backups() => Box::pin(backups::happen(site, event, &chance)).await,
         Kind::LostLogDisks | Kind::Restore => {
             let _alone = site.weather.write().await;
             Box::pin(change_cluster(site, event, &chance)).await
@@ -110,6 +111,7 @@ async fn truncate(site: &Site, event: &Event, chance: &Chance) -> Result<()> {
         .collect();
     let infos = || status.log.iter().filter_map(|node| node.status.as_ref().ok());
     let mut options = TruncateOptions { min_bytes: 0, ..TruncateOptions::of(&site.topology()) };
+    options = options.with_backups(&operator.client.backups().await?);
     if chance.one_in(2) {
         options.hold_bytes = infos().map(|info| info.bytes).min().unwrap_or_default() / 20;
     }

@@ -230,11 +230,16 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
         Remedy::PublishNodes(_) => site.cluster.borrow().publish_dns(),
         // Their causes have ended with the faults.
         Remedy::AwaitNode(_)
+        | Remedy::AwaitBase
+        | Remedy::ResumeBackup(_)
         | Remedy::AwaitElection
         | Remedy::FreeDisk(_)
         | Remedy::RepairDisks(_)
         | Remedy::Replicas(Replicas::Wait(_)) => {}
-        Remedy::Replicas(Replicas::Restore) | Remedy::PassEntry { .. } | Remedy::AllowQuery(_) => {
+        Remedy::Replicas(Replicas::Restore)
+        | Remedy::PassEntry { .. }
+        | Remedy::AllowQuery(_)
+        | Remedy::DrillBackup(_) => {
             bail!("no fault of a run justifies that")
         }
     }

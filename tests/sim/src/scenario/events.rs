@@ -8,17 +8,20 @@ use std::time::Duration;
 const FIRST_FAULTS_MAX: usize = 40;
 
 macro_rules! kinds {
-    (faults: $($fault:ident),+; operations: $($operation:ident),+;) => {
-        /// What happens. [`crate::faults`] and [`crate::operator::operations`] say what each kind does.
+    (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+;) => {
+        /// What happens. [`crate::faults`], [`crate::operator::operations`] and [`crate::backups`] say what each kind does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Kind {
             $($fault,)+
             $($operation,)+
+            $($backup,)+
         }
 
         impl Kind {
             const FAULTS: &[Kind] = &[$(Kind::$fault),+];
-            pub const ALL: &[Kind] = &[$(Kind::$fault,)+ $(Kind::$operation),+];
+            const OPERATIONS: &[Kind] = &[$(Kind::$operation),+];
+            const BACKUPS: &[Kind] = &[$(Kind::$backup),+];
+            pub const ALL: &[Kind] = &[$(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup),+];
         }
     };
 }
@@ -32,11 +35,17 @@ kinds! {
     operations:
         Truncate, Verify, MoveLeader, Drain, AddVoter, RemoveVoter, Repartition, Backup, Upgrade, RenewCertificates,
         LostMajority, LostLogDisks, Restore;
+    backups:
+        Follow, BucketFault, KillWriter, Prune, Drill, Standby, RestoreFromBucket;
 }
 
 impl Kind {
     pub fn is_fault(self) -> bool {
         Kind::FAULTS.contains(&self)
+    }
+
+    pub fn is_of_backups(self) -> bool {
+        Kind::BACKUPS.contains(&self)
     }
 
     /// The share of the scenarios that have an operation, as one in so many, and how often it happens there at most.
@@ -50,6 +59,9 @@ impl Kind {
             Kind::Repartition => (4, 2),
             Kind::LostMajority => (4, 1),
             Kind::LostLogDisks | Kind::Restore => (12, 1),
+            Kind::Follow => (1, 2),
+            Kind::BucketFault | Kind::KillWriter | Kind::Prune => (1, 4),
+            Kind::Drill | Kind::Standby | Kind::RestoreFromBucket => (2, 1),
             _ => (6, 1),
         }
     }
@@ -84,7 +96,7 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
             at += chance.ms(1..=3000);
         }
     }
-    for kind in Kind::ALL.iter().copied().filter(|kind| !kind.is_fault()) {
+    for kind in Kind::OPERATIONS.iter().copied() {
         let (one_in, times_max) = kind.frequency();
         for _ in 0..if chance.one_in(one_in) { 1 + chance.below(times_max) } else { 0 } {
             let at = if kind == Kind::RenewCertificates { chance.ms(1000..=15_000) } else { any_time() };
@@ -92,6 +104,17 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
         }
     }
     events.sort_by_key(|event| event.at);
+    // A third of the scenarios has a continuous backup. Its events are numbered after the others.
+    for kind in if chance.one_in(3) { Kind::BACKUPS } else { &[] }.iter().copied() {
+        let (one_in, times_max) = kind.frequency();
+        for _ in 0..if chance.one_in(one_in) { 1 + chance.below(times_max) } else { 0 } {
+            let at = match kind {
+                Kind::Follow => any_time() / 4,
+                _ => length / 4 + any_time() * 3 / 4,
+            };
+            events.push(Event { number: 0, kind, at, lasts: chance.ms(1000..=20_000) });
+        }
+    }
     events.into_iter().enumerate().map(|(number, event)| Event { number, ..event }).collect()
 }
 

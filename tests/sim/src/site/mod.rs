@@ -5,6 +5,7 @@ pub mod network;
 
 pub use machine::{Hold, Machine};
 
+use crate::backups::Backups;
 use crate::chance::Chance;
 use crate::check::history::History;
 use crate::operator::Operator;
@@ -49,6 +50,7 @@ pub struct Site {
     /// A client that may only read.
     pub reader: Client,
     pub operator: Operator,
+    pub backups: Backups,
     pub history: RefCell<History>,
     /// Faults share this. An event that Beam survives only without other faults has it alone.
     pub weather: RwLock<()>,
@@ -75,6 +77,7 @@ impl Site {
         }
         let reader = cluster.client(&topology.datacenters[0], &topology.datacenters, ClientRole::Reader).await?;
         let operator = Operator::connect(&mut cluster).await?;
+        let backups = Backups::new(&mut cluster, &Scenario::draw(scenario.seed))?;
 
         let is_renewed = scenario.has(Kind::RenewCertificates);
         cluster.lifetime = if is_renewed { SHORT_CERTIFICATE_LIFETIME } else { CERTIFICATE_LIFETIME };
@@ -96,6 +99,7 @@ impl Site {
             clients,
             reader,
             operator,
+            backups,
             history: RefCell::default(),
             weather: RwLock::new(()),
             heals_at: Cell::new(env.now()),

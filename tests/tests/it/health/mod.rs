@@ -2,6 +2,7 @@
 //!
 //! The list below names the finding of each story. It does not compile while a kind of cause or of remedy has no story.
 
+mod backups;
 mod damage;
 mod operator;
 mod site;
@@ -97,5 +98,8 @@ stories! {
     the_topology_is_outdated: Cause::TopologyOutdated { .. } => Some(Remedy::UpdateTopology { .. }),
     a_node_has_old_and_new_partitions: Cause::TopologyOutdated { .. } => Some(Remedy::FinishRepartition(_)),
     a_certificate_expires: Cause::CertificatesExpire { .. } => Some(Remedy::RenewCertificates),
+    the_writer_of_a_backup_has_stopped: Cause::Backup { .. } => Some(Remedy::ResumeBackup(_)),
+    a_backup_has_no_base_yet: Cause::Backup { .. } => Some(Remedy::AwaitBase),
+    a_drill_has_failed: Cause::Backup { .. } => Some(Remedy::DrillBackup(_)),
     a_query_is_quarantined: Cause::QueryQuarantined(_) => Some(Remedy::AllowQuery(_)),
 }

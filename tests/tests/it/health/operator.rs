@@ -156,6 +156,9 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
                 renewed.save(&site.files.path().join(node.name.as_str()))?;
             }
         }
+        Remedy::ResumeBackup(_) => site.start_writer()?.detach(),
+        Remedy::AwaitBase => site.store.cut_after(None),
+        Remedy::DrillBackup(_) => site.drill().await?,
         Remedy::AllowQuery(fingerprint) => {
             let (mut suspects, now) = (Suspects::default(), site.env.unix_time());
             suspects.merge(site.client.quarantined().await?, now);

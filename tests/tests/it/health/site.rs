@@ -1,6 +1,7 @@
 //! A small cluster that is healthy, and an administrator's view of it.
 
 use anyhow::{Context, Result, ensure};
+use beam_backup::bucket::memory::Memory;
 use beam_client::Client;
 use beam_control::expiry::Expiring;
 use beam_control::health::{Finding, Health, Reports, diagnose};
@@ -50,6 +51,8 @@ pub struct Site {
     pub log: RemoteLog,
     /// For certificates and a backup.
     pub files: tempfile::TempDir,
+    /// The store of a continuous backup.
+    pub store: Arc<Memory>,
     is_expected: fn(&Finding) -> bool,
     expected: Option<Finding>,
 }
@@ -82,8 +85,19 @@ impl Setup {
         checks::until_serving(&env, &[(home.clone(), client.clone())].into(), PATIENCE).await?;
         let (peers, directory, log) = cluster.nodes(&home)?;
         directory.ready(&env, PATIENCE).await?;
-        let site =
-            Site { cluster, env, client, peers, directory, log, files, is_expected: self.is_expected, expected: None };
+        let store = Memory::new(&env);
+        let site = Site {
+            cluster,
+            store,
+            env,
+            client,
+            peers,
+            directory,
+            log,
+            files,
+            is_expected: self.is_expected,
+            expected: None,
+        };
         site.write(1).await?;
         Ok(site)
     }
@@ -106,6 +120,7 @@ impl Site {
             reports.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
         Ok(diagnose(&Reports {
             past: None,
+            backups: &client.backups().await.unwrap_or_default(),
             status: &status,
             load: Some((&node, &load)),
             checks: Some(&checks),

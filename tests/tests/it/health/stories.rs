@@ -1,5 +1,7 @@
 //! Each story breaks a cluster in one way, and checks what the status says beyond the kind of its finding.
 
+pub use super::backups::*;
+
 use super::site::{PATIENCE, Setup, Site, smallest, text};
 use anyhow::{Context, Result, ensure};
 use beam_backup::database::{Source, back_up_database};

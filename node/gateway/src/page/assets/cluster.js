@@ -56,8 +56,16 @@ export function describeCluster(status, activity, isStatusStale) {
   };
   // A single node elects nobody but itself.
   const isSingleNode = Boolean(status?.single_node);
-  const own = { Node: nodes[0]?.node, Version: figures.Version };
-  return { health, figures: isSingleNode ? own : figures, datacenters, findings, isSingleNode };
+  const shown = isSingleNode ? { Node: nodes[0]?.node, Version: figures.Version } : figures;
+  return { health, figures: { ...shown, ...backupFigures(status?.backups ?? []) }, datacenters, findings, isSingleNode };
+}
+
+/** The period of the backup that reaches furthest, in UTC. */
+function backupFigures(backups) {
+  const [best] = backups.filter((backup) => backup.restorable_to).sort((a, b) => a.lag_seconds - b.lag_seconds);
+  if (!best) return backups.length > 0 ? { Restorable: "not yet" } : {};
+  const toSecond = (time) => `${time.slice(0, 19)}Z`;
+  return { "Restorable from": toSecond(best.restorable_from), "Restorable to": toSecond(best.restorable_to) };
 }
 
 /** Adds the datacenters that were taken away on this page, if they are its cause. A button brings them back, not a command. */

@@ -1,0 +1,37 @@
+//! The continuous backups of the cluster.
+
+use crate::client::Client;
+use crate::error::ClientError;
+use beam_wire::Version;
+use beam_wire::message::backup::{ApiBackups, BackupStatus};
+use std::time::Duration;
+
+const BACKUPS_WITHIN: Duration = Duration::from_secs(2);
+
+impl Client {
+    /// Waits until a version is in a continuous backup. It then survives the loss of all datacenters.
+    ///
+    /// ```no_run
+    /// # async fn example(client: beam_client::Client) -> Result<(), beam_client::ClientError> {
+    /// let outcome = client.update("INSERT DATA { <urn:order:7> <urn:paid> true }").await?;
+    /// client.archived(outcome.version).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    /// [`beam_wire::Code::Unsupported`] if the cluster has no continuous backup, and [`beam_wire::Code::Deadline`] if none has the
+    /// version within the timeout. The version stays committed in both cases. Otherwise as [`Client::api_load`].
+    pub async fn archived(&self, version: Version) -> Result<(), ClientError> {
+        self.ask_any(&ApiBackups { archived: Some(version) }).await.map(drop)
+    }
+
+    /// The continuous backups, by URL. It takes two seconds at most.
+    ///
+    /// # Errors
+    /// As [`Client::api_load`].
+    pub async fn backups(&self) -> Result<Vec<BackupStatus>, ClientError> {
+        let client = self.ending(self.deadline_after(BACKUPS_WITHIN));
+        Ok(client.ask_any(&ApiBackups { archived: None }).await?.backups)
+    }
+}

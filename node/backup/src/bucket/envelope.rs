@@ -1,0 +1,141 @@
+//! The bytes of an object.
+//!
+//! ```text
+//! plain       "BEAM" 01 00 | checksum (32)                                  | zstd
+//! encrypted   "BEAM" 01 n  | salt (32) | n × (key id (8), data key (48))    | AES-256-GCM of zstd
+//! ```
+//!
+//! Each encrypted object has a random data key. It is stored once for each of the bucket's keys, encrypted with a key that is derived from
+//! that one and the salt. So no key encrypts twice, and all nonces are zero. The checksum and the encryption both cover the object's
+//! name, so that one object cannot stand for another.
+
+use super::keys::{Key, KeyId, Keys};
+use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use std::io::Read;
+
+const MAGIC: &[u8] = b"BEAM";
+const FORMAT: u8 = 1;
+const WRAPPED_BYTES: usize = 48;
+const RECIPIENT_BYTES: usize = size_of::<KeyId>() + WRAPPED_BYTES;
+
+/// The fastest level of zstd: segments and large entries are compressed already.
+const LEVEL: i32 = 1;
+/// More than any valid object holds, so that a damaged one cannot use all memory.
+const CONTENT_BYTES_MAX: u64 = 1 << 30;
+
+const DAMAGED: &str = "is damaged: its checksum is wrong";
+
+/// The bytes of an object. `random` must never be used twice.
+pub fn seal(keys: &Keys, name: &str, content: &[u8], random: [u8; 64]) -> Vec<u8> {
+    let packed = zstd::bulk::compress(content, LEVEL).expect("compressing in memory does not fail");
+    let mut header = [MAGIC, &[FORMAT, keys.0.len() as u8]].concat();
+    if keys.0.is_empty() {
+        return [&header[..], checksum(name, &packed).as_bytes(), &packed].concat();
+    }
+    let (salt, data_key) = random.split_at(32);
+    header.extend(salt);
+    for key in &keys.0 {
+        header.extend(key.id());
+        header.extend(encrypt(&wrapping_key(key, salt), &[], data_key.to_vec()));
+    }
+    let encrypted = encrypt(data_key, &[&header, name.as_bytes()].concat(), packed);
+    [header, encrypted].concat()
+}
+
+/// The content of an object. The error is the rest of a sentence that begins with the object's name.
+pub fn open(keys: &Keys, name: &str, bytes: &[u8]) -> Result<Vec<u8>, String> {
+    let Some([format, recipients, rest @ ..]) = bytes.strip_prefix(MAGIC) else {
+        return Err("is damaged, or no object of a backup".into());
+    };
+    if *format != FORMAT {
+        return Err(format!("has format {format}, and this version of Beam reads format {FORMAT}: use a newer one"));
+    }
+    let (first, rest) = rest.split_first_chunk::<32>().ok_or(DAMAGED)?;
+    if *recipients == 0 {
+        if !keys.0.is_empty() {
+            return Err("is not encrypted, but a key was given: omit the key, or begin a backup at another URL".into());
+        }
+        return if checksum(name, rest) == *first { unpack(rest) } else { Err(DAMAGED.into()) };
+    }
+    let (recipients, encrypted) = rest.split_at_checked(usize::from(*recipients) * RECIPIENT_BYTES).ok_or(DAMAGED)?;
+    let known = recipients.chunks(RECIPIENT_BYTES).find_map(|recipient| {
+        let (id, wrapped) = recipient.split_at(size_of::<KeyId>());
+        Some((keys.0.iter().find(|key| key.id() == id)?, wrapped))
+    });
+    let (key, wrapped) = known.ok_or(match keys.0.is_empty() {
+        true => "is encrypted: name its key file with --key",
+        false => "is encrypted with another key: name that key file with --key",
+    })?;
+    let data_key = decrypt(&wrapping_key(key, first), &[], wrapped).ok_or(DAMAGED)?;
+    let header = &bytes[..bytes.len() - encrypted.len()];
+    unpack(&decrypt(&data_key, &[header, name.as_bytes()].concat(), encrypted).ok_or(DAMAGED)?)
+}
+
+fn checksum(name: &str, packed: &[u8]) -> blake3::Hash {
+    blake3::Hasher::new().update(name.as_bytes()).update(&[0]).update(packed).finalize()
+}
+
+fn wrapping_key(key: &Key, salt: &[u8]) -> [u8; 32] {
+    blake3::keyed_hash(&key.0, salt).into()
+}
+
+fn cipher(key: &[u8]) -> (LessSafeKey, Nonce) {
+    let key = UnboundKey::new(&AES_256_GCM, key).expect("all keys have 32 bytes");
+    (LessSafeKey::new(key), Nonce::assume_unique_for_key([0; 12]))
+}
+
+fn encrypt(key: &[u8], associated: &[u8], mut bytes: Vec<u8>) -> Vec<u8> {
+    let (key, nonce) = cipher(key);
+    key.seal_in_place_append_tag(nonce, Aad::from(associated), &mut bytes).expect("objects are below 64 GiB");
+    bytes
+}
+
+fn decrypt(key: &[u8], associated: &[u8], bytes: &[u8]) -> Option<Vec<u8>> {
+    let (key, nonce) = cipher(key);
+    let mut bytes = bytes.to_vec();
+    let length = key.open_in_place(nonce, Aad::from(associated), &mut bytes).ok()?.len();
+    bytes.truncate(length);
+    Some(bytes)
+}
+
+fn unpack(packed: &[u8]) -> Result<Vec<u8>, String> {
+    let mut content = Vec::new();
+    let read =
+        zstd::Decoder::with_buffer(packed).and_then(|from| from.take(CONTENT_BYTES_MAX).read_to_end(&mut content));
+    read.map(|_| content).map_err(|why| format!("is damaged: {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const CONTENT: &[u8] = b"<urn:alice> <urn:salary> 7000";
+
+    #[test]
+    fn any_of_its_keys_opens_an_object_and_nothing_else_does() {
+        let sealed = seal(&Keys::of(&[[1; 32], [2; 32]]), "a", CONTENT, [9; 64]);
+        assert!(!sealed.windows(6).any(|window| window == b"salary"));
+        for key in [1, 2] {
+            assert_eq!(open(&Keys::of(&[[3; 32], [key; 32]]), "a", &sealed).unwrap(), CONTENT);
+        }
+        assert!(open(&Keys::of(&[[3; 32]]), "a", &sealed).unwrap_err().contains("another key"));
+        assert!(open(&Keys::default(), "a", &sealed).unwrap_err().contains("--key"));
+        let plain = seal(&Keys::default(), "a", CONTENT, [9; 64]);
+        assert!(open(&Keys::of(&[[1; 32]]), "a", &plain).unwrap_err().contains("not encrypted"));
+    }
+
+    #[test]
+    fn a_changed_shortened_or_renamed_object_is_refused() {
+        for keys in [Keys::default(), Keys::of(&[[1; 32], [2; 32]])] {
+            let sealed = seal(&keys, "a", CONTENT, [9; 64]);
+            assert_eq!(open(&keys, "a", &sealed).unwrap(), CONTENT);
+            assert_eq!(open(&keys, "b", &sealed).unwrap_err(), DAMAGED);
+            for at in 0..sealed.len() {
+                let mut changed = sealed.clone();
+                changed[at] ^= 4;
+                assert!(open(&keys, "a", &changed).is_err(), "byte {at}");
+                assert!(open(&keys, "a", &sealed[..at]).is_err(), "{at} bytes");
+            }
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Adds the entries of the log to a bucket.
+//!
+//! The archiver reads the log as a view does, and proves that the log has the bucket's last entry. If the log no longer has the next
+//! one, it leaves a gap, and goes on where a new base can begin.
+
+use super::catalog::{Catalog, EpochRecord, Span};
+use super::chunks::{self, CHUNK_BYTES};
+use super::names::{ChunkName, epoch_object};
+use super::{ContinuousError, Result};
+use crate::bucket::Bucket;
+use crate::database::Source;
+use crate::write::{self, BackupError};
+use beam_remote::copy::replicas::usable;
+use beam_remote::log::Reader;
+use beam_remote::view::Views;
+use beam_wire::env::Env;
+use beam_wire::message::log::{Entry, Place, Proposed};
+use beam_wire::message::view::Served;
+use beam_wire::{CallError, Code, Epoch, LogIndex, Timestamp, Version};
+use futures::future::join_all;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The shortest time between two chunks that are not full. It bounds the requests that a bucket is billed for.
+const CHUNK_EVERY: Duration = Duration::from_secs(1);
+/// How often a new backup looks whether views have reported their state.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+
+/// Reads the log of one epoch, and writes its chunks.
+pub struct Archiver {
+    env: Env,
+    bucket: Bucket,
+    /// The epoch of the log.
+    pub record: EpochRecord,
+    /// Whether the bucket has `record`.
+    is_recorded: bool,
+    reader: Reader,
+    /// The first entry of the run that it extends or begins.
+    pub run_first: LogIndex,
+    /// The entries that were read, and are not in the bucket yet.
+    waiting: Vec<Entry>,
+    closed_at: Option<Instant>,
+}
+
+impl Archiver {
+    /// Finds out where the backup continues. With `follow`, the archiver waits for new entries.
+    pub async fn start(
+        env: &Env,
+        source: &Source<impl Views>,
+        bucket: &Bucket,
+        catalog: &Catalog,
+        follow: bool,
+    ) -> Result<Archiver> {
+        catalog.check_cluster(bucket, &source.cluster)?;
+        let record = current_epoch(env, source).await?;
+        check_log(bucket, catalog, &record)?;
+        let epoch = record.epoch();
+        let first = write::first(env, &source.log, source.idle).await.map_err(|error| match error {
+            BackupError::Log(error) => error.into(),
+            error => ContinuousError::Interrupted(error.to_string()),
+        })?;
+        let run = catalog.timeline(&record.epochs).runs.pop();
+        let (reader, run_first) = match &run {
+            Some(run) if run.last().next() >= first => {
+                let place = place_of(env, bucket, &record, &run.spans[run.spans.len() - 1]).await?;
+                (source.log.resume(place, run.last().next(), follow), run.first())
+            }
+            _ => {
+                let from = beginning(env, source, epoch, first).await?;
+                if let Some(run) = run {
+                    tracing::warn!(
+                        "the log no longer has entry {}: the backup has a gap, and needs a new base",
+                        run.last().next()
+                    );
+                }
+                (source.log.read(Some(epoch), from, follow), from)
+            }
+        };
+        let (env, bucket, is_recorded) = (env.clone(), bucket.clone(), catalog.epochs.contains_key(&epoch));
+        Ok(Archiver { env, bucket, record, is_recorded, reader, run_first, waiting: Vec::new(), closed_at: None })
+    }
+
+    /// Writes the next chunk, and returns its name and size. None at the end of the log, unless it follows.
+    pub async fn next(&mut self) -> Result<Option<(ChunkName, u64)>> {
+        self.collect().await?;
+        if self.waiting.is_empty() {
+            return Ok(None);
+        }
+        self.closed_at = Some(self.env.now());
+        let entries = std::mem::take(&mut self.waiting);
+        let first = LogIndex(self.reader.position().0 - entries.len() as u64);
+        if !self.is_recorded {
+            self.write_record(first, &entries).await?;
+        }
+        let of = (self.record.log, self.record.epoch());
+        chunks::write(&self.env, &self.bucket, of, first, entries).await.map(Some)
+    }
+
+    /// Reads until a chunk is full or due. After a pause, the first entry is due at once.
+    async fn collect(&mut self) -> Result<()> {
+        let due = self.closed_at.map_or(self.env.now(), |closed| closed + CHUNK_EVERY);
+        let (mut bytes, mut is_behind) = (0, true);
+        while bytes < CHUNK_BYTES {
+            let frame = match self.waiting.is_empty() {
+                true => self.reader.next().await,
+                false => {
+                    let until = if is_behind { due.max(self.env.now() + CHUNK_EVERY) } else { due };
+                    let Ok(frame) = self.env.timeout_at(until, self.reader.next()).await else { break };
+                    frame
+                }
+            };
+            let Some(frame) = frame.map_err(|error| self.refusal(error))? else { break };
+            if frame.epoch != self.record.epoch() {
+                return Err(ContinuousError::Interrupted(format!("the log has begun epoch {}", frame.epoch)));
+            }
+            bytes += frame.entries.iter().map(chunks::bytes_of).sum::<usize>();
+            self.waiting.extend(frame.entries);
+            is_behind = self.reader.position() <= frame.committed;
+            let is_overdue = self.env.now() >= if is_behind { due + CHUNK_EVERY / 4 } else { due };
+            if is_overdue && !self.waiting.is_empty() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// After a truncation or a recovery, the next start finds the way on. If the log has other entries in this epoch, nothing does.
+    fn refusal(&self, error: CallError) -> ContinuousError {
+        match error.code {
+            Code::WrongEpoch if error.message.contains("another log") => {
+                let why = format!("{error}. Keep this backup, and begin another at a new URL");
+                ContinuousError::OtherLog { url: self.bucket.url().to_owned(), why }
+            }
+            Code::Discarded | Code::WrongEpoch => ContinuousError::Interrupted(error.to_string()),
+            _ => error.into(),
+        }
+    }
+
+    async fn write_record(&mut self, first: LogIndex, entries: &[Entry]) -> Result<()> {
+        // The epoch may be older than this writer.
+        let kept = self.record.epochs.last().map_or(0, |start| start.kept.0);
+        let own = (first.0..).zip(entries).filter(|(index, _)| *index > kept);
+        let began = own.filter_map(|(_, entry)| chunks::time_of(entry)).fold(self.record.began, Timestamp::min);
+        self.record.began = began;
+        let name = epoch_object(self.record.epoch(), began, self.env.random_u64());
+        self.bucket.put_value(&self.env, &name, &self.record).await?;
+        self.is_recorded = true;
+        Ok(())
+    }
+}
+
+/// The epoch that the log is in, as of now.
+async fn current_epoch(env: &Env, source: &Source<impl Views>) -> Result<EpochRecord> {
+    let (log, deadline) = (&source.log, env.now() + source.idle);
+    let (epoch, epochs) = log.epochs(deadline).await?;
+    let nodes = log.nodes();
+    let proofs =
+        join_all(nodes.iter().map(|at| log.prove(&at.node, Vec::new(), env.now() + source.idle.min(CHUNK_EVERY * 2))))
+            .await;
+    if proofs.iter().all(|proof| proof.as_ref().is_err_and(|error| error.code == Code::UnknownKind)) {
+        let message = "the log nodes are of a release without continuous backups: upgrade them first";
+        return Err(CallError::never(Code::Unsupported, message).into());
+    }
+    let lineage =
+        proofs.into_iter().flatten().filter(|proof| proof.epoch == Some(epoch)).find_map(|proof| proof.lineage);
+    let lineage =
+        lineage.ok_or_else(|| ContinuousError::Interrupted("no log node knows the log's identity yet".into()))?;
+    let began = Timestamp::from_unix(env.unix_time());
+    Ok(EpochRecord { cluster: source.cluster.clone(), log: lineage.log, epochs, began })
+}
+
+/// Refuses a bucket of another log, and one that a restored cluster has continued.
+fn check_log(bucket: &Bucket, catalog: &Catalog, current: &EpochRecord) -> Result<()> {
+    let Some(newest) = catalog.epochs.values().next_back() else { return Ok(()) };
+    let why = if newest.log != current.log {
+        format!("that has log {}, and this cluster log {}. Choose another URL", newest.log, current.log)
+    } else if newest.epoch() > current.epoch() {
+        format!(
+            "a cluster that was restored from it has continued it in epoch {}, and this cluster is in epoch {}. Stop one of the \
+             two, or choose another URL",
+            newest.epoch(),
+            current.epoch()
+        )
+    } else {
+        return Ok(());
+    };
+    Err(ContinuousError::OtherLog { url: bucket.url().to_owned(), why })
+}
+
+/// The place of the last entry of a span.
+async fn place_of(env: &Env, bucket: &Bucket, record: &EpochRecord, span: &Span) -> Result<Place> {
+    let entries = chunks::read(env, bucket, record.log, span).await?;
+    let indexes = (span.first.0..).map(LogIndex);
+    let proposed = indexes.zip(&entries).filter_map(|(index, entry)| Proposed::of(index, entry)).last();
+    Ok(Place { log: Some(record.log), proposed, ..Place::of(Version { epoch: span.chunk.epoch, index: span.last }) })
+}
+
+/// Where a new run begins: at the oldest verdict checkpoint, since a base of any view needs the entries after that.
+async fn beginning(env: &Env, source: &Source<impl Views>, epoch: Epoch, first: LogIndex) -> Result<LogIndex> {
+    let until = env.now() + source.idle;
+    loop {
+        let mut views = usable(&source.views.table(), first);
+        views.retain(|view| view.status.epoch == Some(epoch));
+        if Served::are_everything(views.iter().flat_map(|view| &view.status.serves)) {
+            return Ok(views.iter().map(|view| view.status.checkpoint).min().unwrap_or(first).max(first));
+        }
+        // Without views, the log is saved from its first entry, for the base that comes when they return.
+        if env.now() >= until {
+            return Ok(first);
+        }
+        env.sleep(LOOK_EVERY).await;
+    }
+}

@@ -1,0 +1,62 @@
+//! Which chunks and bases make up a timeline.
+
+use super::*;
+
+/// Chunks as (epoch, first, last), and bases as (epoch, the index after which it needs the log, its index).
+fn catalog(chunks: &[(u64, u64, u64)], bases: &[(u64, u64, u64)]) -> Catalog {
+    let chunk = |&(epoch, first, last): &(u64, u64, u64)| {
+        (ChunkName { epoch: Epoch(epoch), last: LogIndex(last), first: LogIndex(first), time: None, id: 0 }, 1)
+    };
+    let base = |&(epoch, after, index): &(u64, u64, u64)| {
+        let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
+        BaseName { time: Timestamp(index), version, after: LogIndex(after), has_times: true, id: 0 }
+    };
+    Catalog {
+        epochs: BTreeMap::new(),
+        chunks: chunks.iter().map(chunk).collect(),
+        bases: bases.iter().map(base).collect(),
+    }
+}
+
+/// Each run as its spans, and the indexes of its bases.
+fn runs(catalog: &Catalog, epochs: &[EpochStart]) -> Vec<String> {
+    let run = |run: &Run| {
+        let spans = run.spans.iter().map(|span| format!("{}:{}-{}", span.chunk.epoch, span.first, span.last));
+        spans.chain(run.bases.iter().map(|base| format!("@{}", base.version.index))).collect::<Vec<_>>().join(" ")
+    };
+    catalog.timeline(epochs).runs.iter().map(run).collect()
+}
+
+#[test]
+fn overlapping_chunks_form_one_run_and_a_gap_begins_another() {
+    let chunks = [(1, 1, 4), (1, 5, 6), (1, 7, 9), (1, 1, 9), (1, 8, 12), (1, 10, 11), (1, 20, 25), (1, 21, 22)];
+    // The second base lacks entry 19, and the last one is beyond the entries.
+    let catalog = catalog(&chunks, &[(1, 0, 3), (1, 18, 21), (1, 19, 22), (1, 24, 26)]);
+    assert_eq!(runs(&catalog, &[]), ["1:1-9 1:10-12 @3", "1:20-25 @22"]);
+}
+
+#[test]
+fn an_epoch_has_only_what_it_has_kept_of_earlier_ones() {
+    let catalog = catalog(&[(1, 1, 10), (1, 11, 20), (7, 16, 30), (9, 6, 8)], &[(1, 2, 4), (1, 12, 18), (7, 20, 22)]);
+    let start = |epoch, kept| EpochStart { epoch: Epoch(epoch), kept: LogIndex(kept) };
+    assert_eq!(runs(&catalog, &[]), ["1:1-10 1:11-20 @4 @18"]);
+    assert_eq!(runs(&catalog, &[start(7, 15)]), ["1:1-10 1:11-15 7:16-30 @4 @22"]);
+    assert_eq!(runs(&catalog, &[start(9, 5)]), ["1:1-5 9:6-8 @4"]);
+}
+
+/// These names are in buckets.
+#[test]
+fn names_are_stable() {
+    let catalog = catalog(&[(7, 16, 30)], &[(7, 20, 22)]);
+    let (chunk, base) = (*catalog.chunks.keys().next().unwrap(), catalog.bases[0]);
+    assert_eq!(
+        (chunk.object(), base.object()),
+        ("log/7/00000000000000000030-16-0-0".into(), "bases/7-22-20-1-22-0".into())
+    );
+    assert_eq!((ChunkName::parse(&chunk.object()), BaseName::parse(&base.object(), BASES)), (Some(chunk), Some(base)));
+    for other in
+        ["log/7/30-16-0-0", "log/7/00000000000000000015-16-0-0", "log/notes.txt", "log/7/00000000000000000030-16-0-0#1"]
+    {
+        assert_eq!(ChunkName::parse(other), None, "{other}");
+    }
+}

@@ -1,0 +1,83 @@
+//! Why a continuous backup cannot be written or read.
+
+use crate::bucket::BucketError;
+use beam_log::storage::error::StoreError;
+use beam_view::ViewError;
+use beam_view::storage::{OpenError, StorageError};
+use beam_wire::{CallError, Name};
+
+/// See the top of this file.
+#[derive(Debug, thiserror::Error)]
+pub enum ContinuousError {
+    /// The bucket, or one of its objects, cannot be used.
+    #[error(transparent)]
+    Bucket(#[from] BucketError),
+    /// A log node or a view does not answer, or refuses.
+    #[error(transparent)]
+    Cluster(#[from] CallError),
+    /// The bucket has no backup.
+    #[error(
+        "{url} has no continuous backup: check the URL. A directory that `beam backup DIR` wrote is restored by `beam restore`"
+    )]
+    Empty {
+        /// Its URL.
+        url: String,
+    },
+    /// The backup is of another cluster.
+    #[error("{url} holds a backup of cluster {found}, but the topology is of cluster {wanted}")]
+    OtherCluster {
+        /// Its URL.
+        url: String,
+        /// The cluster of the backup.
+        found: Name,
+        /// The cluster of the topology.
+        wanted: Name,
+    },
+    /// The backup is of another log.
+    #[error("{url} holds a backup of another database: {why}")]
+    OtherLog {
+        /// Its URL.
+        url: String,
+        /// How the two differ, and what to do.
+        why: String,
+    },
+    /// The backup does not have the version. The message says which ones it has.
+    #[error("{0}")]
+    NotRestorable(String),
+    /// The bucket or the cluster has changed during an attempt, or is not ready for it. The next attempt may succeed.
+    #[error("{0}")]
+    Interrupted(String),
+    /// The restored data is not the live data.
+    #[error("the backup differs from the live data: {0}")]
+    Differs(String),
+    /// The disk of the restored log has failed.
+    #[error("cannot write the log: {0}")]
+    Log(#[from] StoreError),
+    /// The disk of a restored view has failed.
+    #[error(transparent)]
+    View(#[from] ViewError),
+}
+
+impl ContinuousError {
+    /// Whether another attempt may succeed without an operator.
+    pub fn is_transient(&self) -> bool {
+        match self {
+            ContinuousError::Bucket(BucketError::Request { is_transient, .. }) => *is_transient,
+            ContinuousError::Cluster(error) => error.is_retryable(),
+            ContinuousError::Interrupted(_) => true,
+            _ => false,
+        }
+    }
+}
+
+impl From<StorageError> for ContinuousError {
+    fn from(error: StorageError) -> ContinuousError {
+        ContinuousError::View(error.into())
+    }
+}
+
+impl From<OpenError> for ContinuousError {
+    fn from(error: OpenError) -> ContinuousError {
+        ContinuousError::View(error.into())
+    }
+}

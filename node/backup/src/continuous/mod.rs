@@ -1,0 +1,47 @@
+//! A continuous backup: the log and daily bases in a [bucket](crate::bucket), from which any version can be restored.
+//!
+//! ```text
+//! epochs/EPOCH-TIME-ID                   the log's identity, and where this epoch and the earlier ones began
+//! log/EPOCH/LAST-FIRST-TIME-ID           a chunk: entries that were read while the log was in this epoch
+//! bases/EPOCH-INDEX-AFTER-TIMED-TIME-ID  a base: the images of views that together hold all data
+//! segments/HASH-PART-ID                  a part of a file of an image. Bases share these
+//! pins/EPOCH-INDEX-AFTER-TIMED-TIME-ID   a base that is being written or restored, which pruning spares
+//! ```
+//!
+//! Objects never change, and there is no list of them to keep up to date: the [`names`] say what the bucket has, and a
+//! [`catalog`] works out what can be restored from that. Every name has a random id. So two writers never write the same object, and
+//! their overlapping chunks hold the same entries.
+//!
+//! | module | its job |
+//! | --- | --- |
+//! | [`writer`] | keeps a backup up to date: [`archive`] adds the log, [`base`] the bases, and [`progress`] tells the cluster |
+//! | [`restore`] | creates a log or a view from it |
+//! | [`standby`] | serves its entries to views, in place of a log |
+//! | [`drill`] | proves that it restores the live data |
+//! | [`verify`] | reads all of it |
+//! | [`prune`] | deletes what is no longer needed. Nothing else deletes |
+//!
+//! Missing: reverting from a backup what is older than the history of the views.
+
+mod archive;
+mod base;
+pub mod catalog;
+mod chunks;
+mod combine;
+pub mod drill;
+mod error;
+mod image;
+pub mod names;
+mod pins;
+mod progress;
+pub mod prune;
+pub mod restore;
+pub mod standby;
+#[cfg(feature = "testing")]
+pub mod testing;
+pub mod verify;
+pub mod writer;
+
+pub use error::ContinuousError;
+
+type Result<T> = std::result::Result<T, ContinuousError>;

@@ -1,0 +1,251 @@
+//! Creates a log or a view from a backup.
+//!
+//! One log node gets the entries from a base up to the goal, and begins a new epoch ([`restore_log`]). Each view then asks that log what
+//! it continues, and fetches a base that fits ([`base_for`], [`restore_view`]). So only one node needs to know the goal.
+
+use super::catalog::{Catalog, Point, Timeline};
+use super::chunks::ChunkReader;
+use super::image::{FileRecord, ImageRecord, Manifest, Part, split_among};
+use super::names::{BASES, BaseName};
+use super::pins::Pin;
+use super::{ContinuousError, Result};
+use crate::bucket::{Bucket, BucketError};
+use crate::restore::{Restored, Target, new_epoch_after};
+use beam_log::recovery::new_epoch::NewEpoch;
+use beam_log::recovery::restore::RestoredLog;
+use beam_log::storage::error::StoreError;
+use beam_remote::copy::target::{self, wait_for_room};
+use beam_view::restore::{copy_checkpoint, copy_range};
+use beam_view::storage::{Download, Image, OpenError, StorageError, Store, StoreOptions};
+use beam_wire::env::Env;
+use beam_wire::message::log::{LogProveReply, shared_up_to};
+use beam_wire::message::view::Served;
+use beam_wire::{LogIndex, Name, Version};
+use futures::{StreamExt, TryStreamExt, stream};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Parts that are fetched at once: 64 MiB.
+const PARTS_IN_FLIGHT: usize = 8;
+/// A merge that is under way ends before its store closes.
+const CLOSED_WITHIN: Duration = Duration::from_secs(600);
+const CLOSING_PAUSE: Duration = Duration::from_millis(20);
+
+/// Writes the log that leads from a point's base to the point, on an empty disk, and begins a new epoch after it.
+pub async fn restore_log(
+    env: &Env,
+    bucket: &Bucket,
+    catalog: &Catalog,
+    point: &Point,
+    target: Target,
+) -> Result<Restored> {
+    let Target { disk, options, node, body } = target;
+    let (first, kept) = (point.base.after.next(), point.index);
+    let epoch = new_epoch_after(env, catalog.epochs.keys().copied().fold(point.record.epoch(), Ord::max));
+    let new_epoch = NewEpoch { epoch, raft_id: env.random_u64(), node, body };
+    let epochs = point.record.epochs.iter().filter(|start| start.kept < kept).copied().collect();
+    let (identity, files) = (Some(point.record.log), disk.clone());
+    let manifest = Manifest::read(env, bucket, &point.base, BASES).await?;
+    let writing = async {
+        let mut log =
+            env.blocking(move || RestoredLog::create(files, options, first, epochs, identity, new_epoch)).await?;
+        let mut reader =
+            ChunkReader::new(env, bucket, &point.record, Timeline { runs: vec![point.run.clone()] }, first);
+        while let Some((_, entries)) = reader.next(kept).await? {
+            log = env.blocking(move || log.append(entries)).await?;
+        }
+        env.blocking(move || log.finish(kept)).await?;
+        Ok(disk.settled().await.map_err(StoreError::from)?)
+    };
+    pinned(env, bucket, &point.base, &manifest, writing).await?;
+    Ok(Restored { first, kept, epoch })
+}
+
+/// The newest base that a log continues. `end` is the log's last entry.
+pub fn base_for(bucket: &Bucket, catalog: &Catalog, log: &LogProveReply, end: LogIndex) -> Result<Option<BaseName>> {
+    let theirs = log.lineage.map(|lineage| lineage.log);
+    if catalog.epochs.values().any(|record| Some(record.log) != theirs) {
+        let why =
+            "the log nodes have begun another log. Start all nodes with --restore-from, and with empty directories"
+                .into();
+        return Err(ContinuousError::OtherLog { url: bucket.url().to_owned(), why });
+    }
+    let is_continued = |base: &&BaseName| {
+        let shared = shared_up_to(&log.epochs, base.version.epoch).map(|shared| shared.min(end));
+        log.first <= base.after.next() && Some(base.version.index) <= shared
+    };
+    Ok(catalog.bases.iter().rfind(is_continued).copied())
+}
+
+/// A view to be restored.
+#[derive(Clone, Debug)]
+pub struct ViewTarget {
+    /// Its cluster.
+    pub cluster: Name,
+    /// Its ranges, ascending.
+    pub serves: Vec<Served>,
+    /// Its directory.
+    pub directory: PathBuf,
+    /// How it is stored.
+    pub store: StoreOptions,
+}
+
+impl ViewTarget {
+    /// Opens its store, and discards what an interrupted restore or copy has left that cannot be continued.
+    pub async fn open(&self, env: &Env) -> Result<Store> {
+        let ViewTarget { cluster, serves, directory, store: options } = self.clone();
+        let open = move || {
+            let store = Store::open(&directory, &cluster, &serves, &options)?;
+            if !store.has_unfinished_rollback() && !store.has_unfinished_copy() {
+                return Ok(store);
+            }
+            drop(store);
+            Store::discard(&directory)?;
+            Store::open(&directory, &cluster, &serves, &options)
+        };
+        Ok(env.blocking(open).await?)
+    }
+}
+
+/// Fills an empty view from a base. If it is interrupted, the view stays empty, and the next attempt fetches only what is missing.
+///
+/// A view with the ranges of an image gets its files. Any other is made of the rows of the images that have its ranges.
+pub async fn restore_view(env: &Env, bucket: &Bucket, base: &BaseName, target: &ViewTarget) -> Result<()> {
+    let manifest = Manifest::read(env, bucket, base, BASES).await?;
+    let filling = async {
+        match manifest.images.iter().find(|image| image.serves == target.serves) {
+            Some(image) => fetch_image(env, bucket, base, image, target).await.map(drop),
+            None => Box::pin(repartition(env, bucket, base, &manifest, target)).await,
+        }
+    };
+    pinned(env, bucket, base, &manifest, filling).await
+}
+
+/// Does some work with a base, and keeps pruning away from it meanwhile.
+pub(super) async fn pinned<T>(
+    env: &Env,
+    bucket: &Bucket,
+    base: &BaseName,
+    manifest: &Manifest,
+    work: impl Future<Output = Result<T>>,
+) -> Result<T> {
+    let pin = Pin { env, bucket, name: BaseName { id: env.random_u64(), ..*base }, manifest };
+    match pin.write(&[(BASES, *base)]).await {
+        Ok(()) => pin.hold(Box::pin(work)).await,
+        Err(ContinuousError::Bucket(error @ BucketError::Request { action: "write", .. })) => {
+            tracing::warn!("do not prune the backup until this restore is complete: {error}");
+            Box::pin(work).await
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// Makes an empty store what the view of an image was.
+pub(super) async fn fetch_image(
+    env: &Env,
+    bucket: &Bucket,
+    base: &BaseName,
+    record: &ImageRecord,
+    target: &ViewTarget,
+) -> Result<Store> {
+    let image = Image::decode(&record.state, record.files.len());
+    let image = image.ok_or_else(|| bucket.unreadable(&base.object(), "is damaged: it has an invalid image"))?;
+    let store = target.open(env).await?;
+    let (into, hashes): (_, Vec<_>) = (store.clone(), record.files.iter().map(|file| file.hashes.clone()).collect());
+    let begin = move || {
+        into.remove_checkpoint()?;
+        let downloads = into.downloads(&hashes)?;
+        let missing = downloads.iter().map(Download::missing).collect::<std::result::Result<Vec<_>, _>>()?;
+        Ok::<_, StorageError>((downloads, missing))
+    };
+    let (downloads, missing) = env.blocking(begin).await?;
+    let mut fetches = Vec::new();
+    for ((file, download), missing) in record.files.iter().zip(&downloads).zip(missing) {
+        let missing = BTreeSet::from_iter(missing);
+        let wanted = file.parts().into_iter().filter(|part| missing.range(part.blocks.clone()).next().is_some());
+        fetches.extend(wanted.map(|part| fetch_part(env, bucket, &store, file, part, download)));
+    }
+    stream::iter(fetches).buffered(PARTS_IN_FLIGHT).try_collect::<()>().await?;
+    let into = store.clone();
+    env.blocking(move || into.finish_image(image, &downloads)).await?;
+    Ok(store)
+}
+
+async fn fetch_part(
+    env: &Env,
+    bucket: &Bucket,
+    store: &Store,
+    file: &FileRecord,
+    part: Part,
+    download: &Download,
+) -> Result<()> {
+    wait_for_room(env, || target::Target::has_room(store)).await;
+    let bytes = bucket.get(env, &part.object).await?;
+    let (download, start) = (download.clone(), file.hashes.block(part.blocks.start).start);
+    let write = move || {
+        for block in part.blocks {
+            let range = download.hashes().block(block);
+            let found = bytes.get((range.start - start) as usize..(range.end - start) as usize).unwrap_or_default();
+            if !download.put(block, found)? {
+                return Ok(false);
+            }
+        }
+        Ok::<_, StorageError>(true)
+    };
+    match env.blocking_aside(write).await? {
+        true => Ok(()),
+        false => Err(bucket.unreadable(&part.object, "is damaged: it is not what its base says").into()),
+    }
+}
+
+/// Fills a view with rows. It fetches one image at a time, the oldest first, and reads all of them at the version of that one.
+async fn repartition(
+    env: &Env,
+    bucket: &Bucket,
+    base: &BaseName,
+    manifest: &Manifest,
+    target: &ViewTarget,
+) -> Result<()> {
+    let holders: Vec<&[Served]> = manifest.images.iter().map(|image| &image.serves[..]).collect();
+    let pieces = split_among(&target.serves, &holders);
+    let pieces = pieces.ok_or_else(|| bucket.unreadable(&base.object(), "is damaged: it lacks some ranges"))?;
+    let needed: BTreeSet<(LogIndex, usize)> =
+        pieces.iter().map(|(holder, _)| (manifest.images[*holder].applied, *holder)).collect();
+    let at = needed.first().map_or(base.version.index, |(applied, _)| *applied);
+
+    let store = target.open(env).await?;
+    store.begin_rollback();
+    let mut oldest = LogIndex(0);
+    let directory = target.directory.join("restoring");
+    for (number, (_, holder)) in needed.into_iter().enumerate() {
+        let record = &manifest.images[holder];
+        remove(env, &directory).await?;
+        let scratch = ViewTarget { serves: record.serves.clone(), directory: directory.clone(), ..target.clone() };
+        let image = fetch_image(env, bucket, base, record, &scratch).await?;
+        oldest = oldest.max(image.progress().oldest);
+        if number == 0 {
+            let (from, into) = (image.clone(), store.clone());
+            env.blocking(move || copy_checkpoint(&from, &into, at)).await?;
+        }
+        for (_, served) in pieces.iter().filter(|(of, _)| *of == holder) {
+            copy_range(env, &image, &store, *served, at, drop).await?;
+        }
+    }
+    remove(env, &directory).await?;
+    store.note_log(manifest.log);
+    let at = Version { epoch: base.version.epoch, index: at };
+    Ok(env.blocking(move || target::Target::finish_copy(&store, at, oldest)).await?)
+}
+
+/// Deletes the directory of a store. The tasks of a view that has just stopped may hold it for a moment.
+pub(super) async fn remove(env: &Env, directory: &Path) -> Result<()> {
+    let give_up = env.now() + CLOSED_WITHIN;
+    loop {
+        let directory = directory.to_owned();
+        match env.blocking(move || Store::remove(&directory, true)).await {
+            Err(OpenError::InUse { .. }) if env.now() < give_up => env.sleep(CLOSING_PAUSE).await,
+            removed => return Ok(removed?),
+        }
+    }
+}

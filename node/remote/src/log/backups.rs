@@ -1,0 +1,63 @@
+//! What the log nodes know of the continuous backups.
+
+use super::{RemoteLog, no_log_node};
+use beam_wire::message::Call;
+use beam_wire::message::backup::{Backups, LogBackupNote, LogBackups};
+use beam_wire::{CallError, Code, Name, Version};
+use futures::StreamExt;
+use futures::future::join_all;
+use futures::stream::FuturesUnordered;
+use tokio::time::Instant;
+
+impl RemoteLog {
+    /// The backups that any responding log node knows. Nodes of older releases know none.
+    pub async fn backups(&self, deadline: Instant) -> Result<Backups, CallError> {
+        let (mut known, mut failure) = (Vec::new(), no_log_node());
+        for (_, answer) in self.ask_all(&LogBackups { archived: None }, deadline).await {
+            match answer {
+                Ok(backups) => known.push(backups),
+                Err(error) if error.code == Code::UnknownKind => known.push(Backups::default()),
+                Err(error) => failure = error,
+            }
+        }
+        if known.is_empty() { Err(failure) } else { Ok(Backups::merged(known)) }
+    }
+
+    /// Waits until a log node knows that a version can be restored from a backup.
+    pub async fn archived(&self, version: Version, deadline: Instant) -> Result<Backups, CallError> {
+        let (nodes, call) = (self.nodes(), LogBackups { archived: Some(version) });
+        let mut asked: FuturesUnordered<_> = nodes.iter().map(|at| self.ask_one(&at.node, &call, deadline)).collect();
+        let mut failure = no_log_node();
+        while let Some(answer) = asked.next().await {
+            match answer {
+                Ok(backups) => return Ok(backups),
+                Err(error) if failure.is_retryable() => failure = error,
+                Err(_) => {}
+            }
+        }
+        if self.env.now() >= deadline {
+            let message = format!("version {version} is committed, but no backup has it yet: see `beam status`");
+            return Err(CallError::never(Code::Deadline, message));
+        }
+        Err(failure)
+    }
+
+    /// Changes what one log node knows of a backup. Returns what it knew before.
+    pub async fn note_backup(
+        &self,
+        node: &Name,
+        note: &LogBackupNote,
+        deadline: Instant,
+    ) -> Result<Backups, CallError> {
+        self.ask_one(node, note, deadline).await
+    }
+
+    /// The answer of each log node.
+    pub async fn ask_all<C: Call>(&self, call: &C, deadline: Instant) -> Vec<(Name, Result<C::Reply, CallError>)> {
+        let ask = async |node: Name| {
+            let answer = self.ask_one(&node, call, deadline).await;
+            (node, answer)
+        };
+        join_all(self.nodes().into_iter().map(|at| ask(at.node))).await
+    }
+}

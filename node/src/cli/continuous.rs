@@ -1,0 +1,285 @@
+//! `beam backup URL` and its subcommands: continuous backups in a bucket.
+
+use super::bucket::{BucketArgs, is_continuous};
+use super::connect::{Connection, topology_at};
+use super::logging::note;
+use super::plural::count;
+use super::restoring::BackupArgs;
+use super::signals::StopSignals;
+use super::{backup, runtime, service};
+use anyhow::{Context, Result, bail, ensure};
+use beam_backup::bucket::{Bucket, Keys};
+use beam_backup::continuous::catalog::{Catalog, Restorable};
+use beam_backup::continuous::drill::{self, Scratch};
+use beam_backup::continuous::writer::{self, WriterOptions};
+use beam_backup::continuous::{prune, verify};
+use beam_backup::database::{Source, base_in};
+use beam_control::partitions::describe;
+use beam_remote::view::RemoteViews;
+use beam_view::storage::StoreOptions;
+use beam_wire::Name;
+use beam_wire::env::Env;
+use beam_wire::env::dns::Resolver;
+use beam_wire::message::backup::LogBackupNote;
+use beam_wire::time::parse_duration;
+use indicatif::{HumanBytes, ProgressBar};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a log node may take to say what it knows of backups.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+#[derive(clap::Args)]
+#[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
+pub struct Args {
+    #[command(subcommand)]
+    command: Option<Command>,
+    /// s3://BUCKET/PATH, gs://BUCKET/PATH, az://CONTAINER/PATH, or a directory, which is created if it does not exist
+    #[arg(required = true, value_name = "URL")]
+    target: Option<PathBuf>,
+    /// Keep running, and add each write within about a second
+    #[arg(long)]
+    follow: bool,
+    /// The time between two bases of a continuous backup
+    #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = parse_duration)]
+    base_every: Duration,
+    /// Run a drill this often, such as 24h
+    #[arg(long, value_name = "DURATION", requires = "follow", value_parser = parse_duration)]
+    drill_every: Option<Duration>,
+    #[command(flatten)]
+    scratch: ScratchArgs,
+    #[command(flatten)]
+    bucket: BucketArgs,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(clap::Subcommand)]
+enum Command {
+    /// Show the versions and times that a continuous backup can restore
+    List {
+        /// The URL of the backup
+        url: String,
+        #[command(flatten)]
+        bucket: BucketArgs,
+    },
+    /// Restore a continuous backup into a temporary directory, and compare it with the live data
+    Drill {
+        /// The URL of the backup; by default the one that follows the cluster
+        url: Option<String>,
+        #[command(flatten)]
+        scratch: ScratchArgs,
+        #[command(flatten)]
+        bucket: BucketArgs,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// Delete what a continuous backup does not need to restore recent times
+    Prune {
+        /// The URL of the backup
+        url: String,
+        /// Keep all times of this period restorable, such as 35d
+        #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+        keep: Duration,
+        /// Only show what would be deleted
+        #[arg(long)]
+        plan: bool,
+        #[command(flatten)]
+        bucket: BucketArgs,
+    },
+    /// Tell the cluster that a continuous backup has ended; its objects stay
+    Forget {
+        /// The URL of the backup
+        url: String,
+        #[command(flatten)]
+        connection: Connection,
+    },
+    /// Create a key that encrypts a continuous backup
+    Key {
+        /// The new file
+        file: PathBuf,
+    },
+}
+
+#[derive(clap::Args)]
+struct ScratchArgs {
+    /// Where drills restore; it needs room for the largest partition. By default the directory for temporary files
+    #[arg(long, value_name = "DIR")]
+    scratch: Option<PathBuf>,
+}
+
+impl ScratchArgs {
+    fn scratch(self) -> Scratch {
+        Scratch { directory: self.scratch.unwrap_or_else(std::env::temp_dir), store: StoreOptions::default() }
+    }
+}
+
+pub fn run(args: Args) -> Result<()> {
+    let command = match (args.command.is_some(), &args.target) {
+        (false, Some(target)) if args.follow || is_continuous(target) => return runtime()?.block_on(write(args)),
+        (false, Some(target)) => {
+            ensure!(
+                args.bucket.keys.is_empty(),
+                "only a continuous backup is encrypted: add --follow, or write file://PATH"
+            );
+            return backup::backup(BackupArgs { directory: target.clone(), connection: args.connection });
+        }
+        _ => args.command.context("name a URL or a command")?,
+    };
+    runtime()?.block_on(async {
+        match command {
+            Command::List { url, bucket } => {
+                print_periods(&Catalog::of_backup(&offline()?, &bucket.open(&url)?, None).await?.periods());
+                Ok(())
+            }
+            Command::Drill { url, scratch, bucket, connection } => {
+                drill(url, &scratch.scratch(), &bucket, &connection).await
+            }
+            Command::Prune { url, keep, plan, bucket } => prune(&bucket.open(&url)?, keep, plan).await,
+            Command::Forget { url, connection } => forget(&Bucket::url_of(&url)?, &connection).await,
+            Command::Key { file } => {
+                Keys::create(&offline()?, &file)?;
+                println!(
+                    "{}: a new key. Keep a copy outside the cluster: without it, the backup cannot be restored",
+                    file.display()
+                );
+                Ok(())
+            }
+        }
+    })
+}
+
+async fn write(args: Args) -> Result<()> {
+    let target = args.target.unwrap_or_default();
+    ensure!(
+        !base_in(&target).is_dir(),
+        "{} has a backup of `beam backup DIR`: choose another directory for a continuous one",
+        target.display()
+    );
+    let bucket = args.bucket.open(text_of(&target)?)?;
+    let (env, source) = connect(&args.connection).await?;
+    let drill = args.drill_every.map(|every| (every, args.scratch.scratch()));
+    let options = WriterOptions { base_every: args.base_every, drill, ..WriterOptions::default() };
+    if !args.follow {
+        let updated = Box::pin(writer::update(&env, &source, &bucket, &options)).await?;
+        println!("{}: added {}, {}", bucket.url(), count(updated.entries, "log entry"), HumanBytes(updated.bytes));
+        if let Some(base) = updated.base {
+            let (all, new) = (HumanBytes(base.bytes), HumanBytes(base.uploaded_bytes));
+            println!("added a base of version {}: {all}, of which {new} are new", base.name.version);
+        }
+        print_periods(&Catalog::load(&env, &bucket).await?.periods());
+        return Ok(());
+    }
+    // A wrong URL, key or credential is an error at the start, and only a warning later.
+    Catalog::load(&env, &bucket).await?;
+    let mut signals = StopSignals::listen()?;
+    let _watchdog = service::watchdog(&env);
+    note(format_args!("beam: backing up {} to {}. `beam status` shows how far", source.cluster, bucket.url()));
+    service::ready();
+    tokio::select! { biased;
+        () = signals.next() => Ok(()),
+        error = Box::pin(writer::follow(&env, &source, &bucket, &options)) => Err(error.into()),
+    }
+}
+
+async fn drill(url: Option<String>, scratch: &Scratch, bucket: &BucketArgs, connection: &Connection) -> Result<()> {
+    let (env, source) = connect(connection).await?;
+    let url = match url {
+        Some(url) => url,
+        None => match &source.log.backups(env.now() + ANSWER_WITHIN).await?.backups[..] {
+            [only] => only.report.url.clone(),
+            all => bail!(
+                "the cluster has {}: name the URL of the one to drill",
+                count(all.len() as u64, "continuous backup")
+            ),
+        },
+    };
+    let bucket = bucket.open(&url)?;
+    let outcome = Box::pin(drill::drill(&env, &source, &bucket, scratch)).await;
+    drill::report(&env, &source.log, &bucket, &outcome).await;
+    let drilled = outcome?;
+    for (serves, took) in &drilled.partitions {
+        println!("{}: restored in {:.1} s", describe(serves), took.as_secs_f64());
+    }
+    println!(
+        "{} equals the live data at version {}: {}, from the base of version {}. A restore takes about {:.1} s",
+        bucket.url(),
+        drilled.version,
+        count(drilled.facts, "fact"),
+        drilled.base,
+        drilled.slowest().as_secs_f64()
+    );
+    Ok(())
+}
+
+async fn prune(bucket: &Bucket, keep: Duration, is_plan: bool) -> Result<()> {
+    let pruned = prune::prune(&offline()?, bucket, keep, is_plan).await?;
+    let verb = if is_plan { "would delete" } else { "deleted" };
+    let (bases, objects) = (count(pruned.bases, "base"), count(pruned.objects, "other object"));
+    println!("{}: {verb} {bases} and {objects}, {}", bucket.url(), HumanBytes(pruned.bytes));
+    print_periods(&pruned.restorable);
+    Ok(())
+}
+
+async fn forget(url: &str, connection: &Connection) -> Result<()> {
+    let (log, env) = connection.open_log().await?;
+    let answers = log.ask_all(&LogBackupNote::Forget(url.to_owned()), env.now() + ANSWER_WITHIN).await;
+    let mut known = answers.iter().flat_map(|(_, before)| before).flat_map(|before| &before.backups);
+    let was_known = known.any(|backup| backup.report.url == url);
+    if let Some((node, Err(error))) = answers.iter().find(|(_, answer)| answer.is_err()) {
+        bail!("{node} may still know the backup, so run this command again when it responds: {error}");
+    }
+    ensure!(was_known, "the cluster knows no backup in {url}: `beam status` lists its backups");
+    println!("the cluster no longer waits for {url}. A writer that still runs makes it known again");
+    Ok(())
+}
+
+/// `beam verify-backup` for a continuous backup.
+pub async fn verify(target: &Path, bucket: &BucketArgs) -> Result<()> {
+    let (env, bucket) = (offline()?, bucket.open(text_of(target)?)?);
+    let catalog = Catalog::of_backup(&env, &bucket, None).await?;
+    let progress = ProgressBar::new(0);
+    let report = |read, all| {
+        progress.set_length(all);
+        progress.set_position(read);
+    };
+    let verified = verify::verify(&env, &bucket, &catalog, report).await;
+    progress.finish_and_clear();
+    let verified = verified?;
+    verified.damage.iter().for_each(|damage| println!("{damage}"));
+    ensure!(
+        verified.damage.is_empty(),
+        "{} of {} cannot be read. Delete the damaged ones, and the next base replaces them for later times",
+        verified.damage.len(),
+        count(verified.objects, "object")
+    );
+    println!("intact: {}", count(verified.objects, "object"));
+    print_periods(&catalog.periods());
+    Ok(())
+}
+
+fn print_periods(periods: &[Restorable]) {
+    periods.iter().for_each(|period| println!("restorable: {period}"));
+    if periods.is_empty() {
+        println!("nothing can be restored yet: the backup has no complete base");
+    }
+}
+
+fn text_of(target: &Path) -> Result<&str> {
+    target.to_str().with_context(|| format!("{} is not UTF-8: choose another path", target.display()))
+}
+
+fn offline() -> Result<Env> {
+    Ok(Env::real(Arc::new(Resolver::new(&[])?)))
+}
+
+/// Connects to the log nodes and views of the cluster.
+pub async fn connect(connection: &Connection) -> Result<(Env, Source<RemoteViews>)> {
+    let topology = topology_at(&connection.topology)?;
+    let (peers, directory, log, env) = connection.open_nodes().await?;
+    let views = RemoteViews::start(&env, peers, directory, connection.near(&topology)?);
+    // The caller is no view: any name that no view has will do.
+    let me = Name::new("backup")?;
+    Ok((env, Source { cluster: topology.cluster, me, log, views, idle: connection.limit() }))
+}

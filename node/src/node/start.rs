@@ -1,0 +1,182 @@
+//! Starts the roles of a node, each with its settings from the topology.
+
+use super::log_options;
+use super::roles::Roles;
+use anyhow::{Result, ensure};
+use beam_api::{ApiOptions, ApiRole};
+use beam_control::truncation::TruncateOptions;
+use beam_control::upgrade;
+use beam_disk::Disk;
+use beam_log::consensus::options::Admission;
+use beam_log::recovery::restore::Stage;
+use beam_log::storage::options::StoreOptions as LogStoreOptions;
+use beam_log::{LogOptions, LogRole};
+use beam_quarantine::Guard;
+use beam_remote::log::RemoteLog;
+use beam_view::storage::StoreOptions;
+use beam_view::{ClusterContext, History, ViewOptions, ViewRole};
+use beam_wire::command::{Command, FORMAT, Genesis};
+use beam_wire::env::{Env, Watched};
+use beam_wire::quic::{Directory, Peers};
+use beam_wire::topology::{self, Topology};
+use beam_wire::{Epoch, Role};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// What the roles of a node start with, once its transport runs.
+pub(super) struct Start {
+    pub env: Env,
+    pub topology: Arc<Topology>,
+    pub node: topology::Node,
+    pub format: u16,
+    pub guard: Guard,
+    pub peers: Peers,
+    pub directory: Directory,
+    pub log: RemoteLog,
+    pub roles: Arc<Roles>,
+    pub restart: Arc<Watched<Option<String>>>,
+    pub log_disk: Option<Arc<dyn Disk>>,
+    pub log_store: LogStoreOptions,
+    pub view_directory: PathBuf,
+    pub view_store: StoreOptions,
+}
+
+impl Start {
+    /// Starts all roles of the node.
+    pub async fn all(&self) -> Result<()> {
+        // The log role reports a disk that cannot be read.
+        let stage = self.log_disk.as_ref().and_then(|disk| Stage::read(&**disk).ok().flatten());
+        ensure!(
+            stage != Some(Stage::Writing),
+            "the restore of this node was interrupted: start it with --restore-from again"
+        );
+        self.log().await?;
+        self.view().await?;
+        self.api();
+        Ok(())
+    }
+
+    /// Starts the log role, if the node has it.
+    pub async fn log(&self) -> Result<()> {
+        let Start { env, topology, node, roles, .. } = self;
+        let Some(disk) = self.log_disk.clone() else { return Ok(()) };
+        let mut options = LogOptions { store: self.log_store.clone(), ..log_options(topology, node) };
+        let format = self.format;
+        options.admission = Admission(Arc::new(move |who, body| upgrade::may_propose(who, body, format)));
+        let genesis = genesis(topology, format);
+        match LogRole::start(env, options, self.peers.clone(), self.directory.clone(), disk, genesis).await {
+            Ok(role) => {
+                roles.start(|running| running.log = Some(role.clone()));
+                let restart = self.restart.clone();
+                let waiting = async move {
+                    let why = role.restart().await;
+                    restart.update(|restart| *restart = Some(why));
+                };
+                env.tasks().serve("node.restart", waiting).detach();
+            }
+            Err(error) => {
+                // The repair of damaged files needs the node stopped, so it starts only if it is of use without them.
+                let is_of_use = node.roles.len() > 1 && topology.nodes_with(Role::Log).count() > 1;
+                let refusal = error.outage(is_of_use).ok_or(error)?;
+                tracing::error!("{}", refusal.message);
+                roles.start(|running| running.log_outage = Some(refusal));
+            }
+        }
+        Ok(())
+    }
+
+    /// Starts the view role, if the node has it.
+    pub async fn view(&self) -> Result<()> {
+        if !self.node.has_role(Role::View) {
+            return Ok(());
+        }
+        let cluster = ClusterContext {
+            node: self.node.name.clone(),
+            datacenter: self.node.datacenter.clone(),
+            peers: self.peers.clone(),
+            directory: self.directory.clone(),
+            log: self.log.clone(),
+        };
+        let role = ViewRole::start(&self.env, self.view_options(), cluster).await?;
+        self.roles.start(|running| running.view = Some(role));
+        Ok(())
+    }
+
+    /// Starts the api role, if the node has it.
+    pub fn api(&self) {
+        if self.node.has_role(Role::Api) {
+            let names = (self.node.name.clone(), self.node.datacenter.clone());
+            let (guard, peers, directory) = (self.guard.clone(), self.peers.clone(), self.directory.clone());
+            let options = api_options(&self.topology);
+            let api = ApiRole::start(&self.env, options, names, guard, peers, directory, self.log.clone());
+            self.roles.start(|running| running.api = Some(api));
+        }
+    }
+
+    pub fn view_options(&self) -> ViewOptions {
+        let options = view_options(&self.topology, &self.node, self.view_directory.clone(), self.view_store.clone());
+        ViewOptions { format: self.format, guard: self.guard.clone(), ..options }
+    }
+}
+
+/// View settings of the topology, else the view's defaults.
+fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf, store: StoreOptions) -> ViewOptions {
+    let mut options = ViewOptions::new(topology.cluster.clone(), node.serves.clone(), directory);
+    let topology::View {
+        history,
+        history_time,
+        history_bytes,
+        checkpoint,
+        copy_mib_per_second,
+        scan_hours,
+        calls,
+        cache_mib,
+    } = topology.view;
+    let cache_bytes = cache_mib.map_or(store.cache_bytes, |mib| u64::from(mib) << 20);
+    // Heartbeats of the log must not wait for a view.
+    options.reads_inline = !node.has_role(Role::Log);
+    options.store = StoreOptions { cache_bytes, ..store };
+    options.history = history.map(History::Entries).or(history_time.map(History::Time)).unwrap_or(options.history);
+    options.history_bytes = history_bytes.unwrap_or(options.history_bytes);
+    options.timeline = topology.log.retained_for().unwrap_or_default();
+    options.checkpoint_indexes = checkpoint.unwrap_or(options.checkpoint_indexes);
+    if let Some(hours) = scan_hours {
+        options.scan_every = (hours > 0).then(|| Duration::from_secs(u64::from(hours) * 3600));
+    }
+    options.calls_max = calls.unwrap_or(options.calls_max);
+    if let Some(mib) = copy_mib_per_second {
+        options.copy_bytes_per_second = Some(u64::from(mib) << 20);
+    }
+    options
+}
+
+/// Query settings of the topology, else the api node's defaults.
+fn api_options(topology: &Topology) -> ApiOptions {
+    let mut options = ApiOptions::new(TruncateOptions::of(topology));
+    let topology::Query { memory_mib, hedge, running, waiting, writes } = topology.query;
+    if let Some(mib) = memory_mib {
+        options.limits.memory_bytes_max = (mib as usize) << 20;
+    }
+    options.hedging = hedge.unwrap_or(options.hedging);
+    let admit = &mut options.admit;
+    for (set, max) in
+        [(running, &mut admit.running_max), (waiting, &mut admit.waiting_max), (writes, &mut admit.writes_max)]
+    {
+        *max = set.map_or(*max, |set| set as usize);
+    }
+    options
+}
+
+/// The first entry of the log. It holds everything that verdicts depend on besides later entries.
+fn genesis(topology: &Topology, format: u16) -> bytes::Bytes {
+    let verdicts = &topology.verdicts;
+    let genesis = Genesis {
+        cluster: topology.cluster.clone(),
+        epoch: Epoch(1),
+        format: format.min(FORMAT),
+        slots_log2: verdicts.slots_log2,
+        window: verdicts.window,
+    };
+    Command::Genesis(genesis).encode()
+}

@@ -1,0 +1,78 @@
+//! What a continuous backup promises.
+
+use super::{run_drill, standby};
+use crate::check::Checker;
+use crate::check::log::Step;
+use crate::operator::repair;
+use crate::site::Site;
+use anyhow::{Context, Result, ensure};
+use beam_backup::continuous::catalog::{Catalog, Goal};
+use beam_backup::continuous::testing::entries;
+use beam_backup::continuous::verify::verify;
+use beam_tests::backups::bucket;
+use beam_wire::{LogIndex, Position, Version};
+use std::rc::Rc;
+use std::time::Duration;
+
+/// A writer of a healthy cluster has caught up within this time, also if it needs a base.
+const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(120);
+
+/// The newest version that the bucket restores now.
+pub async fn newest(site: &Site) -> Option<Version> {
+    let bucket = bucket(&site.backups.store.copy());
+    let catalog = Catalog::load(&site.env, &bucket).await.ok()?;
+    Some(catalog.find(&site.env, &bucket, Goal::Latest).await.ok()?.version())
+}
+
+/// Checks that the bucket restores at least some version, that no base lacks an object, and that all entries are those of the log.
+pub async fn is_intact(site: &Site, at_least: Option<Version>) {
+    let (env, bucket) = (&site.env, bucket(&site.backups.store.copy()));
+    let checking = async {
+        let catalog = Catalog::load(env, &bucket).await?;
+        let newest = catalog.find(env, &bucket, Goal::Latest).await.ok().map(|point| point.version());
+        ensure!(newest >= at_least, "the backup restores {newest:?}, and had {at_least:?}");
+        let damage = verify(env, &bucket, &catalog, |_, _| {}).await?.damage;
+        ensure!(damage.is_empty(), "{}", damage[0]);
+        for chunk in catalog.chunks.keys() {
+            for (index, entry) in (chunk.first.0..).zip(entries(env, &bucket, &catalog, chunk).await?) {
+                let version = Version { epoch: chunk.epoch, index: LogIndex(index) };
+                let served = site.recorder.logs.borrow().step(version);
+                ensure!(served == Some(Step::Entry(entry)), "{} has another entry at {version}", chunk.object());
+            }
+        }
+        Ok(())
+    };
+    if let Err(error) = checking.await {
+        site.recorder.violate(Checker::Backups, format!("{error:#}"));
+    }
+}
+
+/// The cluster is healthy, and the clients have ended: the backup must have all, and pass a drill.
+pub async fn at_the_end(site: &Rc<Site>) {
+    if site.backups.writers().is_empty() {
+        return;
+    }
+    repair::make_machines_fast(site);
+    let until = site.env.now() + CAUGHT_UP_WITHIN;
+    let attempt = async || {
+        let client = &site.operator.client;
+        let version = client.version_of(Position::Latest).await?.version;
+        client.archived(version).await?;
+        is_intact(site, Some(version)).await;
+        run_drill(site, &site.backups.others).await?;
+        standby::has(site, version).await.context("the standby")
+    };
+    loop {
+        let outcome: Result<()> = attempt().await;
+        match outcome {
+            Ok(()) => return,
+            Err(_) if site.env.now() < until => site.env.sleep(Duration::from_secs(2)).await,
+            Err(error) => {
+                let refusals: Vec<String> =
+                    site.backups.writers().iter().filter_map(|writer| writer.refusal.take()).collect();
+                let text = format!("the status was HEALTHY, but the backup is not complete: {error:#} {refusals:?}");
+                return site.recorder.violate(Checker::Backups, text);
+            }
+        }
+    }
+}

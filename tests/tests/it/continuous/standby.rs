@@ -1,0 +1,128 @@
+//! A standby answers from a bucket, and can be promoted.
+
+use super::{PATIENCE, Site, connect, single, story};
+use anyhow::{Result, ensure};
+use beam_backup::continuous::catalog::Goal;
+use beam_backup::continuous::standby::Limit;
+use beam_disk::sim::Loss;
+use beam_node::node::BackupUse;
+use beam_testbed::{eventually, name};
+use beam_tests::seconds;
+use beam_wire::Position;
+use bytes::Bytes;
+use std::collections::BTreeMap;
+
+/// The objects of a bucket at some time.
+type Objects = BTreeMap<String, Bytes>;
+
+impl Site {
+    /// Backs up some more writes, and returns the bucket as it is then.
+    async fn after(&mut self, writes: usize) -> Result<Objects> {
+        let _writer = self.follow();
+        self.write(writes).await?;
+        self.archived().await?;
+        Ok(self.store.objects().clone())
+    }
+
+    /// Replaces the cluster by a standby of a bucket.
+    async fn become_standby(&mut self, objects: Objects, limit: Limit) -> Result<()> {
+        self.cluster.lose_everything(|_| {}).await?;
+        *self.store.objects() = objects;
+        self.cluster.start_from(&self.store, BackupUse::Follow(limit)).await?;
+        self.client = connect(&mut self.cluster).await?;
+        Ok(())
+    }
+
+    async fn restart(&mut self, usage: BackupUse) -> Result<()> {
+        self.cluster.lose_datacenter(&name("va"), Loss::Unsynced).await;
+        self.cluster.start_from(&self.store, usage).await
+    }
+
+    /// As [`Site::has`], for a node that may ask to be restarted.
+    async fn gets(&mut self, writes: usize) -> Result<()> {
+        let until = self.env.now() + PATIENCE;
+        loop {
+            self.cluster.restart_requested().await?;
+            let found = self.writes().await;
+            if found.as_ref().is_ok_and(|found| *found == writes) {
+                return Ok(());
+            }
+            ensure!(self.env.now() < until, "{found:?} instead of {writes} writes");
+            self.env.sleep(seconds(1)).await;
+        }
+    }
+}
+
+#[test]
+fn a_standby_follows_the_bucket_refuses_writes_and_is_promoted() {
+    story(single, |mut site| async move {
+        let (early, late) = (site.after(25).await?, site.after(10).await?);
+        site.become_standby(early, Limit::Until(Goal::Latest)).await?;
+        site.has(25).await?;
+        ensure!(site.health().await?.findings.is_empty());
+        let refusal = site.client.update("INSERT DATA { <urn:a> <urn:b> <urn:c> }").await.unwrap_err();
+        ensure!(refusal.to_string().contains("standby") && !refusal.may_be_known_later(), "{refusal}");
+        *site.store.objects() = late;
+        site.env.sleep(seconds(2)).await;
+        assert_eq!(site.writes().await?, 35);
+        let history = site.client.history(None, Position::Latest, &Default::default(), 3).await?;
+        ensure!(history.transactions.iter().all(|transaction| transaction.writer.is_some()), "{history:?}");
+
+        // It answers without its bucket, and says that it does not advance.
+        site.store.fail(100);
+        let findings = async || Ok(site.health().await?.findings.iter().map(ToString::to_string).collect::<String>());
+        eventually("it warns").within(PATIENCE).sees(findings, |text| text.contains("does not advance")).await?;
+        assert_eq!(site.writes().await?, 35);
+        site.store.fail(0);
+
+        // Its view is kept, and needs no file of a base.
+        site.store.objects().retain(|name, _| !name.starts_with("segments/"));
+        site.restart(BackupUse::Promote(Goal::Latest)).await?;
+        site.reconnect().await?;
+        site.write(1).await?;
+        site.has(36).await
+    });
+}
+
+#[test]
+fn a_delayed_standby_has_the_data_from_before_a_mistake() {
+    story(single, |mut site| async move {
+        site.after(5).await?;
+        site.env.sleep(seconds(100)).await;
+        site.after(5).await?;
+        site.env.sleep(seconds(40)).await;
+        let before = site.moment().await;
+        site.client.update("DROP ALL").await?;
+        site.add_base().await?;
+        let objects = site.store.objects().clone();
+        site.become_standby(objects, Limit::Delay(seconds(80))).await?;
+        for writes in [5, 10, 0] {
+            site.has(writes).await?;
+        }
+        // Its view goes back.
+        site.restart(BackupUse::Promote(Goal::Time(before))).await?;
+        site.gets(10).await
+    });
+}
+
+#[test]
+fn a_standby_follows_a_backup_over_a_gap_and_into_a_restored_epoch() {
+    story(single, |mut site| async move {
+        let early = site.after(5).await?;
+        let newest = site.write(60).await?;
+        site.cluster.truncate_log(&site.client, newest.index.0 - 21, PATIENCE).await?;
+        site.after(1).await?;
+        let before = site.moment().await;
+        let with_gap = site.after(4).await?;
+        site.restore(Goal::Time(before), |_| {}).await?;
+        site.written.truncate(66);
+        let restored = site.after(1).await?;
+
+        site.become_standby(early, Limit::Until(Goal::Latest)).await?;
+        site.has(5).await?;
+        *site.store.objects() = with_gap;
+        site.gets(70).await?;
+        *site.store.objects() = restored;
+        site.gets(67).await
+    });
+}
