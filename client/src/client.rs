@@ -13,7 +13,7 @@ use beam_wire::message::hello::Hello;
 use beam_wire::quic::{
     Directory, DirectoryOptions, Endpoint, EndpointOptions, Incoming, NodeAddress, Peers, Service, Tls,
 };
-use beam_wire::topology::Topology;
+use beam_wire::topology::{LiveTopology, Topology};
 use beam_wire::{CallError, Code, Name, Position, Role, Version};
 use futures::future::BoxFuture;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -106,6 +106,8 @@ pub(crate) struct Inner {
     newest: Mutex<Option<(Version, Instant)>>,
     /// Watches the certificate. Ends with the client.
     certificate: Mutex<Option<Task>>,
+    /// Watches the topology file. Ends with the client.
+    pub(crate) topology_file: Mutex<Option<Task>>,
 }
 
 /// The default of [`ClientOptions::timeout`].
@@ -153,6 +155,7 @@ impl Client {
             requests,
             newest,
             certificate: Mutex::default(),
+            topology_file: Mutex::default(),
         };
         Ok(Client { inner: Arc::new(inner), timeout, text_bytes: 0, ends: None, request: None, user: None })
     }
@@ -252,6 +255,17 @@ impl Client {
         let watching = beam_certs::watch(env.clone(), directory, name.to_owned(), current, found);
         *lock(&self.inner.certificate) = Some(env.tasks().serve("client.certificate", watching));
         Ok(())
+    }
+
+    /// Uses the api nodes of all datacenters that this topology has after each of its changes. Datacenters that the client's options do
+    /// not name are tried last. [`Client::open`] and [`crate::ClientBuilder::open`] follow their topology file by themselves.
+    pub fn follow_topology(&self, topology: &LiveTopology) {
+        self.inner.directory.follow(topology);
+    }
+
+    /// The topology that the client follows, as it is now; none if it follows none.
+    pub fn topology(&self) -> Option<Arc<Topology>> {
+        self.inner.directory.topology().map(|topology| topology.get())
     }
 
     /// Replaces the certificate, the trusted roots and the revocations. Long-running programs must do so before their certificate

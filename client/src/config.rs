@@ -2,6 +2,7 @@
 //!
 //! The `beam` command line uses the same code, and so has the same defaults.
 
+use crate::client::lock;
 use crate::client::{Client, ClientOptions, DEFAULT_TIMEOUT};
 use crate::error::{ClientError, ConfigError};
 use beam_certs::Credentials;
@@ -9,7 +10,8 @@ use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::quic::Tls;
-use beam_wire::topology::Topology;
+use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
+use futures::stream;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -154,15 +156,24 @@ impl ClientBuilder {
         Ok(ClientConfig { topology, env, tls, options })
     }
 
-    /// Reads the configuration, and opens the client. It uses a renewed certificate without a restart.
+    /// Reads the configuration, and opens the client. It uses a renewed certificate and a changed topology file without a restart.
     ///
     /// # Errors
     /// [`ClientError::Config`] if the configuration is missing or invalid; otherwise as [`Client::connect`].
     pub async fn open(&self) -> Result<Client, ClientError> {
         let config = self.load()?;
         let client = Client::connect(config.env, config.options).await?;
-        let (directory, name) = self.with_environment().certificate();
+        let settings = self.with_environment();
+        let (directory, name) = settings.certificate();
         client.watch_certificate(directory, &name)?;
+
+        let topology = LiveTopology::new(config.topology);
+        client.follow_topology(&topology);
+        let path = settings.topology.unwrap_or_else(|| DEFAULT_TOPOLOGY.into());
+        // The program may change its directory.
+        let path = std::path::absolute(&path).unwrap_or(path);
+        let following = TopologyFile { path, topology, own: Vec::new() }.follow(client.env().clone(), stream::empty());
+        *lock(&client.inner().topology_file) = Some(client.env().tasks().serve("client.topology", following));
         Ok(client)
     }
 

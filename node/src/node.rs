@@ -6,6 +6,7 @@
 
 mod restore;
 mod roles;
+mod spare;
 mod start;
 
 pub use restore::{BackupUse, FromBackup};
@@ -28,7 +29,7 @@ use beam_wire::command::{Command, FORMAT, NewEpoch};
 use beam_wire::env::{Env, Watched};
 use beam_wire::message::metrics::NodeMetricsReply;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers};
-use beam_wire::topology::{self, Topology};
+use beam_wire::topology::{self, LiveTopology, Topology};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Role};
 use futures::future::{BoxFuture, FutureExt};
 use roles::Roles;
@@ -150,6 +151,7 @@ pub struct Node {
     env: Env,
     endpoint: Endpoint,
     roles: Arc<Roles>,
+    topology: LiveTopology,
     /// Why it must restart, once it must.
     restart: Arc<Watched<Option<String>>>,
 }
@@ -158,11 +160,17 @@ impl Node {
     /// Starts the node's transport, then its roles. Returns when they run, before they have caught up. With a backup, it returns before
     /// the roles run.
     pub async fn start(env: Env, options: NodeOptions) -> Result<Node> {
-        let scope = env.clone();
-        scope.scope(Self::start_in_scope(env, options)).await
+        let topology = LiveTopology::new(options.topology.clone());
+        Self::start_following(env, options, topology).await
     }
 
-    async fn start_in_scope(env: Env, options: NodeOptions) -> Result<Node> {
+    /// As [`Node::start`], for a node that follows the changes which [`Topology::reload`] makes to the topology of its options.
+    pub async fn start_following(env: Env, options: NodeOptions, live: LiveTopology) -> Result<Node> {
+        let scope = env.clone();
+        scope.scope(Self::start_in_scope(env, options, live)).await
+    }
+
+    async fn start_in_scope(env: Env, options: NodeOptions, live: LiveTopology) -> Result<Node> {
         let topology = options.topology;
         let node =
             topology.node(&options.name).with_context(|| format!("the topology has no node {}", options.name))?;
@@ -192,6 +200,7 @@ impl Node {
         let known: &[Role] =
             if node.has_role(Role::Api) { &[Role::Log, Role::View, Role::Api] } else { &[Role::Log, Role::View] };
         let directory = Directory::start(&env, &topology.zone, datacenters, known, DirectoryOptions::default());
+        directory.follow(&live);
         peers.report_failures_to(&directory);
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), node.datacenter.clone());
         if node.has_role(Role::View) || node.has_role(Role::Api) {
@@ -203,6 +212,7 @@ impl Node {
             env: env.clone(),
             node: node.clone(),
             topology,
+            live: live.clone(),
             format: options.format,
             guard,
             peers,
@@ -219,7 +229,12 @@ impl Node {
             None => start.all().await?,
             Some(backup) => env.tasks().own("node.restore", restore::run(start, backup)).detach(),
         }
-        Ok(Node { env, endpoint, roles, restart })
+        Ok(Node { env, endpoint, roles, topology: live, restart })
+    }
+
+    /// The topology that it follows.
+    pub fn topology(&self) -> &LiveTopology {
+        &self.topology
     }
 
     /// Waits until the node must stop or restart.
@@ -280,8 +295,6 @@ pub fn log_options(topology: &Topology, node: &topology::Node) -> LogOptions {
     let member = |n: &topology::Node| LogNode { node: n.name.clone(), datacenter: n.datacenter.clone() };
     let members = topology.nodes_with(Role::Log).map(member).collect();
     let mut options = LogOptions::new(topology.cluster.clone(), node.name.clone(), node.datacenter.clone(), members);
-    options.views = topology.nodes_with(Role::View).map(|view| view.name.clone()).collect();
-    options.preferred = topology.log.preferred.clone();
     options.hold_bytes = TruncateOptions::of(topology).hold_bytes;
     options.begin_body = begin_body;
     options.first_format = |body| match Command::decode(body) {

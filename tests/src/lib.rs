@@ -22,7 +22,7 @@ use beam_wire::command::FORMAT;
 use beam_wire::env::sim::{Link, SimWorld};
 use beam_wire::env::{Env, Size, Sizes, SrvAnswer, SrvTarget, Task};
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, NodeAddress, Peers, Target};
-use beam_wire::topology::{self, Topology};
+use beam_wire::topology::{self, LiveTopology, Topology};
 use beam_wire::{ClientRole, Identity, LogIndex, Name, Role};
 use futures::FutureExt;
 use std::collections::BTreeMap;
@@ -287,6 +287,15 @@ impl SimCluster {
         self.publish_dns();
     }
 
+    /// Gives the topology to all running nodes, as if it were copied to their files.
+    pub fn reload_topology(&self) -> Result<()> {
+        for (name, node) in &self.running {
+            let reloaded = node.topology().get().reload(&self.topology, std::slice::from_ref(name))?;
+            node.topology().set(reloaded.topology);
+        }
+        Ok(())
+    }
+
     /// Whether a node is running.
     pub fn is_running(&self, name: &Name) -> bool {
         self.running.contains_key(name)
@@ -362,6 +371,7 @@ impl SimCluster {
         let options = DirectoryOptions::default();
         let roles = [Role::Log, Role::View, Role::Api];
         let directory = Directory::start(&env, &self.topology.zone, datacenters, &roles, options);
+        directory.follow(&LiveTopology::new(self.topology.clone()));
         peers.report_failures_to(&directory);
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), datacenter.clone());
         Ok((peers, directory, log))

@@ -142,8 +142,9 @@ impl Status {
     /// The load of this node and of the views that it knows.
     pub(super) async fn load(&self) -> ApiLoadReply {
         let deadline = self.env.now() + STATUS_TIMEOUT;
+        // Free spares have no view, and are listed all the same.
         let nodes: BTreeMap<Name, NodeAddress> =
-            self.views.all().into_iter().map(|(address, _)| (address.node.clone(), address)).collect();
+            self.directory.nodes_everywhere(Role::View).into_iter().map(|at| (at.node.clone(), at)).collect();
         let views = nodes.into_values().map(|address| async move {
             let status = self.within(deadline, self.views.load(&address, deadline)).await;
             NodeStatus { node: address.node, datacenter: address.datacenter, status: status.map_err(|e| e.to_string()) }

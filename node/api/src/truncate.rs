@@ -57,6 +57,8 @@ async fn truncate(
         let status = status.as_ref().ok()?;
         Some(ViewReport { node: &address.node, datacenter: &address.datacenter, status })
     });
+    let topology = log.network().1.topology();
+    let options = topology.map_or_else(|| options.clone(), |topology| options.in_topology(&topology.get()));
     let options = options.with(all.iter().map(|(address, _)| &address.datacenter)).with_backups(&backups.backups);
     let options = TruncateOptions { keep_from: fanout.kept_from(options.keep).await, ..options };
     let Some(truncation) = decide(&options, &reports.collect::<Vec<_>>(), &nodes) else { return Ok(None) };

@@ -35,7 +35,8 @@ type Status =
 pub struct Monitor {
     client: Client,
     metrics_client: Client,
-    pub topology: Topology,
+    /// The topology at the start.
+    pub topology: Arc<Topology>,
     status: Latest<Status>,
     /// With the Unix time at which they were read.
     metrics: Latest<(Duration, ApiMetricsReply)>,
@@ -76,12 +77,17 @@ impl Monitor {
         Monitor {
             client: client.within(TIMEOUT),
             metrics_client: metrics_client.within(TIMEOUT),
-            topology,
+            topology: Arc::new(topology),
             status,
             metrics,
             responses: Mutex::default(),
             errors: Arc::default(),
         }
+    }
+
+    /// The topology as it is now.
+    fn current_topology(&self) -> Arc<Topology> {
+        self.client.topology().unwrap_or_else(|| self.topology.clone())
     }
 
     /// Counts a response.
@@ -116,7 +122,7 @@ impl Monitor {
     /// Nodes, round trips and counters.
     pub async fn activity(&self) -> Result<Value, Problem> {
         let (time, reply) = &*self.metrics().await?;
-        Ok(activity::document(&self.topology, &reply.nodes, *time))
+        Ok(activity::document(&self.current_topology(), &reply.nodes, *time))
     }
 
     /// The same if no node runs.
@@ -176,7 +182,7 @@ impl Monitor {
             log: &log,
             expiring: &expiring,
             quarantined,
-            topology: &self.topology,
+            topology: &self.current_topology(),
         };
         Ok(then(&reports, diagnose(&reports)))
     }

@@ -11,7 +11,7 @@ use beam_wire::env::dns::Resolver;
 use beam_wire::message::Kind;
 use beam_wire::message::allow::may;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers};
-use beam_wire::topology::Topology;
+use beam_wire::topology::{LiveTopology, Topology};
 use beam_wire::{CallError, Code, Identity, Name, Role};
 use futures::FutureExt;
 use std::path::{Path, PathBuf};
@@ -188,6 +188,7 @@ impl Connection {
         let peers = crate::caller::peers(&env, endpoint);
         let datacenters = topology.datacenters.clone();
         let directory = Directory::start(&env, &topology.zone, datacenters, roles, DirectoryOptions::default());
+        directory.follow(&LiveTopology::new(topology.clone()));
         peers.report_failures_to(&directory);
         directory.ready(&env, self.limit()).await?;
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), self.near(&topology)?);

@@ -2,7 +2,7 @@
 
 use super::connect::{Connection, topology_at};
 use super::logging::note;
-use super::signals::StopSignals;
+use super::signals::{StopSignals, hangups};
 use super::threads::Process;
 use super::{service, with_port_hint};
 use anyhow::{Context, Result, ensure};
@@ -13,6 +13,7 @@ use beam_gateway::site::Site;
 use beam_gateway::tls::{Tls, TlsFiles};
 use beam_gateway::{gateway, tokens};
 use beam_wire::env::Env;
+use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::num::NonZero;
 use std::path::PathBuf;
@@ -132,13 +133,18 @@ pub fn run(args: Args) -> Result<()> {
     Process::Gateway.runtime()?.block_on(async {
         let mut signals = StopSignals::listen()?;
         let connection = &args.connection;
+        let hangups = hangups()?;
+        let topology = LiveTopology::new(topology_at(&connection.topology)?);
         let open = async || {
             let (client, _) = connection.open().await?;
             client.watch_certificate(connection.certs(), &connection.client)?;
+            client.follow_topology(&topology);
             anyhow::Ok(client)
         };
-        let upstream = Upstream::connect(topology_at(&connection.topology)?, open).await?;
+        let upstream = Upstream::connect(Topology::clone(&topology.get()), open).await?;
         let env = upstream.env().clone();
+        let file = TopologyFile { path: connection.topology.clone(), topology, own: Vec::new() };
+        let _following = env.tasks().serve("topology.follow", file.follow(env.clone(), hangups));
         let mut options = args.gateway.options(&env)?;
         options.limits.timeout = connection.limit();
         let started = gateway::start(upstream, options).await;

@@ -3,7 +3,7 @@
 use super::connect::{default_node_certs, resolver, topology_at};
 use super::from_backup::FromBackupArgs;
 use super::logging::note;
-use super::signals::StopSignals;
+use super::signals::{StopSignals, hangups};
 use super::threads::Process;
 use super::{service, with_port_hint};
 use crate::node::{Ending, Node, NodeOptions};
@@ -16,7 +16,7 @@ use beam_quarantine::HUNG_AFTER;
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::message::api::NodeStatus;
-use beam_wire::topology::Node as TopologyNode;
+use beam_wire::topology::{LiveTopology, Node as TopologyNode, TopologyFile};
 use futures::FutureExt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -64,11 +64,13 @@ pub fn run(args: Args) -> Result<()> {
         let backup = args.backup.prepare(&process, &topology.cluster, &args.data).await?;
         let mut signals = StopSignals::listen()?;
         let _watchdog = service::watchdog(&process);
+        let live = LiveTopology::new(topology.clone());
+        let file = TopologyFile { path: args.topology.clone(), topology: live.clone(), own: vec![args.name.clone()] };
+        let _following = process.tasks().serve("topology.follow", file.follow(process.clone(), hangups()?));
         let (cluster, planned) = (&topology.cluster, node);
         loop {
             let env = Env::real(resolver.clone()).child(args.name.as_str());
-            let (name, topology) = (args.name.clone(), topology.clone());
-            let mut options = NodeOptions::in_directory(&env, topology, name, &certs, &args.data)?;
+            let mut options = NodeOptions::in_directory(&env, live.get(), args.name.clone(), &certs, &args.data)?;
             if let Some(watch) = &mut options.watch {
                 watch.may_exit = true;
                 watch.hung_after = Duration::from_secs(args.hung_after);
@@ -76,7 +78,7 @@ pub fn run(args: Args) -> Result<()> {
             }
             options.backup.clone_from(&backup);
             let listen = options.listen;
-            let node = Node::start(env, options).await.map_err(|error| {
+            let node = Node::start_following(env, options, live.clone()).await.map_err(|error| {
                 let hint =
                     format!("Does {} run already? Stop what uses the port, or change the node's address", args.name);
                 with_port_hint(error, hint)

@@ -1,7 +1,8 @@
-//! The signals that ask a process to stop.
+//! The signals that ask a process to stop, or to read its topology again.
 
 use super::logging::note;
 use anyhow::{Context, Result};
+use futures::Stream;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// SIGINT (Ctrl-C) and SIGTERM. From the beginning on, they no longer end the process at once.
@@ -51,4 +52,10 @@ impl StopSignals {
 pub async fn stop_signal() -> Result<()> {
     StopSignals::listen()?.next().await;
     Ok(())
+}
+
+/// An item for each SIGHUP. From now on, that signal no longer ends the process.
+pub fn hangups() -> Result<impl Stream<Item = ()> + Send + use<>> {
+    let mut hangups = signal(SignalKind::hangup()).context("cannot listen for signals")?;
+    Ok(futures::stream::poll_fn(move |context| hangups.poll_recv(context)))
 }

@@ -5,8 +5,8 @@ use super::plural::count;
 use super::{Exit, Output, UNHEALTHY, runtime};
 use anyhow::Result;
 use beam_client::{ApiHealthReply, Client, ClientError, Past, Suspect};
-use beam_control::coverage::Newest;
 use beam_control::coverage::text::datacenters;
+use beam_control::coverage::{Newest, Spare};
 use beam_control::expiry::{Expiring, survey};
 use beam_control::health::{Cause, Finding, Health, Reports, Severity, Standing, diagnose, document, standing};
 use beam_control::partitions::describe;
@@ -165,8 +165,21 @@ fn print(reports: &Reports<'_>, health: &Health) {
         }
         views.add_row(row);
     }
+    for spare in health.spares.iter().filter(|spare| spare.holds.is_empty()) {
+        views.add_row([spare.node.as_str(), spare.datacenter.as_str(), "free spare"]);
+    }
     println!("{views}\n");
 
+    for witness in &health.witnesses {
+        println!("datacenter `{witness}` is a witness: it votes, and has no views");
+    }
+    for region in &health.read_regions {
+        println!("datacenter `{region}` is a read region: it has no vote");
+    }
+    for Spare { node, holds, .. } in health.spares.iter().filter(|spare| !spare.holds.is_empty() && !spare.is_needed) {
+        let holds = describe(holds);
+        println!("spare {node} holds partition {holds}, which no longer needs it: to free it, see docs/spares.md");
+    }
     let recent = status.recent.map_or("none yet".to_owned(), |version| version.to_string());
     println!(
         "api node {} in {}: newest version in all views of its datacenter: {recent}",
@@ -213,7 +226,8 @@ fn summary(health: &Health) -> Option<String> {
         )),
         Some(_) if health.is_single_node => Some(format!("\n{alone}")),
         None if health.is_fully_replicated => {
-            Some(format!("HEALTHY      {any}; every range has 2 replicas in each datacenter"))
+            let with_views = if health.witnesses.is_empty() { "" } else { " that has views" };
+            Some(format!("HEALTHY      {any}; every range has 2 replicas in each datacenter{with_views}"))
         }
         None => Some(format!("HEALTHY      {any}")),
         Some(Severity::Degraded) if !is_said && needed.is_empty() => Some(format!("\n{any}")),

@@ -1,5 +1,6 @@
-//! `beam topology`: writes and checks a topology file, and prints its DNS zone.
+//! `beam topology`: writes, changes and checks a topology file, and prints its DNS zone.
 
+mod change;
 mod init;
 
 use super::connect::topology_at;
@@ -11,7 +12,7 @@ use beam_wire::topology::Topology;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Write or check topology.toml, or print its DNS records.
+/// Write, change or check topology.toml, or print its DNS records.
 #[derive(Debug, clap::Args)]
 pub struct Args {
     #[command(subcommand)]
@@ -22,6 +23,10 @@ pub struct Args {
 enum Command {
     /// Write topology.toml for some machines, or add them to the single node of `beam serve`
     Init(init::Args),
+    /// Add a machine to topology.toml, as a datacenter of its own
+    Add(change::Add),
+    /// Remove a datacenter from topology.toml, with its nodes and links
+    Remove(change::Remove),
     /// Check a topology file: errors have exit code 1, warnings 0
     Check(File),
     /// Print the DNS zone of the cluster, as a file for a DNS server
@@ -54,6 +59,8 @@ impl File {
 pub fn run(args: Args) -> anyhow::Result<()> {
     match args.command {
         Command::Init(args) => init::run(&args)?,
+        Command::Add(args) => change::add(&args)?,
+        Command::Remove(args) => change::remove(&args)?,
         Command::Check(file) => {
             let file = file.path();
             let topology = topology_at(&file)?;

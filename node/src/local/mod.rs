@@ -4,6 +4,7 @@
 //! Killing a node aborts all its tasks at one instant and closes its socket without a message, as the loss of a machine would. Unsynced
 //! writes survive, though; the simulation covers their loss.
 
+pub mod edit;
 pub mod lock;
 pub mod ports;
 pub mod template;
@@ -16,7 +17,7 @@ use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions, config};
 use beam_wire::env::dns::Resolver;
 use beam_wire::env::{Dns, Env, Sizes, Task};
-use beam_wire::topology::{Topology, TopologyDns};
+use beam_wire::topology::{LiveTopology, Topology, TopologyDns, TopologyFile};
 use beam_wire::{ClientRole, Identity, Name, Role};
 use futures::future::{FutureExt, join_all, pending, select_all};
 use std::collections::BTreeMap;
@@ -38,7 +39,10 @@ const CERTIFY_EVERY: Duration = Duration::from_secs(3600);
 
 /// A running cluster, or its part in this process.
 pub struct Local {
+    /// The topology at the start.
     topology: Arc<Topology>,
+    /// The topology as the nodes have it now.
+    live: LiveTopology,
     /// The nodes of this process, whether they run or not.
     own: Vec<Name>,
     directory: PathBuf,
@@ -46,7 +50,8 @@ pub struct Local {
     resolver: Arc<dyn Dns>,
     sizes: Sizes,
     running: BTreeMap<Name, Node>,
-    _dns: Option<DnsServer>,
+    dns: Option<Arc<DnsServer>>,
+    following: Vec<Task>,
     _certifying: Option<Task>,
 }
 
@@ -76,7 +81,7 @@ impl Local {
             let server = DnsServer::start(&env, &local.topology, address).await;
             let server = server.context("cannot start the DNS server")?;
             local.resolver = Arc::new(Resolver::new(&[server.address()])?);
-            local._dns = Some(server);
+            local.dns = Some(Arc::new(server));
         }
         local.run(&env).await
     }
@@ -90,15 +95,18 @@ impl Local {
     }
 
     fn new(topology: Topology, directory: &Path, wan: Wan) -> Local {
+        let live = LiveTopology::new(topology.clone());
         Local {
             own: topology.nodes.iter().map(|node| node.name.clone()).collect(),
-            resolver: Arc::new(TopologyDns::new(&topology)),
+            resolver: Arc::new(TopologyDns::following(live.clone())),
+            live,
             topology: Arc::new(topology),
             directory: directory.to_owned(),
             wan,
             sizes: Sizes::default(),
             running: BTreeMap::new(),
-            _dns: None,
+            dns: None,
+            following: Vec::new(),
             _certifying: None,
         }
     }
@@ -113,7 +121,18 @@ impl Local {
         Ok(self)
     }
 
-    /// The cluster's topology.
+    /// Lets the nodes and the clients of this process follow the changes of their topology file. It starts no further nodes.
+    pub fn follow(&mut self, file: &Path) {
+        let env = Env::real(self.resolver.clone());
+        let file = TopologyFile { path: file.to_owned(), topology: self.live.clone(), own: self.own.clone() };
+        // SIGHUP is left alone: it ends the process when its terminal closes.
+        let following = env.tasks().serve("topology.follow", file.follow(env.clone(), futures::stream::empty()));
+        let publishing = self.dns.clone().map(|dns| publish(env.clone(), dns, self.live.clone()));
+        self.following = publishing.map(|task| env.tasks().serve("dns.publish", task)).into_iter().collect();
+        self.following.push(following);
+    }
+
+    /// The cluster's topology at the start.
     pub fn topology(&self) -> &Topology {
         &self.topology
     }
@@ -160,8 +179,10 @@ impl Local {
         let node = self.topology.node(name).with_context(|| format!("the topology has no node {name}"))?;
         let env = self.env_of(&node.datacenter, &node.roles).child(name.as_str());
         let directory = node_directory(&self.directory, name);
-        let options = NodeOptions::in_directory(&env, self.topology.clone(), name.clone(), &self.certs(), &directory)?;
-        Node::start(env, options).await.with_context(|| format!("cannot start node {name}"))
+        let options = NodeOptions::in_directory(&env, self.live.get(), name.clone(), &self.certs(), &directory)?;
+        Node::start_following(env, options, self.live.clone())
+            .await
+            .with_context(|| format!("cannot start node {name}"))
     }
 
     fn nodes_of(&self, datacenter: &Name) -> Vec<Name> {
@@ -189,12 +210,16 @@ impl Local {
         self.start_nodes(self.nodes_of(datacenter)).await
     }
 
-    /// A client with the role admin in a datacenter, which uses the api nodes of the `allowed` ones.
+    /// A client with the role admin in a datacenter, which uses the api nodes of the `allowed` ones. If these are all, it also uses
+    /// those of datacenters that are added later.
     pub async fn connect(&self, datacenter: &Name, allowed: &[Name]) -> Result<Client> {
         let env = self.env(datacenter).child("client");
         let options = ClientOptions::new(&self.topology.zone, allowed.to_vec(), self.credentials("admin")?.tls(&env)?);
         let client = Client::connect(env, options.prefer(datacenter)).await?;
         client.watch_certificate(self.certs(), "admin")?;
+        if allowed.len() == self.topology.datacenters.len() {
+            client.follow_topology(&self.live);
+        }
         Ok(client)
     }
 
@@ -228,6 +253,17 @@ impl Local {
 /// Where a node has its data, below the directory of a [`Local`].
 pub fn node_directory(directory: &Path, node: &Name) -> PathBuf {
     directory.join("nodes").join(node.as_str())
+}
+
+/// Keeps the records of the DNS server those of the topology.
+async fn publish(env: Env, dns: Arc<DnsServer>, topology: LiveTopology) {
+    loop {
+        let version = topology.version();
+        if let Err(error) = dns.set(&env, &topology.get()).await {
+            tracing::warn!("the DNS server keeps its records: {error}");
+        }
+        topology.changed_since(version).await;
+    }
 }
 
 /// Nodes renew their own certificates, but those of clients would expire while the process runs.

@@ -45,6 +45,17 @@ pub struct Machine {
     pub address: SocketAddr,
 }
 
+/// What a datacenter is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// It votes, and answers queries.
+    Full,
+    /// It only votes.
+    Witness,
+    /// It only answers queries.
+    ReadRegion,
+}
+
 /// A single node with all roles, on a free port of loopback. It is named as the first view of a machine, which it becomes when the
 /// cluster grows.
 pub fn single_node(datacenter: &Name) -> Result<String> {
@@ -117,14 +128,20 @@ impl Machine {
     }
 
     fn tables(&self) -> String {
+        self.tables_of(Kind::Full)
+    }
+
+    /// The tables of its datacenter and of its nodes.
+    pub(super) fn tables_of(&self, kind: Kind) -> String {
         let datacenter = &self.datacenter;
-        let tables = [
-            datacenter_table(datacenter),
-            node_table(datacenter, "log", &[Role::Log], self.port(0)),
-            node_table(datacenter, "1", &[Role::View, Role::Api], self.port(1)),
-            node_table(datacenter, "2", &[Role::View], self.port(2)),
-        ];
-        tables.concat()
+        let (table, log) = (datacenter_table(datacenter), node_table(datacenter, "log", &[Role::Log], self.port(0)));
+        let views = node_table(datacenter, "1", &[Role::View, Role::Api], self.port(1))
+            + &node_table(datacenter, "2", &[Role::View], self.port(2));
+        match kind {
+            Kind::Full => format!("{table}{log}{views}"),
+            Kind::Witness => format!("{table}witness = true\n{log}"),
+            Kind::ReadRegion => format!("{table}read_region = true\n{log}{views}"),
+        }
     }
 }
 

@@ -1,9 +1,10 @@
 //! Starts the roles of a node, each with its settings from the topology.
 
-use super::log_options;
 use super::roles::Roles;
+use super::{log_options, spare};
 use anyhow::{Result, ensure};
 use beam_api::{ApiOptions, ApiRole};
+use beam_control::repartition::Nodes;
 use beam_control::truncation::TruncateOptions;
 use beam_control::upgrade;
 use beam_disk::Disk;
@@ -18,7 +19,7 @@ use beam_view::{ClusterContext, History, ViewOptions, ViewRole};
 use beam_wire::command::{Command, FORMAT, Genesis};
 use beam_wire::env::{Env, Watched};
 use beam_wire::quic::{Directory, Peers};
-use beam_wire::topology::{self, Topology};
+use beam_wire::topology::{self, LiveTopology, Topology};
 use beam_wire::{Epoch, Role};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -27,7 +28,9 @@ use std::time::Duration;
 /// What the roles of a node start with, once its transport runs.
 pub(super) struct Start {
     pub env: Env,
+    /// The topology at the start, from which the settings are.
     pub topology: Arc<Topology>,
+    pub live: LiveTopology,
     pub node: topology::Node,
     pub format: u16,
     pub guard: Guard,
@@ -62,6 +65,7 @@ impl Start {
         let Start { env, topology, node, roles, .. } = self;
         let Some(disk) = self.log_disk.clone() else { return Ok(()) };
         let mut options = LogOptions { store: self.log_store.clone(), ..log_options(topology, node) };
+        options.topology = Some(self.live.clone());
         let format = self.format;
         options.admission = Admission(Arc::new(move |who, body| upgrade::may_propose(who, body, format)));
         let genesis = genesis(topology, format);
@@ -99,6 +103,12 @@ impl Start {
             log: self.log.clone(),
         };
         let role = ViewRole::start(&self.env, self.view_options(), cluster).await?;
+        if role.is_free() {
+            let nodes = Nodes { env: self.env.clone(), peers: self.peers.clone(), directory: self.directory.clone() };
+            let waiting =
+                spare::take_over(role.clone(), self.node.name.clone(), self.live.clone(), nodes, self.log.clone());
+            self.env.tasks().serve("view.spare", waiting).detach();
+        }
         self.roles.start(|running| running.view = Some(role));
         Ok(())
     }
@@ -132,6 +142,7 @@ fn view_options(topology: &Topology, node: &topology::Node, directory: PathBuf, 
         scan_hours,
         calls,
         cache_mib,
+        spare_after: _,
     } = topology.view;
     let cache_bytes = cache_mib.map_or(store.cache_bytes, |mib| u64::from(mib) << 20);
     // Heartbeats of the log must not wait for a view.

@@ -1,6 +1,7 @@
 //! The binary as users run it: a real cluster on this machine, SIGKILL, and invalid input. Every failure names the cause, the place and
 //! what to do, and has its exit code.
 
+mod datacenters;
 mod demo;
 mod files;
 mod growing;

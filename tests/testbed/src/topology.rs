@@ -49,6 +49,13 @@ impl TopologyBuilder {
         self
     }
 
+    /// Adds a spare view node.
+    pub fn spare(self, node: &str, datacenter: &str) -> Self {
+        let mut builder = self.node(node, datacenter, &[Role::View]);
+        builder.0.nodes.last_mut().expect("it was just added").serves.clear();
+        builder
+    }
+
     /// Adds a node named `PREFIX-DATACENTER` to each datacenter.
     pub fn everywhere(self, prefix: &str, roles: &[Role]) -> Self {
         let add = |builder: Self, at: Name| builder.node(&format!("{prefix}-{at}"), at.as_str(), roles);
@@ -104,7 +111,8 @@ pub fn partition(i: u32, n: u32) -> Vec<Served> {
 /// # Errors
 /// If the topology is invalid, or has a setting that this function does not write yet.
 pub fn to_toml(topology: &Topology) -> Result<String> {
-    let Topology { cluster, zone, dns, log, verdicts, view, query, links, datacenters, nodes } = topology;
+    let Topology { cluster, zone, dns, log, verdicts, view, query, links, datacenters, witnesses, read_regions, nodes } =
+        topology;
     let mut text = format!("cluster = \"{cluster}\"\nzone = \"{zone}\"\n[dns]\nservers = {}\n", list(&dns.servers));
     writeln!(text, "[verdicts]\nslots_log2 = {}\nwindow = {}", verdicts.slots_log2, verdicts.window)?;
     text += "[log]\n";
@@ -113,20 +121,24 @@ pub fn to_toml(topology: &Topology) -> Result<String> {
     text += &optional("copy_mib_per_second", view.copy_mib_per_second);
     text += &optional("cache_mib", view.cache_mib);
     text += &optional("scan_hours", view.scan_hours);
+    text += &optional("spare_after", view.spare_after.map(|after| quoted(format!("{}s", after.as_secs()))));
     text += "[query]\n";
     text += &optional("memory_mib", query.memory_mib);
     text += &optional("hedge", query.hedge);
     text += &optional("waiting", query.waiting);
     for datacenter in datacenters {
         writeln!(text, "[[datacenter]]\nname = \"{datacenter}\"")?;
+        text += &optional("witness", witnesses.contains(datacenter).then_some(true));
+        text += &optional("read_region", read_regions.contains(datacenter).then_some(true));
     }
     for Link { between: (a, b), round_trip, .. } in links {
         writeln!(text, "[[link]]\nbetween = {}\nround_trip_ms = {}", list(&[a, b]), round_trip.as_millis())?;
     }
-    for Node { name, datacenter, roles, serves, address, bind } in nodes {
+    for node @ Node { name, datacenter, roles, serves, address, bind } in nodes {
         writeln!(text, "[[node]]\nname = \"{name}\"\ndatacenter = \"{datacenter}\"")?;
         writeln!(text, "roles = {}\naddress = \"{address}\"", list(roles))?;
         text += &optional("bind", bind.map(quoted));
+        text += &optional("spare", node.is_spare().then_some(true));
         if let Some(served) = serves.first() {
             let n = partition_count(&served.range).context("a view holds a partition")?;
             let i = partition_of(served.range, n).context("a view holds a partition")?;

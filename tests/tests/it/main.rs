@@ -13,6 +13,7 @@ mod export;
 mod exposure;
 mod fallback;
 mod follow;
+mod healing;
 mod health;
 mod history;
 mod log;

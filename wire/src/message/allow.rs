@@ -10,15 +10,17 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
     use Role::*;
     match kind {
         Hello => (&[Log, View, Api], Some(ClientRole::Reader)),
-        // Api nodes append and truncate; log nodes forward that to their leader. `LogStatus` has the epochs.
-        LogAppend | LogDiscard | LogStatus => (&[Log, Api], Some(ClientRole::Admin)),
+        // Api nodes append and truncate; log nodes forward that to their leader.
+        LogAppend | LogDiscard => (&[Log, Api], Some(ClientRole::Admin)),
+        // It has the epochs, and for spares the drained datacenters.
+        LogStatus => (&[Log, View, Api], Some(ClientRole::Admin)),
         // Views follow; api nodes read for watchers and for the outcome of transactions.
         LogRead | LogFollow => (&[View, Api], Some(ClientRole::Admin)),
         LogTail | LogInfo | LogProve => (&[Log, View, Api], Some(ClientRole::Admin)),
         LogPlace => (&[Api], Some(ClientRole::Admin)),
         // Appenders and readers leave a log node that is cut off.
         LogContact => (&[View, Api], Some(ClientRole::Admin)),
-        // Operators change members. A log node that lost its disk requests its own replacement.
+        // Operators change members. A log node requests its own replacement, and that of a read region adds itself.
         LogChange => (&[Log], Some(ClientRole::Admin)),
         // Irreversible, so only for operators.
         LogRecover => (&[], Some(ClientRole::Admin)),
@@ -98,7 +100,7 @@ mod tests {
         LogTail        L V A  - - a
         LogInfo        L V A  - - a
         LogDiscard     L - A  - - a
-        LogStatus      L - A  - - a
+        LogStatus      L V A  - - a
         LogChange      L - -  - - a
         LogRecover     - - -  - - a
         LogFollow      - V A  - - a

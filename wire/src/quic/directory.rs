@@ -10,9 +10,13 @@
 //! At first, the nodes of the topology are known ([`crate::env::Dns::preset`]). So a cluster works without DNS, and starts when
 //! its DNS servers do not answer.
 //!
+//! A directory can [follow](Directory::follow) a topology that changes. It then discovers the datacenters which that has, and takes
+//! the nodes from it wherever DNS has named none.
+//!
 //! A wrong DNS record can only cost availability, because a connection requires a certificate for the name of the node
 //! ([`super::Target`]).
 
+mod follow;
 mod resolve;
 #[cfg(test)]
 mod tests;
@@ -21,7 +25,7 @@ use super::Target;
 use crate::env::{DnsError, Env, SrvAnswer, Task, Watched};
 use crate::identity::Role;
 use crate::ids::Name;
-use crate::topology::service_name;
+use crate::topology::{LiveTopology, service_name};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicBool;
@@ -113,7 +117,17 @@ pub type NobodyKnown = DiscoveryError;
 #[derive(Clone)]
 pub struct Directory {
     known: Arc<Known>,
-    _tasks: Arc<Vec<Task>>,
+    background: Arc<Background>,
+}
+
+/// The tasks of a directory, and what it needs to start them again.
+struct Background {
+    env: Env,
+    roles: Vec<Role>,
+    options: DirectoryOptions,
+    /// One for each SRV name.
+    refreshing: Mutex<Vec<Task>>,
+    following: Mutex<Option<(LiveTopology, Task)>>,
 }
 
 struct Known {
@@ -130,6 +144,8 @@ struct Table {
     /// The number of changes.
     version: u64,
     services: BTreeMap<(Role, Name), Service>,
+    /// The log nodes that were known before a change of the topology, by name.
+    former: BTreeMap<Name, NodeAddress>,
 }
 
 /// The state of one SRV name.
@@ -138,6 +154,8 @@ struct Service {
     nodes: Vec<NodeAddress>,
     /// The nodes are those of the topology: DNS has never named any.
     is_preset: bool,
+    /// DNS has answered for this name at some time.
+    was_answered: bool,
     /// The result of the last query; none before the first.
     last: Option<Result<(), DnsError>>,
 }
@@ -162,22 +180,20 @@ impl Directory {
                 return Service::default();
             };
             let nodes = resolve::nodes(&zone, *role, datacenter, answer.targets, &[]);
-            Service { is_preset: true, nodes, last: None }
+            Service { is_preset: true, nodes, ..Service::default() }
         };
         let services = keys.iter().map(|key| (key.clone(), preset(key))).collect();
         let known = Arc::new(Known {
             zone,
-            table: Mutex::new(Table { version: 0, services }),
+            table: Mutex::new(Table { version: 0, services, former: BTreeMap::new() }),
             changed: Notify::new(),
             failed_dials: Arc::default(),
             is_failing: AtomicBool::new(false),
         });
-        let refresh = |(role, datacenter)| {
-            let refresh = resolve::refresh(env.clone(), known.clone(), role, datacenter, options.clone());
-            env.tasks().serve("directory.refresh", refresh)
-        };
-        let tasks = keys.into_iter().map(refresh).collect();
-        Directory { known, _tasks: Arc::new(tasks) }
+        let (refreshing, following) = (Mutex::default(), Mutex::default());
+        let background = Background { env: env.clone(), roles: roles.to_vec(), options, refreshing, following };
+        background.resolve(&known, keys);
+        Directory { known, background: Arc::new(background) }
     }
 
     /// The nodes with a role in a datacenter, by name.
@@ -247,6 +263,18 @@ impl Directory {
     }
 }
 
+impl Background {
+    /// Resolves these names from now on, and no others.
+    fn resolve(&self, known: &Arc<Known>, names: Vec<(Role, Name)>) {
+        let refresh = |(role, datacenter)| {
+            let refresh = resolve::refresh(self.env.clone(), known.clone(), role, datacenter, self.options.clone());
+            self.env.tasks().serve("directory.refresh", refresh)
+        };
+        let tasks = names.into_iter().map(refresh).collect();
+        *self.refreshing.lock().expect("no panic while the tasks are locked") = tasks;
+    }
+}
+
 impl Known {
     fn table(&self) -> std::sync::MutexGuard<'_, Table> {
         self.table.lock().expect("no panic while the table is locked")
@@ -278,7 +306,8 @@ impl Known {
     /// Stores the result of a query. After a failure, the last known nodes are kept.
     fn update(&self, role: Role, datacenter: &Name, answer: Result<SrvAnswer, DnsError>) {
         let mut table = self.table();
-        let service = table.services.get_mut(&(role, datacenter.clone())).expect("every name has an entry");
+        // The datacenter may have left the topology during the query.
+        let Some(service) = table.services.get_mut(&(role, datacenter.clone())) else { return };
         let answered = answer.is_ok();
         let (result, nodes) = match answer {
             Ok(answer) => (Ok(()), resolve::nodes(&self.zone, role, datacenter, answer.targets, &service.nodes)),
@@ -289,6 +318,7 @@ impl Known {
         service.nodes = nodes;
         service.last = Some(result);
         service.is_preset &= !answered;
+        service.was_answered |= answered;
         if nodes_changed {
             table.version += 1;
         }

@@ -12,11 +12,21 @@ pub(super) fn warnings(topology: &Topology) -> Vec<String> {
     }
     let mut warnings = Vec::new();
     log_nodes(topology, &mut warnings);
-    warnings.extend(topology.nodes.iter().filter_map(voter_with_queries));
+    warnings.extend(topology.voters().filter_map(voter_with_queries));
     warnings.extend(topology.nodes.iter().filter_map(|node| unreachable_from(topology, node)));
     for datacenter in &topology.datacenters {
         if topology.nodes_in(datacenter).next().is_none() {
             warnings.push(format!("datacenter {datacenter} has no nodes"));
+            continue;
+        }
+        if topology.witnesses.contains(datacenter) {
+            continue;
+        }
+        let has_only_log_nodes = topology.nodes_in(datacenter).all(|node| node.roles == [Role::Log]);
+        if has_only_log_nodes && !topology.read_regions.contains(datacenter) {
+            warnings.push(format!(
+                "datacenter {datacenter} has only log nodes: set witness = true for it, so that the leader stays near the views"
+            ));
             continue;
         }
         if !topology.nodes_in(datacenter).any(|node| node.has_role(Role::Api)) {
@@ -46,18 +56,19 @@ pub(super) fn unreachable_from(topology: &Topology, node: &Node) -> Option<Strin
 }
 
 fn log_nodes(topology: &Topology, warnings: &mut Vec<String>) {
-    let all = topology.nodes_with(Role::Log).count();
+    let all = topology.voters().count();
     if all < 3 {
+        let outside = if topology.read_regions.is_empty() { "" } else { " outside of read regions" };
         let nodes = match all {
             0 => "there is no log node: the cluster cannot accept writes".into(),
-            1 => "there is only 1 log node: if its disk fails, the log is lost".into(),
-            n => format!("there are {n} log nodes: if one fails, writes stop; with 3 or more, they continue"),
+            1 => format!("there is only 1 log node{outside}: if its disk fails, the log is lost"),
+            n => format!("there are {n} log nodes{outside}: if one fails, writes stop; with 3 or more, they continue"),
         };
         warnings.push(nodes);
         return;
     }
     for datacenter in &topology.datacenters {
-        let here = topology.nodes_in(datacenter).filter(|node| node.has_role(Role::Log)).count();
+        let here = topology.voters().filter(|node| node.datacenter == *datacenter).count();
         let (left, majority) = (all - here, all / 2 + 1);
         if left < majority {
             warnings.push(format!(
@@ -70,7 +81,6 @@ fn log_nodes(topology: &Topology, warnings: &mut Vec<String>) {
 /// A query that meets a bug may end two processes. If these are voters, the log loses its quorum.
 fn voter_with_queries(node: &Node) -> Option<String> {
     let roles = match (node.has_role(Role::View), node.has_role(Role::Api)) {
-        _ if !node.has_role(Role::Log) => return None,
         (true, true) => "the roles view and api",
         (true, false) => "the role view",
         (false, true) => "the role api",
@@ -83,7 +93,7 @@ fn voter_with_queries(node: &Node) -> Option<String> {
     ))
 }
 
-/// Each partition should have at least two replicas in each datacenter.
+/// Each partition should have enough replicas in each datacenter.
 fn views(topology: &Topology, datacenter: &Name, warnings: &mut Vec<String>) {
     let by_space = Space::ALL.map(|space| gaps(topology, datacenter, space));
     let groups: Vec<(String, &Gaps<'_>)> = match by_space.iter().all(|gaps| *gaps == by_space[0]) {
@@ -104,7 +114,7 @@ fn views(topology: &Topology, datacenter: &Name, warnings: &mut Vec<String>) {
     }
 }
 
-/// The ranges with fewer than two replicas, each with the node of its only one.
+/// The ranges with too few replicas, each with the node of its only one.
 type Gaps<'a> = Vec<(Range, Option<&'a Name>)>;
 
 fn gaps<'a>(topology: &'a Topology, datacenter: &'a Name, space: Space) -> Gaps<'a> {
@@ -112,7 +122,8 @@ fn gaps<'a>(topology: &'a Topology, datacenter: &'a Name, space: Space) -> Gaps<
         let held = node.serves.iter().filter(move |served| served.space == space);
         held.map(|served| (served.range, &node.name))
     });
-    let short = overlay(&ranges.collect::<Vec<_>>()).into_iter().filter(|(_, holders)| holders.len() < 2);
+    let needed = topology.replicas_needed(datacenter);
+    let short = overlay(&ranges.collect::<Vec<_>>()).into_iter().filter(|(_, holders)| holders.len() < needed);
     short.map(|(range, holders)| (range, holders.first().copied())).collect()
 }
 

@@ -1,12 +1,12 @@
 //! Discovery without a DNS server: a topology has all records of its zone.
 
-use super::Topology;
+use super::{LiveTopology, Topology};
 use crate::env::{Dns, DnsError, SrvAnswer, SrvTarget};
 use futures::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The topology never changes while the program runs. To follow nodes that move, use DNS.
+/// A directory that follows the topology does not wait for this to expire.
 const TTL: Duration = Duration::from_secs(300);
 
 /// A resolver that answers from a topology, with the records that `beam topology zone` prints: for programs that have the file,
@@ -33,32 +33,35 @@ const TTL: Duration = Duration::from_secs(300);
 /// ```
 #[derive(Clone, Debug)]
 pub struct TopologyDns {
-    services: BTreeMap<String, Vec<SrvTarget>>,
+    topology: LiveTopology,
 }
 
 impl TopologyDns {
     /// A resolver for the nodes of this topology.
     pub fn new(topology: &Topology) -> TopologyDns {
-        let addresses: BTreeMap<String, _> =
-            topology.address_records().into_iter().map(|record| (record.host, record.address)).collect();
-        let mut services: BTreeMap<String, Vec<SrvTarget>> = BTreeMap::new();
-        for record in topology.srv_records() {
-            let target = SrvTarget {
-                priority: record.priority,
-                weight: record.weight,
-                port: record.port,
-                addresses: addresses.get(&record.target).copied().into_iter().collect(),
-                target: record.target,
-            };
-            services.entry(record.service).or_default().push(target);
-        }
-        TopologyDns { services }
+        TopologyDns::following(LiveTopology::new(topology.clone()))
+    }
+
+    /// A resolver for the nodes that this topology has at the time of each query.
+    pub fn following(topology: LiveTopology) -> TopologyDns {
+        TopologyDns { topology }
     }
 
     /// The SRV records of `name`, if the topology has any.
     pub fn find(&self, name: &str) -> Option<SrvAnswer> {
-        let targets = self.services.get(name.trim_end_matches('.'))?.clone();
-        Some(SrvAnswer { targets, ttl: TTL })
+        let topology = self.topology.get();
+        let addresses: BTreeMap<String, _> =
+            topology.address_records().into_iter().map(|record| (record.host, record.address)).collect();
+        let records = topology.srv_records().into_iter().filter(|record| record.service == name.trim_end_matches('.'));
+        let targets = records.map(|record| SrvTarget {
+            priority: record.priority,
+            weight: record.weight,
+            port: record.port,
+            addresses: addresses.get(&record.target).copied().into_iter().collect(),
+            target: record.target,
+        });
+        let targets: Vec<SrvTarget> = targets.collect();
+        (!targets.is_empty()).then_some(SrvAnswer { targets, ttl: TTL })
     }
 }
 

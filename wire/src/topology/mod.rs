@@ -8,24 +8,33 @@
 //! other by DNS ([`crate::quic::directory`]), so that a view or api node can join without a change of the file. Until DNS names
 //! nodes, those of the file are used ([`TopologyDns`]).
 //!
+//! A running process follows changes of the file: [`TopologyFile`] reads it again, and [`LiveTopology`] has the result.
+//!
 //! Not supported: addresses that are only in DNS (each node here has its own), and settings for single nodes.
 
 mod check;
 mod dns;
 mod fault;
+mod file;
+mod live;
 mod read;
 mod records;
+mod reload;
 mod table;
 #[cfg(test)]
 mod tests;
 
 pub use dns::TopologyDns;
 pub use fault::{Fault, TopologyError};
+pub use file::TopologyFile;
+pub use live::LiveTopology;
 pub use records::{AddressRecord, SrvRecord, TTL, host_name, node_of_host, service_name};
+pub use reload::{NotReloaded, Reloaded};
 
 use crate::identity::{Identity, Role};
 use crate::ids::Name;
 use crate::message::view::Served;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
@@ -54,6 +63,10 @@ pub struct Topology {
     pub links: Vec<Link>,
     /// The datacenters, in the order of the file.
     pub datacenters: Vec<Name>,
+    /// The datacenters that have only log nodes. These vote, and lead only until another voter can.
+    pub witnesses: BTreeSet<Name>,
+    /// The datacenters whose log nodes never vote. Neither writes nor the truncation of the log wait for them.
+    pub read_regions: BTreeSet<Name>,
     /// The nodes, in the order of the file.
     pub nodes: Vec<Node>,
 }
@@ -136,7 +149,12 @@ pub struct View {
     pub calls: Option<u32>,
     /// The memory in which a view keeps parts of its data for reading, in MiB.
     pub cache_mib: Option<u32>,
+    /// For how long a replica does not respond before a spare takes over. The default is [`SPARE_AFTER`].
+    pub spare_after: Option<Duration>,
 }
+
+/// The default of [`View::spare_after`]: a machine that reboots is back sooner.
+pub const SPARE_AFTER: Duration = Duration::from_secs(300);
 
 /// `[query]`. Api nodes have defaults for missing settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -173,7 +191,7 @@ pub struct Node {
     pub datacenter: Name,
     /// Its roles; not empty, in ascending order.
     pub roles: Vec<Role>,
-    /// The ranges that it holds, if it is a view.
+    /// The ranges that it holds, if it is a view. A spare has none.
     pub serves: Vec<Served>,
     /// The address at which clients and other nodes reach it.
     pub address: SocketAddr,
@@ -196,6 +214,11 @@ impl Node {
     /// Whether it has this role.
     pub fn has_role(&self, role: Role) -> bool {
         self.roles.contains(&role)
+    }
+
+    /// Whether it is a view node that holds nothing until it takes over from a dead replica.
+    pub fn is_spare(&self) -> bool {
+        self.has_role(Role::View) && self.serves.is_empty()
     }
 }
 
@@ -249,6 +272,26 @@ impl Topology {
     /// All nodes with this role.
     pub fn nodes_with(&self, role: Role) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter(move |node| node.has_role(role))
+    }
+
+    /// The log nodes that may vote: those outside of read regions.
+    pub fn voters(&self) -> impl Iterator<Item = &Node> {
+        self.nodes_with(Role::Log).filter(|node| !self.read_regions.contains(&node.datacenter))
+    }
+
+    /// Whether the topology has a node of this name in a read region.
+    pub fn is_in_read_region(&self, node: &Name) -> bool {
+        self.node(node).is_some_and(|node| self.read_regions.contains(&node.datacenter))
+    }
+
+    /// Whether the topology has a spare of this name.
+    pub fn is_spare(&self, node: &Name) -> bool {
+        self.node(node).is_some_and(Node::is_spare)
+    }
+
+    /// How many replicas of each range a datacenter with views needs at least. Others stand in for the one of a read region.
+    pub fn replicas_needed(&self, datacenter: &Name) -> usize {
+        if self.read_regions.contains(datacenter) { 1 } else { 2 }
     }
 
     /// All nodes of a datacenter.

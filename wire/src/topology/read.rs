@@ -1,5 +1,6 @@
 //! Parses `topology.toml` into a [`Topology`].
 
+mod datacenters;
 mod nodes;
 
 use super::fault::{Faults, TopologyError};
@@ -9,6 +10,7 @@ use crate::command::SLOTS_LOG2;
 use crate::identity::Role;
 use crate::ids::Name;
 use crate::time::parse_duration;
+use datacenters::{Datacenters, check_read_regions, check_witnesses, datacenters};
 use nodes::nodes;
 use std::net::SocketAddr;
 use std::str::FromStr;
@@ -37,7 +39,7 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
     let cluster = root.required::<Name>("cluster");
     let dns = root.section("dns").map(dns).unwrap_or_default();
     let zone = if dns.servers.is_empty() { root.optional::<Zone>("zone") } else { root.required::<Zone>("zone") };
-    let datacenters = datacenters(faults, &mut root);
+    let Datacenters { all: datacenters, witnesses, read_regions } = datacenters(faults, &mut root);
     let log = root.section("log").map(|section| log(faults, section)).unwrap_or_default();
     let verdicts = root.section("verdicts").map(verdicts).unwrap_or_default();
     let view = root.section("view").map(view).unwrap_or_default();
@@ -54,7 +56,15 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
             let message = format!("`preferred`: datacenter {} has no log node", preferred.value);
             faults.add(&preferred.span, message);
         }
+        for (kind, names) in [("witness", &witnesses), ("read region", &read_regions)] {
+            if names.iter().any(|name| name.value == preferred.value) {
+                let message = format!("`preferred`: datacenter {} is a {kind}, which does not lead", preferred.value);
+                faults.add(&preferred.span, message);
+            }
+        }
     }
+    check_witnesses(faults, &witnesses, &nodes);
+    check_read_regions(faults, &read_regions, &nodes);
     Some(Topology {
         cluster: cluster?.value,
         zone: zone.map_or_else(|| NO_ZONE.to_owned(), |zone| zone.value.0),
@@ -75,6 +85,8 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
         query,
         links,
         datacenters: datacenters.into_iter().map(|dc| dc.value).collect(),
+        witnesses: witnesses.into_iter().map(|dc| dc.value).collect(),
+        read_regions: read_regions.into_iter().map(|dc| dc.value).collect(),
         nodes,
     })
 }
@@ -99,7 +111,7 @@ impl FromStr for Zone {
     }
 }
 
-/// How long something is retained.
+/// How long something is retained, or waited for.
 struct Period(Duration);
 
 impl FromStr for Period {
@@ -195,8 +207,19 @@ fn view(mut section: Section<'_>) -> View {
     let scan_hours = section.integer("scan_hours", 0..=100_000).map(|n| n.value as u32);
     let calls = section.integer("calls", 1..=1 << 20).map(|n| n.value as u32);
     let cache_mib = section.integer("cache_mib", 16..=1 << 20).map(|n| n.value as u32);
+    let spare_after = section.optional::<Period>("spare_after").map(|period| period.value.0);
     section.end();
-    View { history, history_time, history_bytes, checkpoint, copy_mib_per_second, scan_hours, calls, cache_mib }
+    View {
+        history,
+        history_time,
+        history_bytes,
+        checkpoint,
+        copy_mib_per_second,
+        scan_hours,
+        calls,
+        cache_mib,
+        spare_after,
+    }
 }
 
 fn query(mut section: Section<'_>) -> Query {
@@ -206,20 +229,6 @@ fn query(mut section: Section<'_>) -> Query {
         ["running", "waiting", "writes"].map(|key| section.integer(key, 1..=1 << 20).map(|n| n.value as u32));
     section.end();
     Query { memory_mib, hedge, running, waiting, writes }
-}
-
-fn datacenters(faults: &Faults<'_>, root: &mut Section<'_>) -> Vec<Located<Name>> {
-    let mut names: Vec<Located<Name>> = Vec::new();
-    for mut section in root.sections("datacenter") {
-        if let Some(name) = section.required::<Name>("name") {
-            match names.iter().any(|other| other.value == name.value) {
-                true => faults.add(&name.span, format!("duplicate datacenter {}", name.value)),
-                false => names.push(name),
-            }
-        }
-        section.end();
-    }
-    names
 }
 
 fn known_datacenter(faults: &Faults<'_>, name: &Located<Name>, known: &[&Name]) {

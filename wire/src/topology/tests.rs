@@ -122,6 +122,7 @@ writes = 500
         }
     );
     let view = View {
+        spare_after: None,
         history: Some(1000),
         history_time: None,
         history_bytes: Some(3 << 30),
@@ -396,5 +397,50 @@ fn host_names_are_parsed() {
         ["", ".", "beam.test", "va.beam.test", "a.b.c.beam.test", "log-va.va.xbeam.test", "log-va.va.other.test"]
     {
         assert_eq!(node(other), None, "{other}");
+    }
+}
+
+/// Datacenter `va` with all roles, and another one with these keys and a node that has those.
+fn with_second(datacenter: &str, node: &str) -> String {
+    let node = format!("[[node]]\nname = \"two\"\ndatacenter = \"fr\"\naddress = \"127.0.0.1:7102\"\n{node}");
+    format!("{}[[datacenter]]\nname = \"fr\"\n{datacenter}\n{node}", small(""))
+}
+
+#[test]
+fn witnesses_read_regions_and_spares_are_declared() {
+    let parse = |datacenter, node| Topology::parse(&with_second(datacenter, node), "t.toml").unwrap();
+    let about_fr =
+        |topology: Topology| topology.warnings().into_iter().filter(|w| w.contains(" fr ")).collect::<Vec<_>>();
+    let log = r#"roles = ["log"]"#;
+    assert_eq!(about_fr(parse("witness = true", log)), [""; 0]);
+    assert!(about_fr(parse("witness = false", log))[0].contains("set witness = true"));
+
+    let region = parse("read_region = true", r#"roles = ["log", "view", "api"]"#);
+    assert_eq!(region.voters().map(|node| node.name.as_str()).collect::<Vec<_>>(), ["one"]);
+    assert_eq!(about_fr(region), [""; 0], "one replica is enough");
+
+    let spare = parse("", "roles = [\"view\"]\nspare = true");
+    assert_eq!([spare.is_spare(&name("one")), spare.is_spare(&name("two"))], [false, true]);
+}
+
+#[test]
+fn contradictory_declarations_are_refused() {
+    let (log, view) = (r#"roles = ["log"]"#, r#"roles = ["view"]"#);
+    let preferred = |datacenter| with_second(datacenter, log) + "\n[log]\npreferred = \"fr\"";
+    let table = [
+        (
+            with_second("witness = true", view),
+            "t.toml:14:11: a witness has only log nodes, but two is a view or api node",
+        ),
+        (with_second("witness = true\nread_region = true", log), "set only one of the two keys"),
+        (preferred("witness = true"), "datacenter fr is a witness, which does not lead"),
+        (preferred("read_region = true"), "datacenter fr is a read region, which does not lead"),
+        (small("").replace("name = \"va\"", "name = \"va\"\nread_region = true"), "a read region has no vote"),
+        (with_second("", &format!("{log}\nspare = true")), "`spare` is only valid for views"),
+        (with_second("", &format!("{view}\nspare = true\npartition = \"1/2\"")), "remove `partition` or `spare`"),
+    ];
+    for (text, says) in table {
+        let found = faults(&text);
+        assert!(found.len() == 1 && found[0].contains(says), "{says}: {found:?}");
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn remedy(
     let overlaps = |served: &Served| served.space == range.space && served.range.intersect(&range.range).is_some();
     // If a repartitioning is not in the topology yet, the topology does not show what unreachable nodes hold either.
     let repartitioned = repartitioned(planned, reports, datacenter);
-    let may_hold = |view: &PlannedView| repartitioned.is_some() || view.serves.iter().any(overlaps);
+    let may_hold = |view: &PlannedView| view.serves.iter().any(|served| repartitioned.is_some() || overlaps(served));
     let unreachable = |is_near: &dyn Fn(&PlannedView) -> bool| -> Vec<Name> {
         let views = planned.iter().filter(is_unreachable).filter(|view| is_near(view) && may_hold(view));
         views.map(|view| view.node.clone()).collect()
@@ -96,7 +96,8 @@ fn new_view(
 pub(super) fn repartitioned(planned: &[PlannedView], reports: &[ViewReport<'_>], datacenter: &Name) -> Option<u32> {
     let differs = |view: &&ViewReport<'_>| {
         let in_topology = planned.iter().find(|planned| planned.node == *view.node);
-        in_topology.is_some_and(|planned| differ(&view.status.serves, &planned.serves))
+        // A spare takes over the partitions that there are.
+        in_topology.is_some_and(|planned| !planned.serves.is_empty() && differ(&view.status.serves, &planned.serves))
     };
     let here = reports.iter().filter(|view| view.datacenter == datacenter && view.status.state != ViewState::Draining);
     let ranges = here.filter(differs).flat_map(|view| &view.status.serves);

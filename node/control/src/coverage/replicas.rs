@@ -25,7 +25,7 @@ pub struct PlannedView {
     pub node: Name,
     /// Its datacenter.
     pub datacenter: Name,
-    /// The ranges that it should hold.
+    /// The ranges that it should hold; none for a spare.
     pub serves: Vec<Served>,
 }
 

@@ -5,7 +5,7 @@ use super::log::Log;
 use super::survival::{Loss, Nodes};
 use super::views::Views;
 use super::{backups, datacenters, survival};
-use crate::coverage::{Newest, RangeReplicas};
+use crate::coverage::{Newest, RangeReplicas, Spare};
 use crate::expiry::Expiring;
 use crate::truncation::{self, TruncateOptions, Truncation};
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
@@ -50,6 +50,12 @@ pub struct Health {
     pub findings: Vec<Finding>,
     /// The datacenters that have nodes.
     pub datacenters: BTreeSet<Name>,
+    /// The witnesses of the topology.
+    pub witnesses: BTreeSet<Name>,
+    /// Its read regions.
+    pub read_regions: BTreeSet<Name>,
+    /// Its spares that respond.
+    pub spares: Vec<Spare>,
     /// The datacenters whose loss would stop writes or queries now.
     pub losses: Vec<Loss>,
     /// The voters that a quorum can count on now.
@@ -134,6 +140,9 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     Health {
         findings,
         datacenters: names,
+        witnesses: topology.witnesses.clone(),
+        read_regions: topology.read_regions.clone(),
+        spares: views.spares(),
         losses,
         sound_voters: sound.voters.len(),
         replicas: views.replicas(),
@@ -158,11 +167,15 @@ fn single_node<'a>(reports: &Reports<'a>) -> Option<&'a Name> {
 
 /// The log nodes and views of the topology of which the api node has no address.
 fn undiscovered(reports: &Reports<'_>) -> Vec<Name> {
-    let Reports { status, topology, .. } = reports;
+    let Reports { status, load, topology, .. } = reports;
+    // A free spare has no view to report. Only the load says whether the api node knows it.
+    let is_known_spare = |node: &Node| {
+        node.is_spare() && load.is_none_or(|(_, load)| load.views.iter().any(|known| known.node == node.name))
+    };
     let is_missing = |node: &&Node| {
         let as_log = node.has_role(Role::Log) && status.log.iter().all(|known| known.node != node.name);
         let as_view = node.has_role(Role::View) && status.views.iter().all(|known| known.node != node.name);
-        as_log || as_view
+        as_log || (as_view && !is_known_spare(node))
     };
     topology.nodes.iter().filter(is_missing).map(|node| node.name.clone()).collect()
 }

@@ -2,7 +2,7 @@
 
 use super::{Health, backups};
 use crate::coverage::RangeReplicas;
-use crate::partitions::range_name;
+use crate::partitions::{describe, range_name};
 use beam_wire::Name;
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
 use beam_wire::message::view::ViewLoadReply;
@@ -38,7 +38,16 @@ pub fn document(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, h
         })
     });
     let datacenters = health.datacenters.iter().map(|name| {
-        json!({ "datacenter": name.as_str(), "down": health.is_down(name), "may_be_lost": health.survives_loss_of(name) })
+        json!({
+            "datacenter": name.as_str(), "down": health.is_down(name), "may_be_lost": health.survives_loss_of(name),
+            "witness": health.witnesses.contains(name), "read_region": health.read_regions.contains(name),
+        })
+    });
+    let spares = health.spares.iter().map(|spare| {
+        json!({
+            "node": spare.node.as_str(), "datacenter": spare.datacenter.as_str(), "free": spare.holds.is_empty(),
+            "partitions": describe(&spare.holds), "needed": spare.is_needed,
+        })
     });
     let truncation = health.truncation.as_ref();
     json!({
@@ -46,6 +55,7 @@ pub fn document(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, h
         "health": health.severity().map_or("healthy".to_owned(), |severity| severity.to_string()),
         "findings": health.findings.iter().map(|finding| finding.document()).collect::<Vec<_>>(),
         "datacenters": datacenters.collect::<Vec<_>>(),
+        "spares": spares.collect::<Vec<_>>(),
         "single_node": health.is_single_node,
         "sound_voters": health.sound_voters,
         "answered_by": status.node.as_str(),

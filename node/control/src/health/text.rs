@@ -131,6 +131,9 @@ impl fmt::Display for Cause {
                 write!(f, "api node {by} has ejected view {node}, which failed or was slower than its replicas")
             }
             Cause::MissingReplica(gap) => write!(f, "{gap}"),
+            Cause::TopologyOutdated { node, holds, topology } if topology.is_empty() => {
+                write!(f, "spare {node} has taken over partition {}, and is no longer free", describe(holds))
+            }
             Cause::TopologyOutdated { node, holds, topology } => write!(
                 f,
                 "{node} holds partition {}, and topology.toml says {}: if it loses its disk, it comes back with the latter",
@@ -252,19 +255,19 @@ impl fmt::Display for Remedy {
             Remedy::StartDatacenter(nodes) => write!(
                 f,
                 "repair its network, or start {}: beam node --name NAME --data DIR\n\
-                 if it is lost for good and the log has a quorum, see \"Replace a datacenter\" in docs/log-members.md",
+                 if it is lost for good and the log has a quorum, see docs/replace-datacenter.md",
                 list(nodes, "and")
             ),
             Remedy::PublishNodes(nodes) => write!(
                 f,
-                "add {} to DNS; without DNS, restart the other nodes one at a time with the new topology.toml\n\
+                "copy a topology.toml that has {} to all machines; if the cluster uses DNS, also publish its records\n\
                  remove a node that is gone for good from topology.toml, and a log node also with beam log remove",
                 list(nodes, "and")
             ),
             Remedy::SpreadNodes => write!(
                 f,
                 "to survive that, run log nodes in three datacenters, none with half of the voters, and views and api nodes \
-                 in two; see \"Add a datacenter\" in docs/log-members.md"
+                 in two; see docs/add-datacenter.md"
             ),
             Remedy::AddMembers { add, promote } => {
                 let (nodes, role) = if promote.is_empty() { (add, "learn") } else { (promote, "vote") };

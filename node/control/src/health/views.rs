@@ -2,10 +2,11 @@
 
 use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Remedy, Severity};
-use crate::coverage::{self, Gap, Newest, PlannedView, RangeReplicas, ViewReport};
+use crate::coverage::{self, Gap, Newest, PlannedView, RangeReplicas, Spare, ViewReport};
 use crate::partitions::{differ, partition_count, topology_lines};
 use beam_wire::message::health::Pace;
 use beam_wire::message::view::{Served, ViewProblem, ViewState, ViewStatusReply};
+use beam_wire::topology::Node;
 use beam_wire::{LogIndex, Name};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,11 +108,33 @@ impl<'a> Views<'a> {
             Some(Remedy::CheckLogConnection(node)) => Some(node),
             _ => None,
         }));
-        let gaps = coverage::gaps(&self.planned, &self.usable, log_first);
+        let mut gaps = coverage::gaps(&self.planned, &self.usable, log_first);
+        gaps.retain(|gap| usize::from(gap.only.is_some()) < self.reports.topology.replicas_needed(&gap.datacenter));
         let gaps: Vec<Finding> = gaps.into_iter().map(|gap| self.missing_replica(gap, &explained)).collect();
         let in_topology = coverage::planned(self.reports.topology);
         let outdated = in_topology.iter().filter_map(|planned| self.outdated_topology(planned)).collect();
         [self.unreachable(), self.stopped(), lagging, self.ejected(), gaps, outdated].concat()
+    }
+
+    /// The spares that respond. A free one has no view to report, so only its load shows that.
+    pub fn spares(&self) -> Vec<Spare> {
+        let Reports { status, load, topology, .. } = self.reports;
+        let responds = |node: &Name| {
+            let has_failed = status.views.iter().any(|view| view.node == *node && view.status.is_err());
+            let is_known = load.is_none_or(|(_, load)| load.views.iter().any(|view| view.node == *node));
+            is_known && !has_failed && !self.has_problem(node)
+        };
+        let spare = |node: &Node| {
+            let own = self.staying().filter(|view| *view.node == node.name);
+            let holds: Vec<Served> = own.flat_map(|view| view.status.serves.clone()).collect();
+            let others = self.staying().filter(|view| *view.datacenter == node.datacenter);
+            let others: Vec<&[Served]> =
+                others.filter(|view| !topology.is_spare(view.node)).map(|view| &view.status.serves[..]).collect();
+            let least = topology.replicas_needed(&node.datacenter);
+            let is_needed = coverage::lacks_replica(topology, &node.datacenter, &holds, &others, least);
+            Spare { node: node.name.clone(), datacenter: node.datacenter.clone(), holds, is_needed }
+        };
+        topology.nodes.iter().filter(|node| node.is_spare() && responds(&node.name)).map(spare).collect()
     }
 
     fn unreachable(&self) -> Vec<Finding> {
@@ -198,7 +221,7 @@ impl<'a> Views<'a> {
         Finding { severity, cause: Cause::MissingReplica(gap), remedy: remedy.map(Remedy::Replicas) }
     }
 
-    /// A node that a repartitioning has assigned other ranges than its topology says.
+    /// A node that a repartitioning has assigned other ranges than its topology says, or a spare that stands in for a replica.
     fn outdated_topology(&self, planned: &PlannedView) -> Option<Finding> {
         let node = planned.node.clone();
         let staying = self.staying().filter(|view| *view.node == node);
@@ -206,7 +229,14 @@ impl<'a> Views<'a> {
         if holds.is_empty() || !differ(&holds, &planned.serves) {
             return None;
         }
+        let is_spare = planned.serves.is_empty();
+        if is_spare && self.spares().iter().all(|spare| spare.node != node || !spare.is_needed) {
+            return None;
+        }
         let remedy = match topology_lines(&holds) {
+            Some(lines) if is_spare => {
+                Some(Remedy::UpdateTopology { node: node.clone(), lines: format!("spare = false\n{lines}") })
+            }
             Some(lines) => Some(Remedy::UpdateTopology { node: node.clone(), lines }),
             // It has old and new views: the command was interrupted, or has ended while this node was down.
             None => self.prevailing_partitions(planned).map(Remedy::FinishRepartition),

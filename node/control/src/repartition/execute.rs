@@ -39,7 +39,10 @@ impl Nodes {
         let deadline = self.env.now() + NODE_TIMEOUT;
         let asked = self.directory.nodes_everywhere(Role::View).into_iter().map(|address| async move {
             let views = self.ask(&address, ViewInstances { watch: false }, deadline).await;
-            NodeReport { node: address.node, datacenter: address.datacenter, views: views.map_err(|e| e.to_string()) }
+            let NodeAddress { node, datacenter, .. } = address;
+            let topology = self.directory.topology();
+            let is_in_read_region = topology.is_some_and(|topology| topology.get().read_regions.contains(&datacenter));
+            NodeReport { node, datacenter, is_in_read_region, views: views.map_err(|e| e.to_string()) }
         });
         let mut reports = join_all(asked).await;
         reports.sort_by(|a, b| (&a.datacenter, &a.node).cmp(&(&b.datacenter, &b.node)));

@@ -8,6 +8,8 @@
 //! what the nodes report and nothing else. So the command can stop at any moment: run again, it continues where it was, and a
 //! node that lost its disk meanwhile gets its orders again. [`Nodes`] asks the nodes and gives the orders.
 //!
+//! A spare changes what a node holds, too, and from the same reports: [`Nodes::stand_by`] waits until it should take over.
+//!
 //! What it never does: leave a range with fewer replicas than asked for, or delete a view before its replacements serve and all views agree.
 
 mod conflict;
@@ -15,6 +17,8 @@ mod execute;
 mod plan;
 mod progress;
 mod report;
+mod stand_by;
+mod takeover;
 #[cfg(test)]
 mod tests;
 pub(crate) mod text;

@@ -21,7 +21,7 @@ pub struct Layout {
 /// Which node should hold what.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// One for each node that responds, by datacenter and name.
+    /// One for each node that responds, except for free spares, by datacenter and name.
     pub targets: Vec<Target>,
     /// All nodes hold what they should, and nothing else.
     pub nothing_to_do: bool,
@@ -135,7 +135,7 @@ pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
     }
     // Nodes that hold different spaces are planned apart.
     let mut groups: BTreeMap<(&Name, Vec<Space>), Vec<&NodeReport>> = BTreeMap::new();
-    for node in reports.iter().filter(|node| node.views.is_ok()) {
+    for node in reports.iter().filter(|node| node.views.is_ok() && !node.is_free_spare()) {
         groups.entry((&node.datacenter, node.spaces())).or_default().push(node);
     }
     if groups.is_empty() {
@@ -143,13 +143,14 @@ pub fn plan(layout: Layout, reports: &[NodeReport]) -> Plan {
         return plan;
     }
     for ((datacenter, spaces), nodes) in groups {
+        let replicas = if nodes[0].is_in_read_region { replicas.min(nodes.len() as u32) } else { replicas };
         if nodes.len() < replicas as usize {
             let too_few = || Impossible::TooFewNodes { datacenter: datacenter.clone(), nodes: nodes.len(), replicas };
             plan.impossible.get_or_insert_with(too_few);
             continue;
         }
         let density = density(&nodes);
-        for (node, partitions) in nodes.iter().zip(assign(layout, &nodes)) {
+        for (node, partitions) in nodes.iter().zip(assign(Layout { replicas, ..layout }, &nodes)) {
             let serves = ranges_of(&spaces, &partitions, layout.partitions);
             let reply = node.views.as_ref().expect("only nodes that respond are in groups");
             let is_held =

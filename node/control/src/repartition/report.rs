@@ -12,11 +12,18 @@ pub struct NodeReport {
     pub node: Name,
     /// Its datacenter.
     pub datacenter: Name,
+    /// Whether that is a read region, where one replica of each range is enough.
+    pub is_in_read_region: bool,
     /// Its views, or why they are unknown.
     pub views: Result<ViewInstancesReply, String>,
 }
 
 impl NodeReport {
+    /// Whether it is a spare that responds, and has not taken over.
+    pub fn is_free_spare(&self) -> bool {
+        self.views.as_ref().is_ok_and(|reply| reply.instances.is_empty() && reply.topology.is_empty())
+    }
+
     /// The status of each of its views; none if it does not respond.
     pub(super) fn statuses(&self) -> impl Iterator<Item = &ViewStatusReply> {
         self.views.iter().flat_map(|reply| &reply.instances).map(|view| &view.status)
@@ -55,6 +62,8 @@ pub(super) fn missing_replicas(
     let datacenters: BTreeSet<&Name> = reports.iter().map(|node| &node.datacenter).collect();
     let fewest = |datacenter: &Name| {
         let range = replicas(&counted, datacenter).into_iter().min_by_key(|range| range.serving.len())?;
+        let is_read_region = reports.iter().any(|node| node.datacenter == *datacenter && node.is_in_read_region);
+        let least = if is_read_region { least.min(1) } else { least };
         (range.serving.len() < least).then(|| (datacenter.clone(), range))
     };
     datacenters.into_iter().filter_map(fewest).collect()

@@ -24,7 +24,7 @@ fn view(number: u64, serves: Vec<Served>, state: ViewState) -> Instance {
 
 fn node(node: &str, instances: Vec<Instance>) -> NodeReport {
     let reply = ViewInstancesReply { instances, topology: vec![], free_bytes: Some(10 << 30) };
-    NodeReport { node: name(node), datacenter: name("va"), views: Ok(reply) }
+    NodeReport { node: name(node), datacenter: name("va"), is_in_read_region: false, views: Ok(reply) }
 }
 
 /// Nodes v10, v11 … with one of `n` partitions each, and `replicas` replicas of each partition.

@@ -10,6 +10,8 @@
 //! bootstrap from replicas, and a log node continues at the log's first entry. Even then each truncated entry must be durable on two views,
 //! in two datacenters if there are as many: otherwise the next failure could lose it.
 //!
+//! A read region is not waited for while it is down, and needs no second replica.
+//!
 //! A topology of a single node declares that one replica is all there is. Its log waits for that view alone.
 
 mod json;
@@ -32,6 +34,8 @@ use std::time::Duration;
 pub struct TruncateOptions {
     /// The datacenters that have views.
     pub datacenters: BTreeSet<Name>,
+    /// The datacenters whose missing replicas do not block truncation.
+    pub read_regions: BTreeSet<Name>,
     /// For how long entries are retained while the log is below `hold_bytes`.
     pub keep: Option<Duration>,
     /// The first entry that is retained for that reason. Views know it, if entries have times.
@@ -65,6 +69,7 @@ impl TruncateOptions {
         let default_hold_bytes = if is_single_node { SINGLE_NODE_HOLD_BYTES } else { HOLD_BYTES };
         TruncateOptions {
             datacenters: datacenters(&planned, &[]).into_iter().cloned().collect(),
+            read_regions: topology.read_regions.clone(),
             keep: topology.log.retained_for(),
             keep_from: None,
             backups: Vec::new(),
@@ -83,6 +88,12 @@ impl TruncateOptions {
     pub fn with_backups(self, backups: &[BackupStatus]) -> TruncateOptions {
         let archived = |status: &BackupStatus| Some((status.report.url.clone(), status.report.archived?));
         TruncateOptions { backups: backups.iter().filter_map(archived).collect(), ..self }
+    }
+
+    /// Takes the datacenters from a topology that has changed.
+    pub fn in_topology(&self, topology: &Topology) -> TruncateOptions {
+        let TruncateOptions { datacenters, read_regions, is_single_node, .. } = TruncateOptions::of(topology);
+        TruncateOptions { datacenters, read_regions, is_single_node, ..self.clone() }
     }
 
     /// Adds the datacenters of views that DNS names and the topology does not: they count also while none of their views responds.
@@ -204,7 +215,11 @@ pub fn decide<'a>(
     let bytes_per_entry = (bytes / entries).max(1);
 
     let replicas: Vec<DurableView<'_>> = views.iter().filter_map(|view| DurableView::of(view, log)).collect();
-    let all = options.datacenters.iter().chain(views.iter().map(|view| view.datacenter)).collect::<BTreeSet<_>>();
+    let mut all = options.datacenters.iter().chain(views.iter().map(|view| view.datacenter)).collect::<BTreeSet<_>>();
+    // If only read regions have views, they are all that could hold the data.
+    if all.iter().any(|datacenter| !options.read_regions.contains(*datacenter)) {
+        all.retain(|datacenter| !options.read_regions.contains(*datacenter));
+    }
     let nodes_known = views.iter().map(|view| view.node).chain(log.members.iter().map(|member| &member.node));
     let is_alone = options.is_single_node && all.len() == 1 && nodes_known.collect::<BTreeSet<_>>().len() <= 1;
     let copies = if is_alone { 1 } else { 2 };

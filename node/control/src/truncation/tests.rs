@@ -74,6 +74,7 @@ fn leader() -> LogInfoReply {
 fn options(hold: u64) -> TruncateOptions {
     let datacenters = ["va", "or"].map(name).into();
     TruncateOptions {
+        read_regions: Default::default(),
         datacenters,
         keep: None,
         keep_from: None,

@@ -211,12 +211,14 @@ impl Bootstrapper {
         std::future::pending().await
     }
 
-    /// The first members, if this node is to create the cluster: all log nodes of the topology answer, and all are empty.
+    /// The first members, if this node is to create the cluster: all log nodes of the topology answer, and all are empty. Those of read
+    /// regions are not waited for, and [add themselves](crate::membership::rejoin) later.
     /// (This node may have created it already, and lost power before that was on its disk: then it does so again.)
     async fn find_members(&self, old_data: &mut OldData) -> Result<BTreeMap<u64, LogNode>, Blocker> {
         let options = &self.group.options;
         let me = options.node.clone();
-        let answers = join_all(options.members.iter().map(|node| async move {
+        let layout = options.layout();
+        let answers = join_all(layout.log_nodes.iter().map(|node| async move {
             let info = match node.node == options.node {
                 true => Ok(info(&self.group, &self.store)),
                 false => self.network.ask(&node.node, &LogInfo, ANSWER_WITHIN).await.map_err(|e| e.to_string()),
@@ -230,6 +232,8 @@ impl Bootstrapper {
         let mut was_member = false;
         for (node, answer) in answers {
             match answer {
+                Ok(info) if is_empty(&info) && !layout.may_vote(node) => {}
+                Err(_) if !layout.may_vote(node) => {}
                 Ok(info) if is_empty(&info) => {
                     empty.insert(info.raft_id, node.clone());
                 }
@@ -253,12 +257,14 @@ impl Bootstrapper {
             return Err(Blocker::Unreachable(unreachable));
         }
         let distinct: BTreeSet<_> = empty.values().map(|m| &m.node).collect();
-        if distinct.len() != options.members.len() {
+        let voters: Vec<&LogNode> = layout.log_nodes.iter().filter(|node| layout.may_vote(node)).collect();
+        if distinct.len() != voters.len() {
             return Err(Blocker::DuplicateRaftId);
         }
         old_data.check(&self.group, &self.network).await?;
-        if options.members[0].node != me {
-            return Err(Blocker::WaitingFor(options.members[0].node.clone()));
+        let first = voters.first().expect("a topology with log nodes has one that votes");
+        if first.node != me {
+            return Err(Blocker::WaitingFor(first.node.clone()));
         }
         Ok(empty)
     }

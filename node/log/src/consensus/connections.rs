@@ -5,6 +5,7 @@ use super::network::{Network, QUICK};
 use beam_wire::env::Task;
 use beam_wire::ids::Name;
 use beam_wire::quic::Lane;
+use futures::future::OptionFuture;
 use openraft::async_runtime::WatchReceiver;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,6 +15,7 @@ pub(crate) async fn run(group: Group, network: Network) {
     let mut kept: BTreeMap<Name, [Task; 2]> = BTreeMap::new();
     loop {
         drop(changes.borrow_and_update());
+        let topology = group.options.topology.as_ref().map(|topology| topology.changed_since(topology.version()));
         let others = group.others();
         kept.retain(|node, _| others.contains(node));
         for node in others {
@@ -23,8 +25,11 @@ pub(crate) async fn run(group: Group, network: Network) {
             };
             kept.entry(node.clone()).or_insert_with(|| [Lane::Raft, QUICK].map(keep));
         }
-        if changes.changed().await.is_err() {
-            return;
+        tokio::select! { biased;
+            changed = changes.changed() => if changed.is_err() {
+                return;
+            },
+            Some(()) = OptionFuture::from(topology) => {}
         }
     }
 }

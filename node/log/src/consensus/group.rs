@@ -69,8 +69,11 @@ impl Group {
         let metrics = metrics.borrow_watched();
         let membership = metrics.membership_config.membership();
         let voters: Vec<_> = membership.voter_ids().filter_map(|id| membership.get_node(&id)).collect();
-        let known = if voters.is_empty() { self.options.members.iter().collect() } else { voters };
-        known.into_iter().map(|n| n.node.clone()).collect()
+        if voters.is_empty() {
+            let layout = self.options.layout();
+            return layout.log_nodes.iter().filter(|n| layout.may_vote(n)).map(|n| n.node.clone()).collect();
+        }
+        voters.into_iter().map(|n| n.node.clone()).collect()
     }
 
     /// All voters except this node, by Raft id.
@@ -82,12 +85,22 @@ impl Group {
         voters.filter_map(|id| Some((id, membership.get_node(&id)?.clone()))).collect()
     }
 
+    /// The Raft ids of the members in witness datacenters.
+    pub fn witnesses(&self) -> BTreeSet<u64> {
+        let witnesses = self.options.layout().witnesses;
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        let members = metrics.membership_config.nodes();
+        members.filter(|(_, node)| witnesses.contains(&node.datacenter)).map(|(id, _)| *id).collect()
+    }
+
     /// All other log nodes: members, and those of the topology.
     pub fn others(&self) -> BTreeSet<Name> {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         let members = metrics.membership_config.nodes().map(|(_, node)| node);
-        let all = members.chain(&self.options.members).map(|node| node.node.clone());
+        let planned = self.options.layout().log_nodes;
+        let all = members.chain(&planned).map(|node| node.node.clone());
         all.filter(|node| *node != self.options.node).collect()
     }
 

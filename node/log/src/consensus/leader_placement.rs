@@ -1,5 +1,8 @@
 //! Leader placement: the leader is in the datacenter that the topology prefers while that is healthy, and never in a
-//! drained one, or on a full disk, while another voter can lead.
+//! drained one, in a witness, or on a full disk, while another voter can lead.
+//!
+//! The voter of a witness stands for election like any other, and then hands over: it may be the only one that has the last entries
+//! of a leader that was lost.
 //!
 //! It moves by [transfer](super::transfer), not by election: the old leader chooses a voter that has caught up, and
 //! accepts no proposals until that voter leads. A voter that was lost as leader again and again must be healthy for
@@ -48,6 +51,7 @@ struct Rules<'a> {
     here: &'a Name,
     preferred: Option<&'a Name>,
     drained: &'a BTreeSet<Name>,
+    witnesses: &'a BTreeSet<Name>,
     /// Whether the leader's disk is full, or hangs.
     full: bool,
     stable_for: Duration,
@@ -64,8 +68,12 @@ impl Placement {
         let is_preferred = |voter: &Voter| rules.preferred == Some(&voter.datacenter);
         let may_lead = |voter: &&Voter| !rules.drained.contains(&voter.datacenter);
         let healthy = others.iter().filter(may_lead).filter_map(|v| Some((v, *self.healthy_since.get(&v.id)?)));
+        let is_witness = |voter: &Voter| rules.witnesses.contains(&voter.datacenter);
+        let rank = |(voter, since): &(&Voter, Instant)| (is_witness(voter), !is_preferred(voter), *since, voter.id);
         let chosen = if rules.full || rules.drained.contains(rules.here) {
-            healthy.min_by_key(|(voter, since)| (!is_preferred(voter), *since, voter.id))
+            healthy.min_by_key(rank)
+        } else if rules.witnesses.contains(rules.here) {
+            healthy.filter(|(voter, _)| !is_witness(voter)).min_by_key(rank)
         } else if rules.preferred == Some(rules.here) {
             None
         } else {
@@ -114,11 +122,13 @@ impl LeaderPlacement {
             }
             // Even a drained datacenter is a better place than a disk that hangs: see `super::hung_disk`.
             let drained = if store.hangs() { BTreeSet::new() } else { store.machine().course.drained.clone() };
-            let (here, preferred) = (&group.options.datacenter, group.options.preferred.as_ref());
+            let layout = group.options.layout();
+            let (here, preferred, witnesses) =
+                (&group.options.datacenter, layout.preferred.as_ref(), &layout.witnesses);
             let (full, stable_for) = (store.is_full() || store.hangs(), group.options.stable_for);
             let (now, others) = (group.env.now(), self.others());
             others.iter().filter(|voter| !voter.healthy).for_each(|voter| lost.unhealthy(voter.id, now));
-            let rules = Rules { here, preferred, drained: &drained, full, stable_for, lost: &lost };
+            let rules = Rules { here, preferred, drained: &drained, witnesses, full, stable_for, lost: &lost };
             if let Some(to) = placement.choose(now, &rules, &others) {
                 match self.transfers.transfer(to).await {
                     Ok(()) => placement = Placement::default(),
@@ -182,6 +192,8 @@ mod tests {
             #[arg(key, optional)]
             drained: String,
             #[arg(key, optional)]
+            witnesses: String,
+            #[arg(key, optional)]
             full: bool,
         },
         /// After `ms` milliseconds, the other voters are in this state.
@@ -193,6 +205,7 @@ mod tests {
         here: Name,
         preferred: Option<Name>,
         drained: BTreeSet<Name>,
+        witnesses: BTreeSet<Name>,
         full: bool,
         placement: Placement,
     }
@@ -202,7 +215,8 @@ mod tests {
 
         fn run(&mut self, command: &Command, _: &goldenscript::Context) -> Result<String, Box<dyn Error>> {
             match command {
-                Command::Leader { datacenter, preferred, drained, full } => {
+                Command::Leader { datacenter, preferred, drained, witnesses, full } => {
+                    self.witnesses = witnesses.split_whitespace().map(name).collect();
                     self.here = name(datacenter);
                     self.preferred = preferred.as_deref().map(name);
                     self.drained = drained.split_whitespace().map(name).collect();
@@ -215,6 +229,7 @@ mod tests {
                         here: &self.here,
                         preferred: self.preferred.as_ref(),
                         drained: &self.drained,
+                        witnesses: &self.witnesses,
                         full: self.full,
                         stable_for: Duration::from_secs(5),
                         lost: &LostLeaders::default(),
@@ -232,13 +247,14 @@ mod tests {
     #[test]
     #[allow(clippy::disallowed_methods, reason = "any instant will do to count from")]
     fn stories() {
-        stories::run("src/consensus/leader_placement/stories", 3, || {
+        stories::run("src/consensus/leader_placement/stories", 4, || {
             let (began, here) = (Instant::now(), name("va"));
             Story {
                 began,
                 here,
                 preferred: None,
                 drained: BTreeSet::new(),
+                witnesses: BTreeSet::new(),
                 full: false,
                 placement: Placement::default(),
             }

@@ -12,6 +12,7 @@ pub(crate) mod full_disks;
 pub(crate) mod group;
 pub(crate) mod heartbeat;
 pub(crate) mod hung_disk;
+pub(crate) mod layout;
 pub(crate) mod leader_placement;
 pub(crate) mod leadership;
 pub(crate) mod lease;

@@ -163,7 +163,8 @@ impl Network {
 
     /// A connection to a log node by name.
     pub async fn peer(&self, node: &Name, lane: Lane) -> Result<Peer, CallError> {
-        let Some(address) = self.shared.directory.find(node) else {
+        let directory = &self.shared.directory;
+        let Some(address) = directory.find(node).or_else(|| directory.former_log_node(node)) else {
             return Err(CallError::elsewhere(Code::Unavailable, format!("DNS has no address of the log node {node}")));
         };
         let target = Target { role: Some(Role::Log), ..address.target() };

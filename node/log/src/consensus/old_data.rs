@@ -46,7 +46,7 @@ impl OldData {
     pub async fn check(&mut self, group: &Group, network: &Network) -> Result<(), Blocker> {
         let first_asked = *self.first_asked.get_or_insert(group.env.now());
         let is_patient = group.env.now() < first_asked + UNREACHABLE_MAX;
-        let views = &group.options.views;
+        let views = group.options.layout().views;
         let answers = join_all(views.iter().map(|node| ask(group, network, node))).await;
         let mut awaited = Vec::new();
         for (node, answer) in views.iter().zip(answers) {

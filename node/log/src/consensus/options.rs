@@ -8,6 +8,7 @@ use beam_wire::error::CallError;
 use beam_wire::identity::Identity;
 use beam_wire::ids::Name;
 use beam_wire::probe::{Bug, is_planted};
+use beam_wire::topology::LiveTopology;
 use openraft::{Config, ConfigError, SnapshotPolicy};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,10 +36,10 @@ pub struct LogOptions {
     pub cluster: Name,
     pub node: Name,
     pub datacenter: Name,
-    /// The log nodes of the topology, in its order: they are the first members.
+    /// The log nodes of the topology at the start, in its order: they are the first members.
     pub members: Vec<LogNode>,
-    /// The view nodes of the topology: no new log begins while one of them has data (default: none).
-    pub views: Vec<Name>,
+    /// The topology as it changes while the node runs (default: none). It replaces `members` and `preferred`: see [`super::layout`].
+    pub topology: Option<LiveTopology>,
     /// The timers that the topology sets. The others are derived from the measured round trips when the node
     /// starts (see [`super::timers`]); until then they fit round trips of up to 130 ms.
     pub timer_settings: TimerSettings,
@@ -86,7 +87,7 @@ impl LogOptions {
             node,
             datacenter,
             members,
-            views: Vec::new(),
+            topology: None,
             timer_settings: TimerSettings::default(),
             heartbeat,
             read_lease: false,

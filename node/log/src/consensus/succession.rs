@@ -88,6 +88,7 @@ impl Succession {
     pub fn hear(&self, voter: u64, report: Missed) {
         let now = self.group.env.now();
         let until = now + self.group.options.keepalive * REPORT_LASTS;
+        let witnesses = self.group.witnesses();
         let mut state = self.state();
         state.missed.insert(voter, (report, until));
         state.missed.retain(|_, (_, until)| *until >= now);
@@ -99,7 +100,8 @@ impl Succession {
         let same = state.missed.iter().filter(|(_, (report, _))| report.vote == own.vote);
         let reports: BTreeMap<u64, &Missed> = same.map(|(id, (report, _))| (*id, report)).collect();
         let last = self.store.state().last;
-        let chosen = last.and_then(|last| self.store.with_voters(last, |_, voters| successor(&reports, voters)));
+        let choose = |voters: &[BTreeSet<u64>]| successor(&reports, voters, &witnesses);
+        let chosen = last.and_then(|last| self.store.with_voters(last, |_, voters| choose(voters)));
         let Some(chosen) = chosen else { return };
         state.replaced = Some(own.vote);
         drop(state);
@@ -192,15 +194,15 @@ pub(crate) async fn run(succession: Arc<Succession>) {
     }
 }
 
-/// The next leader: of those that miss the present one, the voter with the newest log. None unless they are a majority of each set of
-/// voters.
-fn successor(missed: &BTreeMap<u64, &Missed>, voters: &[BTreeSet<u64>]) -> Option<u64> {
+/// The next leader: of those that miss the present one, the voter with the newest log. Of equal logs, that of a witness comes last.
+/// None unless they are a majority of each set of voters.
+fn successor(missed: &BTreeMap<u64, &Missed>, voters: &[BTreeSet<u64>], witnesses: &BTreeSet<u64>) -> Option<u64> {
     if !is_majority(voters, |id| missed.contains_key(id)) {
         return None;
     }
     let votes = |id: &u64| voters.iter().any(|set| set.contains(id));
     let able = missed.iter().filter(|(id, report)| report.may_lead && votes(id));
-    able.max_by_key(|(id, report)| (report.last, Reverse(**id))).map(|(id, _)| *id)
+    able.max_by_key(|(id, report)| (report.last, !witnesses.contains(id), Reverse(**id))).map(|(id, _)| *id)
 }
 
 #[cfg(test)]
@@ -260,7 +262,12 @@ mod tests {
         for (what, reports, voters, expected) in table {
             let voters: Vec<BTreeSet<u64>> = voters.iter().map(|set| set.iter().copied().collect()).collect();
             let reports = reports.iter().map(|(id, report)| (*id, report)).collect();
-            assert_eq!(successor(&reports, &voters), expected, "{what}");
+            assert_eq!(successor(&reports, &voters, &BTreeSet::new()), expected, "{what}");
         }
+        let with_witness = |last| {
+            let (witness, other) = (missed(last, true), missed(7, true));
+            successor(&[(2, &witness), (3, &other)].into(), &[[1, 2, 3].into()], &[2].into())
+        };
+        assert_eq!([with_witness(7), with_witness(8)], [Some(3), Some(2)], "a witness leads only with a newer log");
     }
 }

@@ -6,6 +6,7 @@
 
 use super::members::{self, Candidate, FormerVoters, Health, Known, Precondition, Step, Unanswered};
 use crate::consensus::group::Group;
+use crate::consensus::layout::Layout;
 use crate::consensus::network::QUICK;
 use crate::consensus::transfer::Transfers;
 use crate::forward::Forwarder;
@@ -156,6 +157,7 @@ impl Changes {
             }
         };
         let (health, candidate) = futures::future::join(join_all(healths), candidate).await;
+        let Layout { preferred, witnesses, read_regions, .. } = group.options.layout();
         Ok(Some(Known {
             epoch,
             membership,
@@ -164,7 +166,9 @@ impl Changes {
             leader,
             health: health.into_iter().collect(),
             drained: readiness.store.machine().course.drained.clone(),
-            preferred: group.options.preferred.clone(),
+            preferred,
+            witnesses,
+            read_regions,
             candidate,
         }))
     }

@@ -49,6 +49,10 @@ pub struct Known {
     pub health: BTreeMap<u64, Health>,
     pub drained: BTreeSet<Name>,
     pub preferred: Option<Name>,
+    /// The datacenters that lead only if no other can.
+    pub witnesses: BTreeSet<Name>,
+    /// The datacenters that get no vote.
+    pub read_regions: BTreeSet<Name>,
     /// The node that is to be added or replaced, or why it does not respond.
     pub candidate: Option<Result<Candidate, Unanswered>>,
 }
@@ -156,13 +160,15 @@ impl Known {
     }
 
     /// The voter that should lead next: one that has caught up, outside the drained datacenters, in the preferred one if
-    /// possible.
+    /// possible, and in a witness only if there is no other.
     fn transfer_target(&self, voters: &BTreeSet<u64>, drained: &BTreeSet<Name>) -> Option<u64> {
         let at = |id: &u64| self.membership.get_node(id).map(|n| &n.datacenter);
         let can =
             |id: &u64| *id != self.leader && self.caught_up(*id) && at(id).is_some_and(|dc| !drained.contains(dc));
         let matched = |id: &u64| self.health(*id).matched;
-        voters.iter().copied().filter(can).max_by_key(|id| (at(id) == self.preferred.as_ref(), matched(id), *id))
+        let has_views = |id: &u64| at(id).is_some_and(|dc| !self.witnesses.contains(dc));
+        let rank = |id: &u64| (has_views(id), at(id) == self.preferred.as_ref(), matched(id), *id);
+        voters.iter().copied().filter(can).max_by_key(rank)
     }
 }
 
@@ -231,6 +237,7 @@ impl<'a> Draft<'a> {
         if learners.is_empty() {
             return Ok(Step::Nothing);
         }
+        learners.iter().try_for_each(|id| self.may_vote(*id))?;
         self.voters.extend(&learners);
         self.check_majorities(&learners)?;
         if !self.have_caught_up(&learners) {
@@ -296,6 +303,7 @@ impl<'a> Draft<'a> {
             let leave = ChangeMembers::RemoveNodes(old);
             return Ok(Step::Members(ChangeMembers::Batch(vec![learns, leave])));
         }
+        self.may_vote(new)?;
         self.voters.retain(|id| !old.contains(id));
         self.voters.insert(new);
         self.check_majorities(&[new].into())?;
@@ -327,6 +335,9 @@ impl<'a> Draft<'a> {
         let datacenter = self.nodes[&id].datacenter.clone();
         if self.drained.contains(&datacenter) {
             return Err(Impossible::Drained { datacenter });
+        }
+        if self.known.witnesses.contains(&datacenter) {
+            return Err(Impossible::Witness { node, datacenter });
         }
         let preferred = self.known.preferred.as_ref();
         if let Some(preferred) = preferred.filter(|p| **p != datacenter && !self.drained.contains(*p)) {
@@ -404,6 +415,14 @@ impl<'a> Draft<'a> {
         match candidate.epoch {
             Some(theirs) if theirs != ours => Err(Impossible::OtherEpoch { node: node.clone(), theirs, ours }),
             _ => Ok(candidate),
+        }
+    }
+
+    fn may_vote(&self, id: u64) -> Result<(), Impossible> {
+        let LogNode { node, datacenter } = self.nodes[&id].clone();
+        match self.known.read_regions.contains(&datacenter) {
+            true => Err(Impossible::ReadRegion { node, datacenter }),
+            false => Ok(()),
         }
     }
 

@@ -185,6 +185,16 @@ pub enum Impossible {
     SeveralRaftIds {
         node: Name,
     },
+    /// It would get a vote in a read region.
+    ReadRegion {
+        node: Name,
+        datacenter: Name,
+    },
+    /// It would lead in a witness.
+    Witness {
+        node: Name,
+        datacenter: Name,
+    },
     /// Only voters can lead.
     Learner {
         node: Name,

@@ -6,6 +6,9 @@
 //!
 //! Nothing is done unless a quorum of the other voters confirms a leader: without one, a recovery may need this node's files. A node
 //! that the members do not list under any id never adds itself, since an operator may have removed it.
+//!
+//! The node of a read region has no vote to lose or to gain, so it does more by itself: it adds itself as a learner whenever it is
+//! empty, and archives a log that a recovery has superseded.
 
 use crate::consensus::group::Group;
 use crate::consensus::leadership::Leadership;
@@ -50,6 +53,8 @@ enum Step {
     Archive,
     /// Have the node's former Raft id replaced by its present one.
     Replace,
+    /// Have the node added as a learner.
+    Add,
 }
 
 impl Rejoin {
@@ -59,9 +64,11 @@ impl Rejoin {
             self.group.env.sleep(STEP_EVERY).await;
             let has_lost_data = self.network.witness().loss().is_some();
             let has_leader = self.group.is_leader() || self.leadership.silence() < SILENT_FOR;
+            let is_learning = self.is_in_read_region() && self.leadership.last_heard().is_some();
+            let has_its_place = self.group.is_voter() || is_learning;
             if has_lost_data && self.group.is_leader() {
                 self.restart.send_replace(Some("to give up leadership, since it has lost data".into()));
-            } else if has_lost_data || !has_leader || !self.group.is_voter() {
+            } else if has_lost_data || !has_leader || !has_its_place {
                 if let Err(e) = self.step(has_lost_data).await {
                     tracing::info!("this node cannot rejoin the members yet: {e}");
                 }
@@ -69,6 +76,10 @@ impl Rejoin {
                 self.remove_marker().await;
             }
         }
+    }
+
+    fn is_in_read_region(&self) -> bool {
+        self.group.options.layout().read_regions.contains(&self.group.options.datacenter)
     }
 
     async fn step(&self, has_lost_data: bool) -> Result<(), CallError> {
@@ -79,13 +90,15 @@ impl Rejoin {
         let others: Vec<LogInfoReply> = answers.into_iter().flatten().collect();
         let leaders = others.iter().filter(|info| info.leader.as_ref() == Some(&info.node));
         let Some(leader) = leaders.max_by_key(|info| (info.epoch, info.term)) else { return Ok(()) };
-        let Some(step) = decide(&own, has_lost_data, leader) else { return Ok(()) };
+        let in_read_region = || decide_in_read_region(&own, leader).filter(|_| self.is_in_read_region());
+        let Some(step) = decide(&own, has_lost_data, leader).or_else(in_read_region) else { return Ok(()) };
         // This node does not count for that quorum: it abstains, or has an id that is no voter's.
         let confirm = LogTail { linearizable: true, forwarded: true };
         self.network.ask(&leader.node, &confirm, ANSWER_WITHIN).await?;
         match step {
             Step::Archive => self.archive().await,
             Step::Replace => self.replace(&leader.node, &others).await,
+            Step::Add => self.add(&leader.node).await,
         }
     }
 
@@ -121,6 +134,15 @@ impl Rejoin {
         Ok(())
     }
 
+    async fn add(&self, leader: &Name) -> Result<(), CallError> {
+        let options = &self.group.options;
+        let change = Change::Add { node: options.node.clone(), datacenter: options.datacenter.clone() };
+        let call = LogChange { epoch: None, change, apply: None, forwarded: false };
+        let plan = self.network.ask(leader, &call, CHANGE_WITHIN).await?.plan;
+        let apply = Some(Apply { seen: plan.at, force: false });
+        self.network.ask(leader, &LogChange { apply, ..call }, CHANGE_WITHIN).await.map(drop)
+    }
+
     async fn remove_marker(&self) {
         let disk = self.disk.clone();
         // If this fails, the next start tries again.
@@ -149,6 +171,15 @@ fn decide(own: &LogInfoReply, has_lost_data: bool, leader: &LogInfoReply) -> Opt
         return (is_current && (is_listed || is_related)).then_some(Step::Archive);
     }
     has_former_id.then_some(Step::Replace)
+}
+
+/// What the node of a read region does where any other waits for an operator.
+fn decide_in_read_region(own: &LogInfoReply, leader: &LogInfoReply) -> Option<Step> {
+    if own.epoch.is_some() && own.epoch != leader.epoch {
+        return (own.epoch < leader.epoch).then_some(Step::Archive);
+    }
+    let is_listed = leader.members.iter().any(|member| member.node == own.node);
+    (own.last.is_none() && !is_listed).then_some(Step::Add)
 }
 
 /// Another node that is being replaced and responds, unless the replacement of this one has begun, too. Nodes take turns, so that
@@ -207,6 +238,17 @@ mod tests {
         for (what, own, has_lost_data, leader, step) in table {
             assert_eq!(decide(&own, has_lost_data, leader), step, "{what}");
         }
+    }
+
+    #[test]
+    fn the_node_of_a_read_region_adds_itself_only_while_it_is_empty() {
+        let leader = node("a", 1, Some(100), &[member("a", 1, true)]);
+        let recovered = LogInfoReply { epoch: Some(Epoch(5)), ..leader.clone() };
+        let (empty, with_log) = (node("b", 9, None, &[]), node("b", 9, Some(50), &[]));
+        assert_eq!(decide_in_read_region(&empty, &leader), Some(Step::Add));
+        assert_eq!(decide_in_read_region(&with_log, &leader), None, "an operator has removed it");
+        assert_eq!(decide_in_read_region(&with_log, &recovered), Some(Step::Archive));
+        assert_eq!(decide_in_read_region(&recovered, &leader), None, "the leader is the superseded one");
     }
 
     #[test]

@@ -146,9 +146,20 @@ impl Display for Impossible {
             }
             Self::NoAddress { node } => write!(
                 f,
-                "the leader has no address of {node}: add the node to DNS; without DNS, restart the other nodes one at a time \
-                 with a topology.toml that has it"
+                "the leader has no address of {node}: add the node to topology.toml on the leader's machine, and to DNS if the \
+                 cluster uses it"
             ),
+            Self::ReadRegion { node, datacenter } => write!(
+                f,
+                "{node} is in the read region `{datacenter}`, which has no vote: to give it one, first remove `read_region` from \
+                 topology.toml on all machines"
+            ),
+            Self::Witness { node, datacenter } => {
+                write!(
+                    f,
+                    "{node} is in the witness `{datacenter}`, which hands leadership on: choose a voter of another datacenter"
+                )
+            }
             Self::OtherEpoch { node, theirs, ours } => write!(
                 f,
                 "{node} has a log of epoch {theirs}, but this log is in epoch {ours}: to archive it, run beam log recover"

@@ -13,7 +13,7 @@ use beam_wire::env::Env;
 use beam_wire::message::log::{Apply, Change, LogRecover, LogStatusReply, Place, RecoverOrder, RecoverPart};
 use beam_wire::message::view::{Rollback, ViewPlace, ViewState};
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{CallError, Code, Epoch, LogIndex, Name};
+use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Version};
 use futures::future::join_all;
 use std::fmt;
 use std::time::Duration;
@@ -68,6 +68,9 @@ fn names(nodes: &[Name]) -> String {
 }
 
 /// Asks all views that DNS names for their state, and then these log nodes.
+///
+/// The log nodes of read regions are left out, if the directory of `log` follows a topology: the plan would make them voters. Their
+/// views count, and they [join the new epoch](crate::membership::rejoin) by themselves.
 pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
     let (peers, directory) = log.network();
     let mut survey = Survey::default();
@@ -97,9 +100,30 @@ pub async fn survey(env: &Env, log: &RemoteLog, nodes: &[Name]) -> Survey {
         Ok::<_, CallError>(LogNodeState { datacenter, reply, proof })
     };
     let states = join_all(nodes.iter().map(ask)).await;
-    survey.nodes =
-        nodes.iter().cloned().zip(states.into_iter().map(|state| state.map_err(|e| e.to_string()))).collect();
+    let states = nodes.iter().cloned().zip(states.into_iter().map(|state| state.map_err(|e| e.to_string())));
+    let topology = directory.topology().map(|topology| topology.get());
+    let has_no_vote = |node: &Name| topology.as_ref().is_some_and(|topology| topology.is_in_read_region(node));
+    let (in_read_regions, others): (Vec<_>, Vec<_>) = states.partition(|(node, _)| has_no_vote(node));
+    survey.nodes = others;
+    for (node, state) in &in_read_regions {
+        if let Some(version) = state.as_ref().ok().and_then(|state| only_copy(state, &survey)) {
+            tracing::warn!(
+                "{node} is in a read region, so no recovery continues from its log, but only that log has version {version}. To keep \
+                 that version, start the views of its datacenter, or remove `read_region` from topology.toml, and plan again"
+            );
+        }
+    }
     survey
+}
+
+/// The last committed version of a log, if no node of the survey has got that far.
+fn only_copy(log: &LogNodeState, survey: &Survey) -> Option<Version> {
+    let info = &log.reply.status.info;
+    let version = Version { epoch: info.epoch?, index: info.committed? };
+    let infos = survey.nodes.iter().flat_map(|(_, state)| state).map(|state| &state.reply.status.info);
+    let in_logs = infos.filter_map(|info| Some(Version { epoch: info.epoch?, index: info.last? }));
+    let mut others = in_logs.chain(survey.views.iter().map(|view| view.place.version));
+    others.all(|other| other < version).then_some(version)
 }
 
 fn is_starting(view: &ViewPlace) -> bool {
@@ -273,7 +297,6 @@ async fn wait_until(
 mod tests {
     use super::*;
     use beam_remote::testing::status;
-    use beam_wire::Version;
     use beam_wire::message::view::ViewStatusReply;
 
     #[test]

@@ -50,6 +50,8 @@ fn cluster(drawing: &str) -> Known {
         health,
         drained: BTreeSet::new(),
         preferred: None,
+        witnesses: BTreeSet::new(),
+        read_regions: BTreeSet::new(),
         candidate: None,
     }
 }

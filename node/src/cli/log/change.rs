@@ -2,6 +2,7 @@
 //! Irreversible changes must be confirmed.
 
 use crate::cli::confirm::{ChangeOptions, REFUSED, confirm, refuse};
+use crate::cli::connect::topology_at;
 use crate::cli::{Exit, Output};
 use anyhow::{Context, Result};
 use beam_remote::log::RemoteLog;
@@ -13,6 +14,8 @@ use std::time::Duration;
 
 /// Pause between two attempts of a change.
 const RETRY_EVERY: Duration = Duration::from_millis(500);
+/// How long the leader may take to notice a `topology.toml` that was copied just before the command.
+const RELOAD_WITHIN: Duration = Duration::from_secs(3);
 
 pub fn raft_id(text: &str) -> Result<u64, String> {
     u64::from_str_radix(text, 16)
@@ -28,10 +31,32 @@ pub async fn add(node: Name, options: ChangeOptions) -> Result<()> {
         .with_context(|| {
         format!("there is no log node {node}: add it to topology.toml, and to DNS if the cluster uses it (beam topology zone)")
     })?;
-    make(&log, &env, Change::Add { node, datacenter }, options).await
+    let change = Change::Add { node, datacenter };
+    let give_up = env.now() + RELOAD_WITHIN;
+    while env.now() < give_up
+        && lacks_address(&log.change(&change, None, env.now() + options.connection.limit()).await?.plan)
+    {
+        env.sleep(RETRY_EVERY).await;
+    }
+    make(&log, &env, change, options).await
+}
+
+/// The leader explains its refusals in sentences.
+fn lacks_address(plan: &Plan) -> bool {
+    plan.impossible.as_ref().is_some_and(|why| why.starts_with("the leader has no address"))
 }
 
 pub async fn run(change: Change, options: ChangeOptions) -> Result<()> {
+    if let Change::Promote { nodes } = &change {
+        // The leader checks that, too, but its file may be older.
+        let topology = topology_at(&options.connection.topology)?;
+        if let Some(node) = nodes.iter().find(|node| topology.is_in_read_region(node)) {
+            let why = format!(
+                "{node} is in a read region, which has no vote: to give it one, first remove `read_region` from topology.toml on all machines"
+            );
+            return Err(refuse(&why, false));
+        }
+    }
     let (log, env) = options.connection.open_log().await?;
     make(&log, &env, change, options).await
 }

@@ -59,7 +59,7 @@ fn grow(file: &Path, args: &Args) -> Result<Topology> {
     let name = file.display();
     let node = before.single_node().with_context(|| {
         format!(
-            "{name} describes a cluster already ({}), and was not changed: edit it to add or move nodes",
+            "{name} describes a cluster already ({}), and was not changed: run `beam topology add` for another machine, or edit it",
             summary(&before)
         )
     })?;
@@ -107,7 +107,7 @@ fn check_pair(one: &Machine, other: &Machine) -> Result<()> {
     Ok(())
 }
 
-fn machine(text: &str) -> Result<(Option<Name>, SocketAddr)> {
+pub(super) fn machine(text: &str) -> Result<(Option<Name>, SocketAddr)> {
     let (name, address) = match text.split_once('=') {
         Some((name, address)) => (Some(name.parse()?), address),
         None => (None, text),

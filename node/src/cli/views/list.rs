@@ -36,6 +36,9 @@ fn warning(report: &NodeReport) -> Option<String> {
         Err(error) => return Some(silent(node, error)),
     };
     let held = held(reply);
+    if reply.topology.is_empty() && !held.is_empty() {
+        return Some(format!("spare {node} has taken over partition {}, and is no longer free", describe(&held)));
+    }
     differ(&held, &reply.topology).then(|| {
         let fix = topology_lines(&held).map(|lines| format!(": set {} in topology.toml", lines.replace('\n', ", ")));
         let (held, topology) = (describe(&held), describe(&reply.topology));
@@ -60,6 +63,9 @@ fn print(reports: &[NodeReport], warnings: &[String]) {
             table.add_row(row);
             continue;
         };
+        if node.is_free_spare() {
+            table.add_row([node.node.as_str(), node.datacenter.as_str(), "-", "free spare"]);
+        }
         for view in &reply.instances {
             table.add_row(row(node, view, newest));
         }
@@ -111,6 +117,7 @@ fn document(reports: &[NodeReport], warnings: &[String]) -> serde_json::Value {
             "node": node.node.as_str(), "datacenter": node.datacenter.as_str(),
             "views": reply.instances.iter().map(view).collect::<Vec<_>>(),
             "topology": describe(&reply.topology), "free_bytes": reply.free_bytes,
+            "spare": reply.topology.is_empty(),
         }),
         Err(error) => json!({ "node": node.node.as_str(), "datacenter": node.datacenter.as_str(), "error": error }),
     });

@@ -86,10 +86,28 @@ pub struct Holding {
 }
 
 impl Holdings {
-    /// What a node holds until an operator changes it.
+    /// What a node holds until an operator changes it. A spare has no ranges, and so no view.
     pub fn of_topology(mut serves: Vec<Served>) -> Holdings {
         serves.sort_unstable();
-        Holdings { version: VERSION, next: 1, views: vec![Holding { number: 0, serves, dropped: false }] }
+        let first = (!serves.is_empty()).then_some(Holding { number: 0, serves, dropped: false });
+        Holdings { version: VERSION, next: 1, views: first.into_iter().collect() }
+    }
+
+    /// Refuses the directory of a spare if it has the files of a view 0, which the spare would delete after it has taken over.
+    pub fn check_unused(directory: &Path) -> Result<(), OpenError> {
+        let io = |why| OpenError::Io { directory: directory.to_owned(), why };
+        if !directory.exists() {
+            return Ok(());
+        }
+        for entry in std::fs::read_dir(directory).map_err(io)? {
+            let entry = entry.map_err(io)?;
+            if entry.path().is_file() && !entry.file_name().to_string_lossy().starts_with("holdings") {
+                let why = "it has the data of a view, but topology.toml makes this node a spare. Delete the directory, or remove \
+                           `spare = true`";
+                return Err(io(io::Error::new(io::ErrorKind::AlreadyExists, why)));
+            }
+        }
+        Ok(())
     }
 
     /// Reads the list from a node's view directory; none if there is none.

@@ -2,7 +2,7 @@
 //!
 //! Each is an [`Instance`] with a directory and a position in the log of its own. A call goes to the one that can
 //! answer it best. Operators add and drop views; [`Holdings`] keeps the list on disk, so that a restart brings the same
-//! views back.
+//! views back. A spare holds no view until it takes over.
 
 use super::holdings::Holdings;
 use super::instance::Instance;
@@ -16,10 +16,10 @@ use beam_wire::env::Watched;
 use beam_wire::message::Kind;
 use beam_wire::message::view::{
     self, Served, ViewDrop, ViewHold, ViewInstances, ViewInstancesReply, ViewProblem, ViewProblems, ViewProblemsReply,
-    ViewSave, ViewState,
+    ViewRules, ViewRulesReply, ViewSave, ViewState,
 };
 use beam_wire::quic::{Handle, Incoming};
-use beam_wire::{CallError, Code};
+use beam_wire::{CallError, Code, LogIndex};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all, select_all};
 use std::collections::BTreeMap;
@@ -69,7 +69,8 @@ impl ViewRole {
     }
 
     async fn open(env: &Env, options: ViewOptions, cluster: ClusterContext) -> Result<Arc<ViewRole>, ViewError> {
-        if options.serves.is_empty() {
+        let is_spare = cluster.directory.topology().is_some_and(|topology| topology.get().is_spare(&cluster.node));
+        if options.serves.is_empty() && !is_spare {
             return Err(ViewError::NoRanges);
         }
         let directory = options.directory.clone();
@@ -78,6 +79,9 @@ impl ViewRole {
             Err(error) => (None, Some(format!("{error}. Restart the node when that is fixed"))),
         };
         let was_changed = saved.is_some();
+        if is_spare && !was_changed && unreadable.is_none() {
+            Holdings::check_unused(&directory)?;
+        }
         let holdings = saved.unwrap_or_else(|| Holdings::of_topology(options.serves.clone()));
         let role = Arc::new(ViewRole {
             env: env.clone(),
@@ -99,7 +103,7 @@ impl ViewRole {
         for holding in holdings.views.into_iter().filter(|view| !view.dropped) {
             role.start_view(holding.number, holding.serves).await?;
         }
-        if role.serves() != sorted(role.options.serves.clone()) {
+        if role.serves() != role.planned() && !is_spare {
             tracing::warn!(
                 "this node holds other ranges than its topology says, because an operator changed them: \
                  `beam views list` shows both"
@@ -116,7 +120,8 @@ impl ViewRole {
         }
         let unlisted =
             holdings.unlisted(directory).map_err(|why| OpenError::Io { directory: directory.clone(), why })?;
-        for number in unlisted {
+        // A spare that has never taken over has no view 0.
+        for number in unlisted.into_iter().filter(|number| was_changed || *number != 0) {
             self.remove_data(number).await?;
         }
         if !was_changed {
@@ -133,6 +138,10 @@ impl ViewRole {
         match call.kind {
             Kind::ViewInstances => async move { role.report(call.open()?).await }.boxed(),
             Kind::ViewProblems => async move { call.open::<ViewProblems>()?.reply(&role.problems()).await }.boxed(),
+            Kind::ViewRules if self.is_free() => {
+                let nothing_read = ViewRulesReply { at: LogIndex(0), format: None };
+                async move { call.open::<ViewRules>()?.reply(&nothing_read).await }.boxed()
+            }
             Kind::ViewSave => async move {
                 let mut call: Handle<ViewSave> = call.open()?;
                 let statuses: Vec<_> = role.instances().values().map(|view| view.shared_status().clone()).collect();
@@ -168,6 +177,18 @@ impl ViewRole {
     pub fn serves(&self) -> Vec<Served> {
         let statuses = self.instances().into_values().map(|instance| instance.status());
         sorted(statuses.filter(|s| s.state != ViewState::Draining).flat_map(|s| s.serves).collect())
+    }
+
+    /// Whether it holds no view, and could start one: it is a spare that has not taken over.
+    pub fn is_free(&self) -> bool {
+        self.unreadable.is_none() && self.instances.read(Instances::is_empty)
+    }
+
+    /// The ranges that its topology assigns to it now.
+    fn planned(&self) -> Vec<Served> {
+        let topology = self.cluster.directory.topology().map(|topology| topology.get());
+        let node = topology.as_ref().and_then(|topology| topology.node(&self.cluster.node));
+        sorted(node.map_or(&self.options.serves, |node| &node.serves).clone())
     }
 
     /// Stops all views, and syncs everything to disk.
@@ -209,7 +230,7 @@ impl ViewRole {
             instances.push(view::Instance { number, status, copied, disk_bytes });
         }
         let free_bytes = if sizes { self.options.free_bytes() } else { None };
-        ViewInstancesReply { instances, topology: sorted(self.options.serves.clone()), free_bytes }
+        ViewInstancesReply { instances, topology: self.planned(), free_bytes }
     }
 
     /// What keeps its views from applying the log.
@@ -219,8 +240,11 @@ impl ViewRole {
         ViewProblemsReply { problems: self.instances().into_iter().filter_map(problem_of).chain(unreadable).collect() }
     }
 
-    /// Starts a view of these ranges, unless there is one.
-    async fn hold(&self, serves: Vec<Served>) -> Result<(), CallError> {
+    /// Starts a view of these ranges, unless there is one. The node keeps it over restarts.
+    ///
+    /// # Errors
+    /// If the ranges are invalid, the node has too many views, or its disk fails.
+    pub async fn hold(&self, serves: Vec<Served>) -> Result<(), CallError> {
         if let Some(why) = &self.unreadable {
             return Err(CallError::never(Code::Storage, format!("this node cannot change its views: {why}")));
         }

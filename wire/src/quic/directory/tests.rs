@@ -246,3 +246,25 @@ fn a_reason_is_given_once() {
     let error = DiscoveryError { why: ["a: no answer", "b: no answer", "c: refused"].map(str::to_owned).to_vec() };
     assert_eq!(error.to_string(), "discovery found no node: a and 1 more: no answer; c: refused");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_changed_topology_replaces_what_dns_has_not_named() {
+    let (env, script, begin) = start(&["va", "or"]);
+    script.set(LOG_VA, answer(vec![target("log-va.va.beam.test", 1, &["10.0.0.1"])]));
+    script.set(LOG_OR, answer(vec![target("log-or.or.beam.test", 2, &["10.0.0.2"])]));
+    let directory = begin();
+    let mut file = crate::topology::Topology::parse(include_str!("../../../../topology.toml"), "t.toml").unwrap();
+    let topology = LiveTopology::new(file.clone());
+    directory.follow(&topology);
+    directory.ready(&env, LIMIT).await.unwrap();
+
+    file.datacenters.retain(|datacenter| *datacenter != name("or"));
+    let in_file = file.node(&name("log-ie")).unwrap().address;
+    let seen = directory.version();
+    topology.set(file);
+    directory.changed(seen).await;
+    assert_eq!(hosts(&directory, "va"), ["log-va 10.0.0.1:1"]);
+    assert_eq!(hosts(&directory, "ie"), [format!("log-ie {in_file}")]);
+    assert_eq!(directory.find(&name("log-or")), None);
+    assert_eq!(directory.former_log_node(&name("log-or")).unwrap().addresses[0].port(), 2);
+}

@@ -58,6 +58,7 @@ fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name]) -> Optio
     let bind = section.optional::<SocketAddr>("bind");
     let partitions = section.one_or_more::<Partition>("partition");
     let spaces = section.list::<SpaceName>("spaces");
+    let spare = section.boolean("spare").filter(|spare| spare.value);
 
     if let Some(datacenter) = &datacenter {
         known_datacenter(faults, datacenter, known);
@@ -69,15 +70,21 @@ fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name]) -> Optio
     let mut roles: Vec<Role> = roles?.value.into_iter().map(|role| role.value.0).collect();
     roles.sort_unstable();
     roles.dedup();
+    let what_views_hold =
+        [("partition", partitions.as_ref().map(|p| &p.span)), ("spaces", spaces.as_ref().map(|s| &s.span))];
     if !roles.contains(&Role::View) {
-        let what_views_hold =
-            [("partition", partitions.as_ref().map(|p| &p.span)), ("spaces", spaces.as_ref().map(|s| &s.span))];
-        for (key, span) in what_views_hold {
+        for (key, span) in what_views_hold.into_iter().chain([("spare", spare.as_ref().map(|s| &s.span))]) {
             if let Some(span) = span {
                 faults.add(
                     span,
                     format!("`{key}` is only valid for views: add \"view\" to the roles of this node, or remove it"),
                 );
+            }
+        }
+    } else if spare.is_some() {
+        for (key, span) in what_views_hold {
+            if let Some(span) = span {
+                faults.add(span, format!("a spare holds nothing until it takes over: remove `{key}` or `spare`"));
             }
         }
     }
@@ -92,7 +99,7 @@ fn node(faults: &Faults<'_>, mut section: Section<'_>, known: &[&Name]) -> Optio
     };
     held.sort_unstable();
     held.dedup();
-    let serves = match roles.contains(&Role::View) {
+    let serves = match roles.contains(&Role::View) && spare.is_none() {
         true => {
             held.into_iter().flat_map(|space| ranges.iter().map(move |range| Served { space, range: *range })).collect()
         }

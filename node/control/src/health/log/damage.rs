@@ -68,12 +68,14 @@ impl Log<'_> {
             // If no node knows the members, any may be a voter.
             Standing::Silent => self.is_listed_as_voter(node) || self.members().is_empty(),
             Standing::Voter => !self.votes(node),
-            _ => self.has_sound_leader(),
+            _ => self.has_sound_leader() && self.may_vote(node),
         }
     }
 
     /// Whether a node would become a voter by copying the log of a sound leader.
     fn could_join(&self, node: &Name) -> bool {
-        !self.is_damaged(node) && !matches!(self.standing(node), Standing::Silent | Standing::Voter)
+        self.may_vote(node)
+            && !self.is_damaged(node)
+            && !matches!(self.standing(node), Standing::Silent | Standing::Voter)
     }
 }

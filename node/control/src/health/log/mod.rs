@@ -11,12 +11,14 @@ use beam_wire::message::api::{ApiStatusReply, NodeStatus};
 use beam_wire::message::health::Pace;
 use beam_wire::message::log::{DAMAGED_LOG, LogInfoReply, LogStatusReply, Member, OLDER_DISK};
 use beam_wire::probe::{Bug, is_planted};
+use beam_wire::topology::Topology;
 use beam_wire::{LogIndex, Name};
 use std::collections::BTreeSet;
 
 /// What is known of the log nodes.
 pub(super) struct Log<'a> {
     status: &'a ApiStatusReply,
+    topology: &'a Topology,
     details: &'a [LogStatusReply],
     /// Whether all log nodes were asked for their details.
     is_checked: bool,
@@ -66,6 +68,7 @@ impl<'a> Log<'a> {
         let infos = reports.status.log.iter().filter_map(|node| node.status.as_ref().ok());
         Self {
             status: reports.status,
+            topology: reports.topology,
             details: reports.checks.map_or(reports.log, |checks| &checks.log),
             is_checked: reports.checks.is_some(),
             paces: reports.checks.map_or(&[], |checks| &checks.members),
@@ -87,6 +90,12 @@ impl<'a> Log<'a> {
 
     fn is_listed_as_voter(&self, node: &Name) -> bool {
         self.members().iter().any(|member| member.voter && member.node == *node)
+    }
+
+    /// Whether a node is outside of the read regions.
+    fn may_vote(&self, node: &Name) -> bool {
+        let mut known = self.status.log.iter().filter(|known| known.node == *node);
+        known.all(|known| !self.topology.read_regions.contains(&known.datacenter))
     }
 
     fn details(&self, node: &Name) -> Option<&'a LogStatusReply> {
@@ -178,6 +187,7 @@ impl<'a> Log<'a> {
         let mut findings: Vec<Finding> = self.no_leader().into_iter().collect();
         findings.extend(self.status.log.iter().flat_map(|node| self.of_node(node)));
         findings.extend(self.voters_without_address());
+        findings.extend(self.voters_in_read_regions());
         findings.extend(self.full_disks());
         findings.extend(self.drained());
         findings
@@ -220,7 +230,8 @@ impl<'a> Log<'a> {
         let if_led = |remedy: Remedy| self.has_sound_leader().then_some(remedy);
         match self.standing(&node) {
             Standing::Superseded => {
-                vec![Finding::degraded(Cause::LogNodeSuperseded { node }, if_led(Remedy::RecoverLog))]
+                let remedy = if self.may_vote(&node) { Remedy::RecoverLog } else { Remedy::AwaitNode(node.clone()) };
+                vec![Finding::degraded(Cause::LogNodeSuperseded { node }, if_led(remedy))]
             }
             Standing::LostDisk => {
                 let has_older_disk = self.details(&node).is_some_and(LogStatusReply::has_older_disk);
@@ -233,7 +244,7 @@ impl<'a> Log<'a> {
                 let add = Remedy::AddMembers { add: vec![node.clone()], promote: Vec::new() };
                 self.warnings(&node, if_led(add))
             }
-            Standing::Learner => self.warnings(&node, None),
+            Standing::Learner => self.stalled_learner(&node).into_iter().chain(self.warnings(&node, None)).collect(),
             Standing::Silent => {
                 vec![self.unreachable(&node, &reported.datacenter, "it answered only one of two requests")]
             }
@@ -259,6 +270,25 @@ impl<'a> Log<'a> {
             ..self.unreachable(&voter.node, &voter.datacenter, "it is a voter, but its address is unknown")
         };
         self.voting().into_iter().filter(is_unknown).map(finding).collect()
+    }
+
+    /// A datacenter was declared a read region while it had a voter.
+    fn voters_in_read_regions(&self) -> Vec<Finding> {
+        let finding = |Member { node, datacenter, .. }: &Member| {
+            let warning = format!(
+                "it votes, although `{datacenter}` is a read region: run beam log remove {node}, and then beam log add {node}"
+            );
+            Finding::degraded(Cause::LogNodeWarning { node: node.clone(), warning }, None)
+        };
+        self.voting().into_iter().filter(|voter| !self.may_vote(&voter.node)).map(finding).collect()
+    }
+
+    /// The learner of a read region is meant to stay one, so nobody waits for its promotion and notices that it is stuck.
+    fn stalled_learner(&self, node: &Name) -> Option<Finding> {
+        let is_stalled = matches!(self.pace(node)?, Pace::Stalled { .. }) && !self.may_vote(node);
+        let warning = "it receives no entries, so the views of its read region read the log from afar".to_owned();
+        let cause = Cause::LogNodeWarning { node: node.clone(), warning };
+        is_stalled.then(|| Finding::degraded(cause, Some(Remedy::CheckVoter(node.clone()))))
     }
 
     fn lagging(&self, node: &Name) -> Option<Finding> {
@@ -312,7 +342,8 @@ impl<'a> Log<'a> {
 
     /// How to get voters that survive the loss of any datacenter. None if the remedy of another finding comes first.
     pub fn more_voters(&self) -> Option<Remedy> {
-        let others: Vec<_> = self.status.log.iter().filter(|node| !self.is_listed_as_voter(&node.node)).collect();
+        let is_candidate = |node: &Name| self.may_vote(node) && !self.is_listed_as_voter(node);
+        let others: Vec<_> = self.status.log.iter().filter(|node| is_candidate(&node.node)).collect();
         let with =
             |standing: Standing| others.iter().copied().filter(move |node| self.standing(&node.node) == standing);
         let ready: Vec<_> = with(Standing::Learner).chain(with(Standing::Outsider)).collect();

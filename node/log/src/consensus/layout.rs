@@ -1,0 +1,46 @@
+//! What the topology says about the log now. It may change while the node runs.
+
+use super::options::LogOptions;
+use crate::types::LogNode;
+use beam_wire::Role;
+use beam_wire::ids::Name;
+use beam_wire::topology::Node;
+use std::collections::BTreeSet;
+
+/// See the top of this file.
+#[derive(Default)]
+pub(crate) struct Layout {
+    /// The log nodes, in the order of the file.
+    pub log_nodes: Vec<LogNode>,
+    /// The view nodes: no new log begins while one of them has data.
+    pub views: Vec<Name>,
+    /// The datacenter where the leader should be.
+    pub preferred: Option<Name>,
+    /// The datacenters whose voters hand leadership on.
+    pub witnesses: BTreeSet<Name>,
+    /// The datacenters whose log nodes never vote.
+    pub read_regions: BTreeSet<Name>,
+}
+
+impl Layout {
+    /// Whether a log node may become a voter.
+    pub fn may_vote(&self, node: &LogNode) -> bool {
+        !self.read_regions.contains(&node.datacenter)
+    }
+}
+
+impl LogOptions {
+    pub(crate) fn layout(&self) -> Layout {
+        let Some(topology) = self.topology.as_ref().map(|topology| topology.get()) else {
+            return Layout { log_nodes: self.members.clone(), preferred: self.preferred.clone(), ..Layout::default() };
+        };
+        let log_node = |node: &Node| LogNode { node: node.name.clone(), datacenter: node.datacenter.clone() };
+        Layout {
+            log_nodes: topology.nodes_with(Role::Log).map(log_node).collect(),
+            views: topology.nodes_with(Role::View).map(|view| view.name.clone()).collect(),
+            preferred: topology.log.preferred.clone(),
+            witnesses: topology.witnesses.clone(),
+            read_regions: topology.read_regions.clone(),
+        }
+    }
+}

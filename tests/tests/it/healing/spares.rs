@@ -1,0 +1,129 @@
+//! Spares take over from dead replicas.
+
+use super::{PATIENCE, Site, findings, two_and_a_witness};
+use anyhow::Result;
+use beam_control::health::Health;
+use beam_control::partitions::describe;
+use beam_control::repartition::{Layout, Nodes, plan};
+use beam_control::upgrade;
+use beam_disk::sim::Loss;
+use beam_testbed::{TopologyBuilder, name, partition};
+use beam_tests::{seconds, with_large_stack};
+use beam_wire::Role;
+use beam_wire::env::sim::SimWorld;
+use beam_wire::message::log::{Apply, Change};
+use std::sync::Arc;
+
+const SPARE_AFTER_SECONDS: u64 = 20;
+
+/// In `va`, `va-1` has all data, `va-2` and `va-3` have one half each, and there are two spares.
+fn topology() -> TopologyBuilder {
+    let builder = two_and_a_witness(&[]).node("va-3", "va", &[Role::View]).partition(2, 2);
+    builder.spare("spare-a", "va").spare("spare-b", "va").with(|topology| {
+        topology.view.spare_after = Some(seconds(SPARE_AFTER_SECONDS));
+        topology
+            .nodes
+            .iter_mut()
+            .filter(|node| node.name == name("va-2"))
+            .for_each(|node| node.serves = partition(1, 2));
+    })
+}
+
+/// What each spare that responds holds.
+fn spares(health: &Health) -> Vec<String> {
+    health.spares.iter().map(|spare| format!("{}:{}", spare.node, describe(&spare.holds))).collect()
+}
+
+#[test]
+fn a_spare_takes_over_from_a_dead_replica() {
+    with_large_stack(|| SimWorld::run(5, takeover));
+}
+
+async fn takeover(world: SimWorld) -> Result<()> {
+    let mut site = Site::start(world, topology()).await?;
+    // The spare will have to copy, since the log no longer has the first facts.
+    site.write_until_truncated("log-va").await?;
+
+    site.cluster.kill_node(&name("va-3"), Loss::Unsynced).await;
+    site.env.sleep(seconds(SPARE_AFTER_SECONDS - 5)).await;
+    let health = site.health().await?;
+    assert_eq!((spares(&health), health.is_fully_replicated), (vec!["spare-a:".into(), "spare-b:".into()], false));
+    let health = site.until("the replica is restored", |health| health.is_fully_replicated).await?;
+    let advice = findings(&health);
+    assert!(advice.contains("view va-3 does not respond") && !advice.contains("repartition 2"), "{advice}");
+    assert!(advice.contains("spare spare-a has taken over partition 2/2"), "{advice}");
+    site.write_until_truncated("log-va").await?;
+
+    site.cluster.kill_node(&name("spare-a"), Loss::Unsynced).await;
+    site.cluster.start_node(&name("spare-a")).await?;
+    let health = site.until("the spare is back with its view", |health| health.is_fully_replicated).await?;
+    assert_eq!(spares(&health), ["spare-a:2/2", "spare-b:"], "one spare is enough");
+
+    // The operator accepts the loss, and no node restarts.
+    site.cluster.retire_node(&name("va-3")).await;
+    let nodes = &mut Arc::make_mut(&mut site.cluster.topology).nodes;
+    nodes.iter_mut().filter(|node| node.name == name("spare-a")).for_each(|node| node.serves = partition(2, 2));
+    site.cluster.reload_topology()?;
+    assert_eq!(spares(&site.healthy().await?), ["spare-b:"]);
+
+    // It has the only copy of its half now.
+    for node in ["va-1", "or-2"] {
+        site.cluster.kill_node(&name(node), Loss::Unsynced).await;
+    }
+    site.cluster.kill_node(&name("or-1"), Loss::Unsynced).await;
+    site.cluster.wipe_view(&name("or-1"))?;
+    site.cluster.start_node(&name("or-1")).await?;
+    site.check_facts(&site.client).await
+}
+
+#[test]
+fn free_spares_hinder_nothing_and_wait_for_the_end_of_a_drain() {
+    with_large_stack(|| SimWorld::run(6, waiting));
+}
+
+async fn waiting(world: SimWorld) -> Result<()> {
+    let mut site = Site::start(world, topology()).await?;
+    site.write(1).await?;
+    let (peers, directory, log) = site.cluster.nodes(&name("va"))?;
+    directory.ready(&site.env, PATIENCE).await?;
+    let formats = upgrade::survey(&site.env, &peers, &directory, &log).await.reads;
+    assert!(formats.values().all(Result::is_ok) && formats.contains_key(&name("spare-a")), "{formats:?}");
+    let reports = Nodes { env: site.env.clone(), peers, directory }.survey().await;
+    let plan = plan(Layout { partitions: 3, replicas: 2 }, &reports);
+    assert_eq!((plan.impossible, plan.targets.len()), (None, 5));
+
+    change(&site, Change::Drain { datacenter: name("va") }).await?;
+    site.cluster.kill_node(&name("va-2"), Loss::Unsynced).await;
+    site.cluster.kill_node(&name("spare-a"), Loss::Unsynced).await;
+    site.env.sleep(seconds(3 * SPARE_AFTER_SECONDS)).await;
+    let health = site.health().await?;
+    assert_eq!(spares(&health), ["spare-b:"]);
+    assert!(findings(&health).contains("view spare-a does not respond"));
+    change(&site, Change::Return { datacenter: name("va") }).await?;
+    site.until("the next spare has taken over", |health| spares(health) == ["spare-b:1/2"]).await?;
+
+    // The replica returns. Nothing is deleted, and a spare is free again once its disk is empty.
+    site.cluster.return_datacenter(&name("va")).await?;
+    let health = site.healthy().await?;
+    assert_eq!((spares(&health), health.spares[1].is_needed), (vec!["spare-a:".into(), "spare-b:1/2".into()], false));
+    site.cluster.kill_node(&name("spare-b"), Loss::Nothing).await;
+    site.cluster.wipe_view(&name("spare-b"))?;
+    site.cluster.start_node(&name("spare-b")).await?;
+    site.until("both are free", |health| spares(health) == ["spare-a:", "spare-b:"]).await?;
+
+    // A replica that is declared a spare by mistake keeps its data.
+    site.cluster.kill_node(&name("va-2"), Loss::Nothing).await;
+    let nodes = &mut Arc::make_mut(&mut site.cluster.topology).nodes;
+    nodes.iter_mut().filter(|node| node.name == name("va-2")).for_each(|node| node.serves.clear());
+    let refusal = format!("{:#}", site.cluster.start_node(&name("va-2")).await.unwrap_err());
+    assert!(refusal.contains("has the data of a view, but topology.toml makes this node a spare"), "{refusal}");
+    Ok(())
+}
+
+async fn change(site: &Site, change: Change) -> Result<()> {
+    let deadline = site.env.now() + PATIENCE;
+    let seen = site.log.change(&change, None, deadline).await?.plan.at;
+    let reply = site.log.change(&change, Some(Apply { seen, force: false }), deadline).await?;
+    anyhow::ensure!(reply.done.is_some(), "{:?}", reply.plan);
+    Ok(())
+}
