@@ -57,7 +57,7 @@ pub fn run(args: Args) -> Result<Figures> {
         let beam = Beam::empty(args.partitions, three_logs()).await?;
         let load = observe(&beam, beam.load(&dataset.file())).await?;
         let revert = drop_and_revert(&beam).await?;
-        expect_facts(&beam, dataset.facts).await?;
+        beam.expect_facts(dataset.facts).await?;
         drop(beam);
         let mut report = |row, seen: &Seen, facts: u64| {
             figures.add_to_row(
@@ -85,11 +85,11 @@ pub fn run(args: Args) -> Result<Figures> {
             let seen = observe(&beam, async { transact(&beam, &dataset, change).await.map(|n| facts.set(n)) }).await?;
             report(row, &seen, facts.get());
             left -= if matches!(change, Change::Delete(_)) { facts.get() } else { 0 };
-            expect_facts(&beam, left).await?;
+            beam.expect_facts(left).await?;
         }
         let dropping = async { Ok(beam.client.update("DROP DEFAULT").await.map(drop)?) };
         report("drop the rest", &observe(&beam, dropping).await?, left);
-        expect_facts(&beam, 0).await
+        beam.expect_facts(0).await
     })?;
     Ok(figures)
 }
@@ -154,11 +154,4 @@ async fn observe(beam: &Beam, change: impl Future<Output = Result<()>>) -> Resul
     let (readable_seconds, [longest_write_ms, longest_read_ms]) = try_join(changing, probing).await?;
     let bytes = beam.rest().await? as f64 - bytes_before as f64;
     Ok(Seen { readable_seconds, longest_write_ms, longest_read_ms, bytes })
-}
-
-async fn expect_facts(beam: &Beam, facts: u64) -> Result<()> {
-    let query = format!("SELECT ?n {{ {{ SELECT (COUNT(*) AS ?n) {{ ?s ?p ?o }} }} FILTER(?n != {facts}) }}");
-    let other = beam.client.query_all(&query, Position::Latest).await?.rows;
-    ensure!(other.is_empty(), "there are {other:?} facts instead of {facts}");
-    Ok(())
 }

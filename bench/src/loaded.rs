@@ -4,7 +4,7 @@
 use crate::peers::Server;
 use crate::usage::{allocated_bytes, now, wait_for_rest};
 use crate::{logs, operator};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use beam_client::FACTS_PER_TRANSACTION;
 use beam_client::{Client, LOADS_IN_FLIGHT, Position};
 use beam_node::load::load;
@@ -24,7 +24,7 @@ pub struct Beam {
     pub client: Client,
     /// Until the facts were applied.
     pub load_seconds: f64,
-    nodes: Processes,
+    pub nodes: Processes,
 }
 
 impl Beam {
@@ -59,6 +59,14 @@ impl Beam {
     /// Waits until all that was written can be read.
     pub async fn applied(&self) -> Result<()> {
         Ok(self.client.query_all("ASK { ?s <urn:none> ?o }", Position::Latest).await.map(drop)?)
+    }
+
+    /// Fails unless the default graph has so many facts.
+    pub async fn expect_facts(&self, facts: u64) -> Result<()> {
+        let query = format!("SELECT ?n {{ {{ SELECT (COUNT(*) AS ?n) {{ ?s ?p ?o }} }} FILTER(?n != {facts}) }}");
+        let other = self.client.query_all(&query, Position::Latest).await?.rows;
+        ensure!(other.is_empty(), "there are {other:?} facts instead of {facts}");
+        Ok(())
     }
 
     /// Waits until the views have merged all that they will. Returns the size of their files then.

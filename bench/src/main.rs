@@ -14,6 +14,7 @@ mod catch_up;
 mod cluster;
 mod cores;
 mod dataset;
+mod dr;
 mod entries;
 mod etcd;
 mod facts;
@@ -78,6 +79,8 @@ enum Bench {
     Bulk(bulk::Args),
     /// Write a file as one transaction, then replace, delete and drop it, and revert a drop, compared with loading it
     Large(large::Args),
+    /// Back up continuously and restore: the lag of the backup, its cost for appends, and the restore compared with loading
+    Dr(dr::Args),
     /// Read, list, replace and drop small graphs among many, compared with single facts
     Graphs(graphs::Args),
     /// Query and write while a cluster of an earlier release is upgraded node by node
@@ -93,10 +96,11 @@ enum Bench {
 }
 
 fn main() -> ExitCode {
-    // Benchmarks start nodes, gateways and `beam log` as child processes of this program.
+    // Benchmarks start nodes, gateways, backups and `beam log` as child processes of this program.
     if std::env::args().nth(1).is_some_and(|first| {
         first == "node"
             || first == "log"
+            || first == "backup"
             || first == "http" && std::env::args().nth(2).is_some_and(|second| second == "--listen")
     }) {
         return beam_node::cli::run();
@@ -123,6 +127,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Repartition(args) => repartition::run(args)?,
         Bench::Bulk(args) => bulk::run(args)?,
         Bench::Large(args) => large::run(args)?,
+        Bench::Dr(args) => dr::run(args)?,
         Bench::Graphs(args) => graphs::run(args)?,
         Bench::Upgrade(args) => upgrade::run(args)?,
         Bench::Http(args) => http::run(args)?,
