@@ -113,6 +113,30 @@ groups:
         annotations:
           summary: A query is refused, because nodes ended or hung under it. Run `beam status`.
 
+      - alert: BeamBackupBehind
+        expr: min by (cluster, url) (beam_backup_lag_seconds) > 60
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: The backup in {{ $labels.url }} lacks the writes of {{ $value | humanizeDuration }}. Run `beam status`.
+
+      - alert: BeamBackupNotRestorable
+        # A first base takes some time.
+        expr: max by (cluster, url) (beam_backup_restorable) == 0
+        for: 1h
+        labels: { severity: critical }
+        annotations:
+          summary: The newest data cannot be restored from {{ $labels.url }}, because it has no base. Run `beam status`.
+
+      - alert: BeamBackupUnproved
+        expr: |
+          max by (cluster, url) (beam_backup_drill_passed) == 0
+          or time() - max by (cluster, url) (beam_backup_drill_time_seconds) > 3 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: No drill of {{ $labels.url }} has passed in three days, or the last one has failed. Run `beam backup drill`.
+
       - alert: BeamGatewayDown
         expr: group by (instance) (up{job="beam"} == 0 or beam_cluster_up == 0)
         for: 2m

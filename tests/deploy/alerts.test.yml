@@ -240,3 +240,30 @@ tests:
           - exp_labels: { severity: warning, cluster: c, instance: g1, certificate: https }
             exp_annotations: { summary: "A certificate of g1 expires within 14 days. Renew it, and copy it there." }
       - { alertname: BeamCertificateExpires, eval_time: 10m, exp_alerts: [] }
+
+  - name: the writer of a backup stops, another backup has no base, and a drill fails
+    interval: 1m
+    input_series:
+      - { series: 'beam_backup_lag_seconds{cluster="c",instance="g1",url="s3://a"}', values: 0+60x70 }
+      - { series: 'beam_backup_lag_seconds{cluster="c",instance="g1",url="s3://b"}', values: 1x70 }
+      - { series: 'beam_backup_restorable{cluster="c",instance="g1",url="s3://a"}', values: 1x70 }
+      - { series: 'beam_backup_restorable{cluster="c",instance="g1",url="s3://b"}', values: 0x70 }
+      - { series: 'beam_backup_drill_passed{cluster="c",instance="g1",url="s3://a"}', values: 1x9 0x60 }
+    alert_rule_test:
+      - alertname: BeamBackupBehind
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c, url: "s3://a" }
+            exp_annotations: { summary: "The backup in s3://a lacks the writes of 5m 0s. Run `beam status`." }
+      - { alertname: BeamBackupNotRestorable, eval_time: 50m, exp_alerts: [] }
+      - alertname: BeamBackupNotRestorable
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster: c, url: "s3://b" }
+            exp_annotations: { summary: "The newest data cannot be restored from s3://b, because it has no base. Run `beam status`." }
+      - { alertname: BeamBackupUnproved, eval_time: 9m, exp_alerts: [] }
+      - alertname: BeamBackupUnproved
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c, url: "s3://a" }
+            exp_annotations: { summary: "No drill of s3://a has passed in three days, or the last one has failed. Run `beam backup drill`." }

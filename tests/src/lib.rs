@@ -38,7 +38,7 @@ pub use beam_wire::env::sim::seeds;
 const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// Addresses for clients in each datacenter. Further clients share them.
-const CLIENTS_MAX: u8 = 8;
+const CLIENTS_MAX: u8 = 12;
 
 /// A simulated cluster.
 pub struct SimCluster {

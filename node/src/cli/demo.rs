@@ -5,6 +5,7 @@ use super::local::{LocalGateway, serve, suggest_commands};
 use super::logging::note;
 use super::signals::StopSignals;
 use super::threads::Process;
+use crate::demo::disasters::{self, DisasterReport};
 use crate::demo::{self, Data, Report};
 use crate::local::wan::Lab;
 use anyhow::{Context, Result};
@@ -17,6 +18,9 @@ pub struct Args {
     /// The emulated network between the datacenters
     #[arg(long, value_enum, default_value_t = Lab::UsEu)]
     wan: Lab,
+    /// Show three disasters: a datacenter is lost, DROP ALL is undone, and all datacenters are lost and restored
+    #[arg(long)]
+    disasters: bool,
     /// Print the result as one JSON document; the tour goes to stderr
     #[arg(long)]
     json: bool,
@@ -36,11 +40,20 @@ pub fn run(args: Args) -> Result<()> {
     Process::Command.serve(async {
         // A signal must not end the process before the directory is deleted.
         let mut signals = StopSignals::listen()?;
-        let (report, cluster) = tokio::select! { biased;
-            () = signals.next() => return Err(Exit { code: INTERRUPTED, why: "the demo was interrupted".into() }.into()),
-            ended = demo::run(options, home.path()) => ended?,
+        let tour = async {
+            if args.disasters {
+                let (report, cluster) = Box::pin(disasters::run(options, home.path())).await?;
+                print_disasters(&report, &args)?;
+                return Ok((report.disasters.iter().map(|disaster| disaster.facts_lost).sum(), cluster));
+            }
+            let (report, cluster) = Box::pin(demo::run(options, home.path())).await?;
+            print(&report, &args)?;
+            anyhow::Ok((report.writes_lost, cluster))
         };
-        print(&report, &args)?;
+        let (writes_lost, cluster) = tokio::select! { biased;
+            () = signals.next() => return Err(Exit { code: INTERRUPTED, why: "the demo was interrupted".into() }.into()),
+            ended = tour => ended?,
+        };
         if args.keep {
             note("\nThe cluster keeps running. On its web page, you can stop datacenters yourself.");
             suggest_commands(&demo::topology_file(home.path()), &cluster.certs());
@@ -48,7 +61,7 @@ pub fn run(args: Args) -> Result<()> {
         } else {
             cluster.stop().await;
         }
-        match report.writes_lost {
+        match writes_lost {
             0 => Ok(()),
             lost => Err(Exit { code: 1, why: format!("{lost} acknowledged writes were lost") }.into()),
         }
@@ -67,9 +80,18 @@ fn print(report: &Report, args: &Args) -> Result<()> {
             println!(
                 "\nWhat to try next:\n  \
                  beam demo --keep      the same, and then explore the cluster in your browser\n  \
+                 beam demo --disasters undo DROP ALL, and restore after losing all datacenters\n  \
                  beam serve FILE.ttl   in an empty directory: a database for your own data"
             );
         }
+    }
+    Ok(())
+}
+
+fn print_disasters(report: &DisasterReport, args: &Args) -> Result<()> {
+    match args.json {
+        true => println!("{}", serde_json::to_string_pretty(report)?),
+        false => println!("\n{}\n\ndocs/disasters.md has these disasters and all others.", report.table()),
     }
     Ok(())
 }

@@ -7,6 +7,7 @@ mod folder;
 mod state;
 
 use super::connect::Connection;
+use super::from_backup::FromBackupArgs;
 use super::http::GatewayArgs;
 use super::load::{check_files, load_files};
 use super::local::{restart, start_gateway, stop, suggest_commands};
@@ -50,7 +51,7 @@ const PORT_HINT: &str = "Choose another port with --listen";
 )]
 pub struct Args {
     /// RDF files, or directories of them. Each file is loaded once, and not again at the next start
-    #[arg(value_name = "FILE")]
+    #[arg(value_name = "FILE", conflicts_with = "backup")]
     files: Vec<PathBuf>,
     /// The topology file of the database
     #[arg(long, env = "BEAM_TOPOLOGY", default_value = "topology.toml", value_name = "FILE")]
@@ -63,6 +64,8 @@ pub struct Args {
     timeout: f64,
     #[command(flatten)]
     gateway: GatewayArgs,
+    #[command(flatten, next_help_heading = "From a continuous backup")]
+    backup: FromBackupArgs,
 }
 
 pub fn run(args: Args) -> Result<()> {
@@ -78,12 +81,14 @@ pub fn run(args: Args) -> Result<()> {
             args.check_port()?;
         }
         let folder = Folder::open(&args.topology, args.datacenter.as_ref())?;
-        let state = State::open(&folder)?;
+        let backup =
+            args.backup.prepare(&env, folder.cluster(), &node_directory(&folder.data, &folder.node.name)).await?;
+        let state = State::open(&folder, backup.is_some())?;
         let files = args.files_to_consider(&state)?;
         args.check_port()?;
 
         let _watchdog = service::watchdog(&env);
-        let mut cluster = folder.start().await?;
+        let mut cluster = folder.start(backup).await?;
         let start = Start::connect(&args, &folder, &cluster, options).await?;
         let open_at = env.now() + HEAD_START;
         // A request that comes before the log has a leader is retried only after half a second.

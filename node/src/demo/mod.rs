@@ -4,6 +4,7 @@
 //! the end must be readable from every datacenter. Then the writes are deleted, so that the cluster holds only the data that was loaded.
 
 pub mod checks;
+pub mod disasters;
 mod narrator;
 mod question;
 mod report;
@@ -65,7 +66,9 @@ impl Data {
 /// writes are in the report.
 pub async fn run(options: Options, home: &Path) -> Result<(Report, Local)> {
     let Options { data, lab, json } = options;
-    let mut tour = Tour::start(home, lab, json).await?;
+    let introduction = "This demo runs three datacenters on this machine, stops one of them under load,\n\
+                        and checks that no write is lost. It takes about half a minute.";
+    let mut tour = Tour::start(home, lab, json, introduction).await?;
 
     tour.heading("2. Load data, and query it from every datacenter");
     let is_sample = data.is_sample;

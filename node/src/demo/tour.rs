@@ -24,7 +24,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// How long the cluster may take for each step before the demo fails.
-const PATIENCE: Duration = Duration::from_secs(60);
+pub const PATIENCE: Duration = Duration::from_secs(60);
 /// How often the traffic is reported.
 const REPORT_EVERY: Duration = Duration::from_secs(2);
 /// The columns of an answer on a terminal of 80.
@@ -32,25 +32,22 @@ const ANSWER_WIDTH: usize = 80 - MARGIN - 4;
 
 /// A cluster that is being shown.
 pub struct Tour {
-    env: Env,
-    narrator: Narrator,
-    cluster: Local,
+    pub env: Env,
+    pub narrator: Narrator,
+    pub cluster: Local,
     /// A client in each datacenter, which turns to the others if its own is lost.
-    clients: BTreeMap<Name, Client>,
+    pub clients: BTreeMap<Name, Client>,
     /// Those of the data, and the common ones.
     prefixes: Prefixes,
 }
 
 impl Tour {
     /// Starts the cluster, and waits until it serves.
-    pub async fn start(home: &Path, lab: Lab, to_stderr: bool) -> Result<Tour> {
+    pub async fn start(home: &Path, lab: Lab, to_stderr: bool, introduction: &str) -> Result<Tour> {
         let topology = write_example(&topology_file(home))?;
         let env = Env::real(Arc::new(Resolver::new(&[])?)).child("demo");
         let narrator = Narrator::start(&env, to_stderr);
-        narrator.print(
-            "This demo runs three datacenters on this machine, stops one of them under load,\n\
-             and checks that no write is lost. It takes about half a minute.",
-        );
+        narrator.print(introduction);
         narrator.heading("1. Start the cluster");
         let distance = if lab == Lab::None { "without delays" } else { "with round trips of 60 to 130 ms" };
         narrator.say(format_args!(
@@ -59,17 +56,24 @@ impl Tour {
         ));
         narrator.doing("starting the nodes");
         let wan = Wan::new(lab, &topology)?;
-        let datacenters = topology.datacenters.clone();
         let cluster = Local::start(topology, &home.join("beam-data"), None, wan).await?;
 
         narrator.doing("waiting for the replicas");
-        let mut clients = BTreeMap::new();
+        let mut tour = Tour { env, narrator, cluster, clients: BTreeMap::new(), prefixes: Prefixes::common() };
+        tour.connect().await?;
+        checks::until_serving(&tour.env, &tour.clients, PATIENCE).await?;
+        tour.narrator.say("All three datacenters are ready.");
+        Ok(tour)
+    }
+
+    /// Replaces the clients by new ones.
+    pub async fn connect(&mut self) -> Result<()> {
+        let datacenters = self.datacenters().to_vec();
         for datacenter in &datacenters {
-            clients.insert(datacenter.clone(), cluster.connect(datacenter, &datacenters).await?.within(PATIENCE));
+            let client = self.cluster.connect(datacenter, &datacenters).await?.within(PATIENCE);
+            self.clients.insert(datacenter.clone(), client);
         }
-        checks::until_serving(&env, &clients, PATIENCE).await?;
-        narrator.say("All three datacenters are ready.");
-        Ok(Tour { env, narrator, cluster, clients, prefixes: Prefixes::common() })
+        Ok(())
     }
 
     /// Begins a part of the tour.
@@ -239,12 +243,12 @@ impl Tour {
         self.cluster
     }
 
-    fn datacenters(&self) -> &[Name] {
+    pub fn datacenters(&self) -> &[Name] {
         &self.cluster.topology().datacenters
     }
 
     /// The client in the first datacenter.
-    fn client(&self) -> &Client {
+    pub fn client(&self) -> &Client {
         &self.clients[&self.datacenters()[0]]
     }
 

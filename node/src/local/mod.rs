@@ -11,7 +11,7 @@ pub mod template;
 pub mod wan;
 
 use crate::discovery::DnsServer;
-use crate::node::{Ending, Node, NodeOptions};
+use crate::node::{Ending, FromBackup, Node, NodeOptions};
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
 use beam_client::{Client, ClientOptions, config};
@@ -39,6 +39,8 @@ const CERTIFY_EVERY: Duration = Duration::from_secs(3600);
 
 /// A running cluster, or its part in this process.
 pub struct Local {
+    /// The backup that nodes are started from.
+    pub backup: Option<FromBackup>,
     /// The topology at the start.
     topology: Arc<Topology>,
     /// The topology as the nodes have it now.
@@ -87,16 +89,22 @@ impl Local {
     }
 
     /// Starts one node. The others of the topology, if there are any, run elsewhere.
-    pub async fn start_one(topology: Topology, directory: &Path, node: Name) -> Result<Local> {
+    pub async fn start_one(
+        topology: Topology,
+        directory: &Path,
+        node: Name,
+        backup: Option<FromBackup>,
+    ) -> Result<Local> {
         let resolver = config::resolver(&topology)?;
         let wan = Wan::new(Lab::None, &topology)?;
         let env = Env::real(resolver.clone());
-        Local { own: vec![node], resolver, ..Local::new(topology, directory, wan) }.run(&env).await
+        Local { own: vec![node], resolver, backup, ..Local::new(topology, directory, wan) }.run(&env).await
     }
 
     fn new(topology: Topology, directory: &Path, wan: Wan) -> Local {
         let live = LiveTopology::new(topology.clone());
         Local {
+            backup: None,
             own: topology.nodes.iter().map(|node| node.name.clone()).collect(),
             resolver: Arc::new(TopologyDns::following(live.clone())),
             live,
@@ -180,7 +188,7 @@ impl Local {
         let env = self.env_of(&node.datacenter, &node.roles).child(name.as_str());
         let directory = node_directory(&self.directory, name);
         let options = NodeOptions::in_directory(&env, self.live.get(), name.clone(), &self.certs(), &directory)?;
-        Node::start_following(env, options, self.live.clone())
+        Node::start_following(env, NodeOptions { backup: self.backup.clone(), ..options }, self.live.clone())
             .await
             .with_context(|| format!("cannot start node {name}"))
     }
@@ -203,6 +211,15 @@ impl Local {
         for node in lost {
             node.gone().await;
         }
+    }
+
+    /// Kills all nodes of this process at one instant, and deletes their data.
+    pub async fn destroy(&mut self) -> Result<()> {
+        self.kill(&self.own.clone()).await;
+        for directory in self.own.iter().map(|node| node_directory(&self.directory, node)) {
+            std::fs::remove_dir_all(&directory).with_context(|| format!("cannot delete {}", directory.display()))?;
+        }
+        Ok(())
     }
 
     /// Restarts the nodes of a datacenter, each from its own disk.

@@ -80,7 +80,7 @@ async fn start_roles(start: &Start, FromBackup { bucket, usage }: &FromBackup) -
             view::restore(start, bucket, target).await?;
             start.view().await?;
         }
-        view::restart_when_overtaken(start, bucket).await
+        view::restart_when_stranded(start, bucket).await
     };
     futures::try_join!(log::add_members(start), views)?;
     std::future::pending().await

@@ -63,3 +63,16 @@ fn a_demo_that_ends_early_leaves_no_files() {
     assert_eq!(ended.and_then(|status| status.code()), Some(130), "{demo}");
     assert_eq!(temporary(&home), [""; 0].map(PathBuf::from));
 }
+
+#[test]
+fn three_disasters_lose_nothing() {
+    let report = succeeds(&home().run(&["demo", "--disasters", "--wan", "none", "--json"]));
+    let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+    let disasters = report["disasters"].as_array().unwrap().iter();
+    let found: Vec<_> =
+        disasters.map(|disaster| (disaster["what"].as_str(), disaster["facts_lost"].as_u64())).collect();
+    assert_eq!(
+        found,
+        ["a datacenter is lost", "DROP ALL", "all datacenters are lost"].map(|what| (Some(what), Some(0)))
+    );
+}

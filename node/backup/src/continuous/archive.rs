@@ -3,7 +3,7 @@
 //! The archiver reads the log as a view does, and proves that the log has the bucket's last entry. If the log no longer has the next
 //! one, it leaves a gap, and goes on where a new base can begin.
 
-use super::catalog::{Catalog, EpochRecord, Span};
+use super::catalog::{Catalog, EpochRecord, Run, Span};
 use super::chunks::{self, CHUNK_BYTES};
 use super::names::{ChunkName, epoch_object};
 use super::{ContinuousError, Result};
@@ -59,7 +59,10 @@ impl Archiver {
             BackupError::Log(error) => error.into(),
             error => ContinuousError::Interrupted(error.to_string()),
         })?;
-        let run = catalog.timeline(&record.epochs).runs.pop();
+        let is_recorded = catalog.epochs.contains_key(&epoch);
+        // Chunks of an epoch without its record were added after the bucket was emptied. They are written again, with the record.
+        let is_orphan = |run: &Run| !is_recorded && run.spans.iter().any(|span| span.chunk.epoch == epoch);
+        let run = catalog.timeline(&record.epochs).runs.pop().filter(|run| !is_orphan(run));
         let (reader, run_first) = match &run {
             Some(run) if run.last().next() >= first => {
                 let place = place_of(env, bucket, &record, &run.spans[run.spans.len() - 1]).await?;
@@ -76,7 +79,7 @@ impl Archiver {
                 (source.log.read(Some(epoch), from, follow), from)
             }
         };
-        let (env, bucket, is_recorded) = (env.clone(), bucket.clone(), catalog.epochs.contains_key(&epoch));
+        let (env, bucket) = (env.clone(), bucket.clone());
         Ok(Archiver { env, bucket, record, is_recorded, reader, run_first, waiting: Vec::new(), closed_at: None })
     }
 

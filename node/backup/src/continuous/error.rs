@@ -23,8 +23,16 @@ pub enum ContinuousError {
         /// Its URL.
         url: String,
     },
+    /// Objects that a writer has written are gone.
+    #[error("the newest objects of {url} were deleted, so the backup continues from what is left")]
+    Deleted {
+        /// Its URL.
+        url: String,
+    },
     /// The backup is of another cluster.
-    #[error("{url} holds a backup of cluster {found}, but the topology is of cluster {wanted}")]
+    #[error(
+        "{url} holds a backup of cluster {found}, but the topology is of cluster {wanted}: correct the URL, or `cluster` in the topology"
+    )]
     OtherCluster {
         /// Its URL.
         url: String,

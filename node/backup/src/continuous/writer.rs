@@ -194,13 +194,14 @@ impl<V: Views> Active<'_, V> {
         };
         tokio::select! { biased;
             failed = adding => failed,
-            never = Box::pin(self.upkeep(&record, first)) => match never {},
+            error = Box::pin(self.upkeep(&record, first)) => Err(error),
             never = idle => never,
         }
     }
 
     /// Writes bases, combines chunks and runs drills, when they are due. `first` is the first entry of the current run.
-    async fn upkeep(&self, record: &EpochRecord, first: LogIndex) -> Infallible {
+    /// It returns if the bucket has lost what the archiver builds on.
+    async fn upkeep(&self, record: &EpochRecord, first: LogIndex) -> ContinuousError {
         let Active { env, bucket, options, progress, .. } = *self;
         let (mut listed_at, mut combined_at) = (env.now(), env.now());
         let mut avoided = BTreeSet::new();
@@ -223,7 +224,10 @@ impl<V: Views> Active<'_, V> {
                 }
                 self.drill_if_due().await
             };
-            let failure = round.await.err();
+            let failure = match round.await {
+                Err(error @ ContinuousError::Deleted { .. }) => return error,
+                outcome => outcome.err(),
+            };
             self.note_problem(|state| &mut state.upkeep_problem, failure.as_ref());
             env.sleep(UPKEEP_EVERY).await;
         }
@@ -232,6 +236,10 @@ impl<V: Views> Active<'_, V> {
     async fn list(&self, record: &EpochRecord, first: LogIndex) -> Result<()> {
         let before = self.progress.state.read(|state| state.archived);
         let mut catalog = Catalog::load(self.env, self.bucket).await?;
+        let has_lost_entries = catalog.timeline(&record.epochs).last() < before.map(|before| before.index);
+        if has_lost_entries || (before.is_some() && catalog.epochs.is_empty()) {
+            return Err(ContinuousError::Deleted { url: self.bucket.url().to_owned() });
+        }
         self.progress.state.update(|state| {
             // The list may lack the chunks that were written while it was made.
             let newer = state

@@ -8,6 +8,7 @@ use crate::cli::with_port_hint;
 use crate::local::lock::Lock;
 use crate::local::template::{self, FIRST_DATACENTER};
 use crate::local::{DATA, Local, node_directory};
+use crate::node::FromBackup;
 use anyhow::{Context, Result, bail, ensure};
 use beam_wire::Name;
 use beam_wire::topology::{Node, Topology};
@@ -46,20 +47,25 @@ impl Folder {
         Ok(Folder { file: file.to_owned(), topology, data, node, _lock: lock })
     }
 
+    /// The name of its cluster.
+    pub fn cluster(&self) -> &Name {
+        &self.topology.cluster
+    }
+
     /// Whether the cluster has not grown.
     pub fn is_single_node(&self) -> bool {
         self.topology.single_node().is_some()
     }
 
     /// Starts the node. A single node moves to another port if its own is in use.
-    pub async fn start(&self) -> Result<Local> {
+    pub async fn start(&self, backup: Option<FromBackup>) -> Result<Local> {
         let name = self.file.display().to_string();
         let moved = self.text_with_free_port()?;
         let topology = match &moved {
             Some(text) => Topology::parse(text, &name)?,
             None => self.topology.clone(),
         };
-        let started = Local::start_one(topology, &self.data, self.node.name.clone()).await;
+        let started = Local::start_one(topology, &self.data, self.node.name.clone(), backup).await;
         let hint = format!("Stop what uses the port, or change the address of {} in {name}", self.node.name);
         let cluster = started.map_err(|error| with_port_hint(error, hint))?;
         // Only now is it certain that the port was not in use by `beam node` with this very data.

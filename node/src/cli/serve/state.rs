@@ -53,8 +53,9 @@ impl State {
         directory.join(FILE).exists()
     }
 
-    /// Reads the state of the node of a folder, or creates it. The node must not have started yet.
-    pub fn open(folder: &Folder) -> Result<State> {
+    /// Reads the state of the node of a folder, or creates it. The node must not have started yet. One that
+    /// `has_backup` gets its settings from there.
+    pub fn open(folder: &Folder, has_backup: bool) -> Result<State> {
         let directory = node_directory(&folder.data, &folder.node.name);
         let path = directory.join(FILE);
         let known: State = match fs::read(&path) {
@@ -66,7 +67,7 @@ impl State {
         };
         // An empty node of a larger cluster copies the data from the others.
         let is_empty = folder.is_single_node() && ["log", "view"].iter().all(|role| !directory.join(role).exists());
-        let state = if is_empty { State { is_new: true, ..State::default() } } else { known };
+        let state = if is_empty { State { is_new: !has_backup, ..State::default() } } else { known };
         let root = canonical(&folder.data.with_file_name("."));
         let state = State { directory, root, ..state };
         if is_empty || !path.exists() {

@@ -73,8 +73,11 @@ pub async fn add_members(start: &Start) -> Result<()> {
     Ok(on_disk(start, disk, Stage::end).await?)
 }
 
+/// The log nodes that vote. Those of read regions add themselves to the log.
 fn members(start: &Start) -> Vec<LogNode> {
-    log_options(&start.topology, &start.node).members
+    let mut members = log_options(&start.topology, &start.node).members;
+    members.retain(|member| !start.topology.is_in_read_region(&member.node));
+    members
 }
 
 /// One attempt at a change. The topology asks for these members, so the change is forced, as it is in a new cluster.

@@ -12,6 +12,7 @@ use beam_view::ViewOptions;
 use beam_view::restore::were_changed;
 use beam_view::storage::Store;
 use beam_wire::message::log::LogProveReply;
+use beam_wire::message::view::ViewProblem;
 use beam_wire::{Epoch, LogIndex, Role};
 use futures::future::join_all;
 use std::cmp::Reverse;
@@ -54,27 +55,31 @@ pub async fn restore(start: &Start, bucket: &Bucket, target: &ViewTarget) -> Res
     Ok(patiently(&start.env, attempt).await?)
 }
 
-/// A standby's view may need entries that its backup lacks, or that its promotion has not restored. It has no replica to copy from then,
-/// so the node restarts, and fetches a base.
-pub async fn restart_when_overtaken(start: &Start, bucket: &Bucket) -> Result<()> {
-    let mut was_overtaken = false;
+/// A standby's view may need entries that its backup lacks, or be beyond the version that its log was restored to, without the history
+/// to go back. It has no replica to copy from then, so the node restarts, and fetches a base.
+pub async fn restart_when_stranded(start: &Start, bucket: &Bucket) -> Result<()> {
+    let mut was_stranded = false;
     loop {
         start.env.sleep(CHECK_EVERY).await;
-        let (Some(target), Some(views)) = (target(start)?, start.roles.running().view.clone()) else { return Ok(()) };
+        let (Some(target), Some(role)) = (target(start)?, start.roles.running().view.clone()) else { return Ok(()) };
         let Ok(log) = log_state(start).await else { continue };
-        let views = views.reply(false).await.instances;
+        let views = role.reply(false).await.instances;
         let is_overtaken =
             views.iter().any(|view| view.status.applied > LogIndex(0) && view.status.checkpoint.next() < log.first);
+        // Such a view has set its files aside by itself.
+        let cannot_go_back = Store::aside_of(&target.directory).is_some()
+            && role.problems().problems.iter().any(|(_, problem)| matches!(problem, ViewProblem::OtherLog { .. }));
+        let is_stranded = is_overtaken || cannot_go_back;
         // A view that has replicas has begun to copy from them by the second look.
-        if std::mem::replace(&mut was_overtaken, is_overtaken)
-            && is_overtaken
+        if std::mem::replace(&mut was_stranded, is_stranded)
+            && is_stranded
             && let Ok(Some(_)) = find_base(start, bucket, &log).await
         {
-            let marker = target.directory.join(OVERTAKEN);
-            fs::write(&marker, "").with_context(|| format!("cannot write {}", marker.display()))?;
-            start
-                .restart
-                .update(|why| *why = Some("to fetch a base, since the log lacks entries that its view needs".into()));
+            if !cannot_go_back {
+                let marker = target.directory.join(OVERTAKEN);
+                fs::write(&marker, "").with_context(|| format!("cannot write {}", marker.display()))?;
+            }
+            start.restart.update(|why| *why = Some("to fetch a base, since the log does not continue its view".into()));
             return Ok(());
         }
     }

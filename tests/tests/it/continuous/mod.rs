@@ -164,7 +164,6 @@ impl Site {
     /// Connects to the cluster that has replaced the old one, and waits until that is healthy.
     async fn reconnect(&mut self) -> Result<()> {
         self.client = connect(&mut self.cluster).await?;
-        self.source = self.cluster.backup_source(&name("va"))?;
         let findings = async || Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<Vec<_>>());
         eventually("the cluster is healthy").within(PATIENCE).sees(findings, Vec::is_empty).await.map(drop)
     }

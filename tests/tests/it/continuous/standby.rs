@@ -9,6 +9,7 @@ use beam_node::node::BackupUse;
 use beam_testbed::{eventually, name};
 use beam_tests::seconds;
 use beam_wire::Position;
+use beam_wire::topology::Topology;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
@@ -124,5 +125,24 @@ fn a_standby_follows_a_backup_over_a_gap_and_into_a_restored_epoch() {
         site.gets(70).await?;
         *site.store.objects() = restored;
         site.gets(67).await
+    });
+}
+
+#[test]
+fn a_standby_that_lacks_the_history_to_go_back_fetches_a_base() {
+    let forgetful = |topology: &mut Topology| {
+        single(topology);
+        topology.view.history = Some(5);
+    };
+    story(forgetful, |mut site| async move {
+        site.after(5).await?;
+        let before = site.moment().await;
+        site.after(60).await?;
+        site.add_base().await?;
+        let objects = site.store.objects().clone();
+        site.become_standby(objects, Limit::Until(Goal::Latest)).await?;
+        site.has(65).await?;
+        site.restart(BackupUse::Promote(Goal::Time(before))).await?;
+        site.gets(5).await
     });
 }

@@ -258,3 +258,18 @@ fn the_bucket_of_another_database_is_refused() {
         Ok(())
     });
 }
+
+#[test]
+fn a_writer_whose_bucket_was_emptied_begins_again() {
+    story(single, |mut site| async move {
+        let _writer = site.follow();
+        site.write(5).await?;
+        site.archived().await?;
+        site.store.objects().clear();
+        let last = site.write(1).await?;
+        site.env.sleep(seconds(650)).await;
+        let drilled = Box::pin(drill(&site.env, &site.source, &bucket(&site.store), &site.cluster.scratch())).await?;
+        assert_eq!(drilled.version, last);
+        Ok(())
+    });
+}

@@ -6,7 +6,7 @@ use beam_client::{Builder, Client, Position, Subset, Term, Timestamp, Transactio
 use beam_disk::sim::Loss;
 use beam_testbed::{eventually, name};
 use beam_tests::{SimCluster, seconds};
-use beam_wire::command::FORMAT;
+use beam_wire::command::{FORMAT, Stamp, Writer};
 use beam_wire::env::Sizes;
 use beam_wire::topology::Topology;
 use beam_wire::{Code, Name, Role};
@@ -196,6 +196,25 @@ fn no_version_is_guessed_from_stamps_in_the_future() {
             let refused = client.version_at(client.now()).await.err();
             ensure!(refused.as_ref().and_then(|error| error.code()) == Some(Code::Ahead), "{refused:?}");
             ensure_exact(&client, &early[..4]).await
+        },
+    );
+}
+
+#[test]
+fn the_log_refuses_a_stamp_from_the_future() {
+    run(
+        Sizes::default(),
+        |_| {},
+        async |mut cluster, client| {
+            let (log, writer) = (cluster.log(&name("or"))?, Writer { client: name("admin"), user: None });
+            let append = async |time| {
+                let body = Stamp { time, writer: writer.clone() }.put_on(b"any body");
+                log.append(vec![body], client.env().now() + PATIENCE).await
+            };
+            append(client.now()).await?;
+            let refusal = append(client.now().after(seconds(86_400))).await.err().context("it is refused")?;
+            ensure!(refusal.code == Code::Invalid && refusal.message.contains("future"), "{refusal}");
+            Ok(())
         },
     );
 }
