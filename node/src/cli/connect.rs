@@ -11,7 +11,7 @@ use beam_wire::env::dns::Resolver;
 use beam_wire::message::Kind;
 use beam_wire::message::allow::may;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers};
-use beam_wire::topology::{LiveTopology, Topology};
+use beam_wire::topology::{LiveTopology, Topology, TopologyFile};
 use beam_wire::{CallError, Code, Identity, Name, Role};
 use futures::FutureExt;
 use std::path::{Path, PathBuf};
@@ -81,8 +81,23 @@ impl Connection {
         Duration::from_secs_f64(self.timeout.clamp(0.001, 1e9))
     }
 
-    /// Connects to api nodes with the client certificate.
+    /// Connects to api nodes with the client certificate. The client follows the changes of the topology file.
     pub async fn open(&self) -> Result<(Client, Topology)> {
+        let (client, topology) = self.open_fixed().await?;
+        client.follow_topology(&self.follow(client.env(), &topology));
+        Ok((client, topology))
+    }
+
+    /// The topology as its file has it from now on: some commands run for months.
+    fn follow(&self, env: &Env, topology: &Topology) -> LiveTopology {
+        let topology = LiveTopology::new(topology.clone());
+        let file = TopologyFile { path: self.topology.clone(), topology: topology.clone(), own: Vec::new() };
+        env.tasks().serve("topology.follow", file.follow(env.clone(), futures::stream::empty())).detach();
+        topology
+    }
+
+    /// As [`Connection::open`], for a caller that watches the file itself.
+    pub async fn open_fixed(&self) -> Result<(Client, Topology)> {
         let ClientConfig { topology, env, options, .. } = self.config()?;
         let client = Client::connect(env, options).await?;
         if let Err(error) = self.check_folder(&topology, &client).await {
@@ -180,7 +195,7 @@ impl Connection {
         let ClientConfig { topology, env, tls, .. } = self.config()?;
         admins_only(&tls.identity)?;
         if self.has_stopped(&topology) {
-            self.open().await?.0.close().await;
+            self.open_fixed().await?.0.close().await;
         }
         let local = if topology.nodes.iter().any(|n| n.address.is_ipv6()) { "[::]:0" } else { "0.0.0.0:0" };
         let options = EndpointOptions::wan(env.random());
@@ -188,7 +203,7 @@ impl Connection {
         let peers = crate::caller::peers(&env, endpoint);
         let datacenters = topology.datacenters.clone();
         let directory = Directory::start(&env, &topology.zone, datacenters, roles, DirectoryOptions::default());
-        directory.follow(&LiveTopology::new(topology.clone()));
+        directory.follow(&self.follow(&env, &topology));
         peers.report_failures_to(&directory);
         directory.ready(&env, self.limit()).await?;
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), self.near(&topology)?);
