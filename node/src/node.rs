@@ -293,7 +293,7 @@ pub fn begin_body(epoch: Epoch, kept: LogIndex) -> bytes::Bytes {
 /// Log settings of the topology, else the log's defaults.
 pub fn log_options(topology: &Topology, node: &topology::Node) -> LogOptions {
     let member = |n: &topology::Node| LogNode { node: n.name.clone(), datacenter: n.datacenter.clone() };
-    let members = topology.nodes_with(Role::Log).map(member).collect();
+    let members = topology.voters().map(member).collect();
     let mut options = LogOptions::new(topology.cluster.clone(), node.name.clone(), node.datacenter.clone(), members);
     options.hold_bytes = TruncateOptions::of(topology).hold_bytes;
     options.begin_body = begin_body;

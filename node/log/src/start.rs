@@ -87,8 +87,9 @@ pub(super) async fn start(
     disk: Arc<dyn Disk>,
     first_entry: Bytes,
 ) -> Result<Log, LogError> {
-    if !options.members.iter().any(|member| member.node == options.node) {
-        let members = names(options.members.iter().map(|m| &m.node));
+    let log_nodes = options.layout().log_nodes;
+    if !log_nodes.iter().any(|member| member.node == options.node) {
+        let members = names(log_nodes.iter().map(|m| &m.node));
         return Err(LogError::NotAMember { node: options.node, members });
     }
     let started = env.now();

@@ -36,7 +36,7 @@ pub struct LogOptions {
     pub cluster: Name,
     pub node: Name,
     pub datacenter: Name,
-    /// The log nodes of the topology at the start, in its order: they are the first members.
+    /// The log nodes of the topology that may vote, in its order: they are the first members of a new or a restored log.
     pub members: Vec<LogNode>,
     /// The topology as it changes while the node runs (default: none). It replaces `members` and `preferred`: see [`super::layout`].
     pub topology: Option<LiveTopology>,
@@ -107,7 +107,7 @@ impl LogOptions {
 
     /// The log nodes of the topology except this one.
     pub(crate) fn others(&self) -> Vec<LogNode> {
-        self.members.iter().filter(|member| member.node != self.node).cloned().collect()
+        self.layout().log_nodes.into_iter().filter(|member| member.node != self.node).collect()
     }
 
     /// Sets the timers that fit the measured round trips.

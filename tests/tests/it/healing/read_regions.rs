@@ -2,8 +2,13 @@
 
 use super::{PATIENCE, Site, findings, two_and_a_witness};
 use anyhow::Result;
+use beam_backup::bucket::memory::Memory;
+use beam_backup::continuous::catalog::Goal;
+use beam_backup::continuous::writer::{WriterOptions, update};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
+use beam_node::node::BackupUse;
 use beam_testbed::{TopologyBuilder, eventually, name};
+use beam_tests::backups::bucket;
 use beam_tests::recover::{apply_plan, plan_recovery};
 use beam_tests::{seconds, with_large_stack};
 use beam_wire::env::sim::SimWorld;
@@ -87,6 +92,25 @@ async fn recovery(world: SimWorld) -> Result<()> {
     let advice = findings(&site.health().await?);
     assert!(advice.contains("its only voter is log-va") && !advice.contains("promote"), "{advice}");
     Ok(())
+}
+
+#[test]
+fn a_restore_gives_a_read_region_no_vote_and_leaves_a_spare_free() {
+    with_large_stack(|| SimWorld::run(7, restore));
+}
+
+async fn restore(world: SimWorld) -> Result<()> {
+    let mut site = Site::start(world, topology().spare("spare", "va")).await?;
+    site.write(2).await?;
+    let (source, store) = (site.cluster.backup_source(&name("va"))?, Memory::new(&site.env));
+    Box::pin(update(&site.env, &source, &bucket(&store), &WriterOptions::default())).await?;
+    site.cluster.lose_everything(|_| {}).await?;
+    site.cluster.start_from(&store.client(), BackupUse::Restore(Goal::Latest)).await?;
+    // Api nodes start only once the log is restored.
+    site.env.sleep(seconds(10)).await;
+    let health = site.healthy().await?;
+    assert_eq!((site.members().await?.as_str(), health.spares[0].holds.len()), (MEMBERS, 0));
+    site.check_facts(&site.client).await
 }
 
 #[test]
