@@ -75,9 +75,7 @@ pub async fn add_members(start: &Start) -> Result<()> {
 
 /// The log nodes that vote. Those of read regions add themselves to the log.
 fn members(start: &Start) -> Vec<LogNode> {
-    let mut members = log_options(&start.topology, &start.node).members;
-    members.retain(|member| !start.topology.is_in_read_region(&member.node));
-    members
+    log_options(&start.topology, &start.node).members
 }
 
 /// One attempt at a change. The topology asks for these members, so the change is forced, as it is in a new cluster.
