@@ -65,6 +65,8 @@ pub struct SimCluster {
     pub adjust: fn(&mut NodeOptions),
     /// The backup that nodes start from.
     pub backup: Option<FromBackup>,
+    /// The topologies that the directories of clients follow.
+    of_clients: Vec<LiveTopology>,
     clients: u8,
     joined: u8,
 }
@@ -110,6 +112,7 @@ impl SimCluster {
             room: None,
             adjust: |_| {},
             backup: None,
+            of_clients: Vec::new(),
             clients: 0,
             joined: 0,
             authority,
@@ -287,8 +290,9 @@ impl SimCluster {
         self.publish_dns();
     }
 
-    /// Gives the topology to all running nodes, as if it were copied to their files.
+    /// Gives the topology to all running nodes and their direct callers, as if it were copied to their files.
     pub fn reload_topology(&self) -> Result<()> {
+        self.of_clients.iter().for_each(|topology| topology.set(Topology::clone(&self.topology)));
         for (name, node) in &self.running {
             let reloaded = node.topology().get().reload(&self.topology, std::slice::from_ref(name))?;
             node.topology().set(reloaded.topology);
@@ -371,7 +375,9 @@ impl SimCluster {
         let options = DirectoryOptions::default();
         let roles = [Role::Log, Role::View, Role::Api];
         let directory = Directory::start(&env, &self.topology.zone, datacenters, &roles, options);
-        directory.follow(&LiveTopology::new(self.topology.clone()));
+        let topology = LiveTopology::new(self.topology.clone());
+        directory.follow(&topology);
+        self.of_clients.push(topology);
         peers.report_failures_to(&directory);
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), datacenter.clone());
         Ok((peers, directory, log))

@@ -37,10 +37,11 @@ pub fn run(args: Args) -> Result<()> {
         let wan = Wan::new(args.wan, &topology)?;
         let signals = StopSignals::listen()?;
         let started = Local::start(topology, &args.data, dns, wan).await;
-        let cluster = started.map_err(|error| {
+        let mut cluster = started.map_err(|error| {
             let file = args.topology.display();
             with_port_hint(error, format_args!("Does `beam dev` run already? All commands use that cluster. A second one needs other ports in {file}"))
         })?;
+        cluster.follow(&args.topology);
         let Topology { zone, nodes, .. } = cluster.topology();
         let nodes = count(nodes.len() as u64, "node");
         let dns = dns.map_or_else(String::new, |dns| format!(" DNS for {zone}: {dns}."));

@@ -100,6 +100,13 @@ const EXAMPLES: &[(&str, &str)] = &[
          beam topology init va=192.0.2.1 or=192.0.2.2 ie=192.0.2.3\n\
          beam topology init 127.0.0.1:7100 127.0.0.1:7200 127.0.0.1:7300",
     ),
+    (
+        "topology add",
+        "beam topology add fr=192.0.2.4\n\
+         beam topology add --witness ie=192.0.2.3\n\
+         beam topology add --read-region au=192.0.2.5",
+    ),
+    ("topology remove", "beam topology remove fr"),
     ("topology check", "beam topology check topology.toml"),
     ("topology zone", "beam topology zone > beam.example.zone"),
     (
@@ -160,9 +167,10 @@ mod tests {
     fn leaves(command: &clap::Command, path: &str, into: &mut BTreeSet<String>) {
         for command in command.get_subcommands() {
             let path = format!("{path} {}", command.get_name()).trim().to_owned();
-            match command.has_subcommands() {
-                true => leaves(command, &path, into),
-                false => _ = into.insert(path),
+            leaves(command, &path, into);
+            // `beam backup` has subcommands, and also runs without one.
+            if !command.has_subcommands() || command.get_positionals().next().is_some() {
+                into.insert(path);
             }
         }
     }

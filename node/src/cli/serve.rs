@@ -89,6 +89,7 @@ pub fn run(args: Args) -> Result<()> {
 
         let _watchdog = service::watchdog(&env);
         let mut cluster = folder.start(backup).await?;
+        cluster.follow(&args.topology);
         let start = Start::connect(&args, &folder, &cluster, options).await?;
         let open_at = env.now() + HEAD_START;
         // A request that comes before the log has a leader is retried only after half a second.

@@ -94,6 +94,9 @@ pub async fn at_the_end(site: &Rc<Site>) {
         return site.recorder.violate(checker, text);
     }
     work_everywhere(site, None, Checker::Healing).await;
+    if site.scenario.has(Kind::Witness) || site.scenario.has(Kind::ReadRegion) {
+        check_log_roles(site).await;
+    }
     if site.scenario.has(Kind::Backup) {
         repair::make_machines_fast(site);
         if let Err(error) = operations::back_up_or_begin_anew(site).await {
@@ -112,6 +115,26 @@ pub async fn at_the_end(site: &Rc<Site>) {
         }
         site.recorder.count(Seen::DatacenterLostAtRest);
         lose_a_datacenter(site).await;
+    }
+}
+
+/// No node of a read region votes, and a witness hands leadership on.
+async fn check_log_roles(site: &Site) {
+    let (topology, give_up) = (site.topology(), site.env.now() + ANSWERS_WITHIN);
+    for info in site.operator.log_infos(site, ANSWERS_WITHIN).await {
+        if let Some(member) =
+            info.members.iter().find(|member| member.voter && topology.is_in_read_region(&member.node))
+        {
+            site.recorder.violate(Checker::Healing, format!("{} votes, but is in a read region", member.node));
+        }
+    }
+    let is_witness =
+        |node: &Name| topology.node(node).is_some_and(|node| topology.witnesses.contains(&node.datacenter));
+    while let Some(leader) = site.operator.leader(site).await.filter(is_witness) {
+        if site.env.now() >= give_up {
+            return site.recorder.violate(Checker::Healing, format!("the witness {leader} goes on leading"));
+        }
+        site.env.sleep(Duration::from_secs(1)).await;
     }
 }
 

@@ -36,11 +36,11 @@ pub async fn lose_majority(site: &Site, event: &Event, chance: &Chance) -> Resul
     site.has_had_disaster.set(true);
     let has_views =
         |machine: &Machine| site.topology().nodes_in(&machine.datacenter).any(|node| node.has_role(Role::View));
-    let any = chance.pick(&site.machines_that(|machine| machine.has(Role::Log) && has_views(machine)));
+    let any = chance.pick(&Vec::from_iter(site.voters().into_iter().filter(|machine| has_views(machine))));
     let survivor =
         Some(site.leader(chance).await).filter(|leader| has_views(leader) && !chance.one_in(3)).unwrap_or(any);
     let log_nodes = site.machines_that(|machine| machine.has(Role::Log));
-    let second = Some(chance.pick(&log_nodes)).filter(|_| log_nodes.len() > 4);
+    let second = Some(chance.pick(&site.voters())).filter(|_| site.voters().len() > 4);
     let is_kept = |machine: &Machine| {
         [Some(&survivor), second.as_ref()].into_iter().flatten().any(|kept| kept.name == machine.name)
     };
@@ -131,7 +131,7 @@ pub async fn restore_backup(site: &Site, event: &Event, chance: &Chance) -> Resu
     let origin = Origin { parent: manifest.epoch(), kept: to, lost_after: to, is_from_views: false };
     site.recorder.logs.borrow_mut().announce(restored.epoch, origin);
     // The other views copy from these.
-    for view in topology.nodes_in(&founder.datacenter).filter(|node| node.has_role(Role::View)) {
+    for view in topology.nodes_in(&founder.datacenter).filter(|node| !node.serves.is_empty()) {
         let directory = site.machine(&view.name).context("it has no machine")?.view_directory();
         fill(&site.env, backup, &topology.cluster, &view.serves, &directory, |_, _| {}).await?;
     }

@@ -6,6 +6,7 @@
 pub mod disasters;
 pub mod operations;
 pub mod repair;
+mod topology;
 
 use crate::site::Site;
 use anyhow::{Result, bail};
@@ -17,7 +18,7 @@ use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
 use beam_tests::SimCluster;
 use beam_wire::message::log::{Apply, Change, LogInfoReply};
-use beam_wire::{ClientRole, Name, Role};
+use beam_wire::{ClientRole, Name};
 use futures::future::join_all;
 use std::cell::Cell;
 use std::time::Duration;
@@ -70,7 +71,7 @@ impl Operator {
     }
 
     pub async fn are_all_voters_sound(&self, site: &Site) -> bool {
-        let log_nodes = site.topology().nodes_with(Role::Log).count();
+        let log_nodes = site.topology().voters().count();
         self.health(site).await.is_ok_and(|health| health.sound_voters == log_nodes)
     }
 

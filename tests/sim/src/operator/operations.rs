@@ -1,6 +1,6 @@
 //! What an operator does to a running cluster. Faults go on meanwhile, so each operation may fail, or stay half done.
 
-use super::{PATIENCE, disasters};
+use super::{PATIENCE, disasters, topology};
 use crate::chance::Chance;
 use crate::scenario::{Event, Kind};
 use crate::site::{CERTIFICATE_LIFETIME, Site};
@@ -36,6 +36,7 @@ pub async fn carry_out(site: &Rc<Site>, event: &Event) {
             renew_certificates(site)
         }
         kind if kind.is_of_backups() => Box::pin(backups::happen(site, event, &chance)).await,
+        Kind::Spare | Kind::Witness | Kind::ReadRegion => Box::pin(topology::change(site, event, &chance)).await,
         Kind::LostLogDisks | Kind::Restore => {
             let _alone = site.weather.write().await;
             Box::pin(change_cluster(site, event, &chance)).await
@@ -52,7 +53,7 @@ pub async fn carry_out(site: &Rc<Site>, event: &Event) {
 async fn change_cluster(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
     let operator = &site.operator;
     let _busy = operator.busy.lock().await;
-    let log_node = chance.pick(&site.machines_that(|machine| machine.has(Role::Log)));
+    let log_node = chance.pick(&site.voters());
     match event.kind {
         Kind::MoveLeader => {
             site.fire(event, format!("to {}", log_node.name));
@@ -73,7 +74,7 @@ async fn change_cluster(site: &Rc<Site>, event: &Event, chance: &Chance) -> Resu
         }
         Kind::RemoveVoter => {
             // The fragile node must stay a minority.
-            ensure!(site.topology().nodes_with(Role::Log).count() > 3, "there are only three log nodes");
+            ensure!(site.voters().len() > 3, "there are only three log nodes");
             ensure!(operator.are_all_voters_sound(site).await, "not all log nodes are sound voters");
             site.fire(event, &log_node.name);
             let members = vec![MemberName { node: log_node.name.clone(), raft_id: None }];
@@ -127,7 +128,8 @@ async fn truncate(site: &Site, event: &Event, chance: &Chance) -> Result<()> {
 pub(super) fn add_log_node(site: &Rc<Site>) -> (Name, Name) {
     let topology = site.topology();
     let log_nodes = |datacenter: &&Name| topology.nodes_in(datacenter).filter(|node| node.has_role(Role::Log)).count();
-    let datacenter = topology.datacenters.iter().min_by_key(log_nodes).expect("there is a datacenter").clone();
+    let may_vote = topology.datacenters.iter().filter(|datacenter| !topology.read_regions.contains(*datacenter));
+    let datacenter = may_vote.min_by_key(log_nodes).expect("there is a datacenter").clone();
     let node = name(&format!("{datacenter}-l{}", site.recorder.now().as_millis()));
     let (roles, serves) = (vec![Role::Log], Vec::new());
     site.add_machine(Node {

@@ -8,20 +8,22 @@ use std::time::Duration;
 const FIRST_FAULTS_MAX: usize = 40;
 
 macro_rules! kinds {
-    (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+;) => {
+    (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+; topology: $($change:ident),+;) => {
         /// What happens. [`crate::faults`], [`crate::operator::operations`] and [`crate::backups`] say what each kind does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Kind {
             $($fault,)+
             $($operation,)+
             $($backup,)+
+            $($change,)+
         }
 
         impl Kind {
             const FAULTS: &[Kind] = &[$(Kind::$fault),+];
             const OPERATIONS: &[Kind] = &[$(Kind::$operation),+];
             const BACKUPS: &[Kind] = &[$(Kind::$backup),+];
-            pub const ALL: &[Kind] = &[$(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup),+];
+            const OF_TOPOLOGY: &[Kind] = &[$(Kind::$change),+];
+            pub const ALL: &[Kind] = &[$(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup,)+ $(Kind::$change),+];
         }
     };
 }
@@ -37,6 +39,8 @@ kinds! {
         LostMajority, LostLogDisks, Restore;
     backups:
         Follow, BucketFault, KillWriter, Prune, Drill, Standby, RestoreFromBucket;
+    topology:
+        Spare, Witness, ReadRegion;
 }
 
 impl Kind {
@@ -113,6 +117,12 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
                 _ => length / 4 + any_time() * 3 / 4,
             };
             events.push(Event { number: 0, kind, at, lasts: chance.ms(1000..=20_000) });
+        }
+    }
+    // A third changes its topology, early enough for the other events to meet the change.
+    for kind in if chance.one_in(3) { Kind::OF_TOPOLOGY } else { &[] }.iter().copied() {
+        if !chance.one_in(3) {
+            events.push(Event { number: 0, kind, at: any_time() / 2, lasts: chance.ms(1000..=20_000) });
         }
     }
     events.into_iter().enumerate().map(|(number, event)| Event { number, ..event }).collect()

@@ -8,6 +8,7 @@ use beam_disk::sim::{Loss, SimDisk};
 use beam_node::node::{Ending, Node, NodeOptions};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimHost;
+use beam_wire::topology::{LiveTopology, NotReloaded};
 use beam_wire::{Name, Role, topology};
 use std::cell::{Cell, RefCell};
 use std::net::SocketAddr;
@@ -36,6 +37,8 @@ pub struct Machine {
     pub refusal: RefCell<Option<String>>,
     holds: Cell<u32>,
     process: RefCell<Option<Env>>,
+    /// The topology of the last process.
+    topology: RefCell<Option<LiveTopology>>,
     must_stop: Cell<bool>,
     changed: Notify,
 }
@@ -56,6 +59,7 @@ impl Machine {
             refusal: RefCell::default(),
             holds: Cell::new(0),
             process: RefCell::default(),
+            topology: RefCell::default(),
             must_stop: Cell::new(false),
             changed: Notify::new(),
         };
@@ -88,6 +92,14 @@ impl Machine {
     pub fn stop(&self) {
         self.must_stop.set(true);
         self.changed.notify_waiters();
+    }
+
+    /// Lets the process take over the site's topology, as if its file had changed.
+    pub fn reload_topology(&self, site: &Site) -> Result<(), NotReloaded> {
+        if let Some(topology) = &*self.topology.borrow() {
+            topology.set(topology.get().reload(&site.topology(), std::slice::from_ref(&self.name))?.topology);
+        }
+        Ok(())
     }
 
     /// Ends the process at once, as SIGKILL does. What it has written stays in the page cache.
@@ -158,7 +170,10 @@ impl Machine {
             self.process.replace(Some(env.clone()));
             self.must_stop.set(false);
             site.recorder.note(&self.name, "starts");
-            let started = env.tasks().spawn_raw(Node::start(env.clone(), self.options(&site))).await;
+            let options = self.options(&site);
+            let topology = LiveTopology::new(options.topology.clone());
+            self.topology.replace(Some(topology.clone()));
+            let started = env.tasks().spawn_raw(Node::start_following(env.clone(), options, topology)).await;
             self.refusal.replace(None);
             match started {
                 Ok(Ok(node)) => {

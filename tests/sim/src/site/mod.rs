@@ -150,7 +150,7 @@ impl Site {
         self.cluster.borrow().topology.clone()
     }
 
-    /// Changes `topology.toml`. Nodes read it when they start.
+    /// Changes `topology.toml`. Nodes read it when they start, or when it is handed out.
     pub fn edit_topology(&self, change: impl FnOnce(&mut Topology)) {
         change(Arc::make_mut(&mut self.cluster.borrow_mut().topology));
     }
@@ -163,13 +163,19 @@ impl Site {
         self.machines().into_iter().filter(|machine| is_wanted(machine)).collect()
     }
 
+    /// The machines of the log nodes that may vote.
+    pub fn voters(&self) -> Vec<Rc<Machine>> {
+        let topology = self.topology();
+        self.machines_that(|machine| machine.has(Role::Log) && !topology.is_in_read_region(&machine.name))
+    }
+
     pub fn machine(&self, name: &Name) -> Option<Rc<Machine>> {
         self.machines_that(|machine| machine.name == *name).pop()
     }
 
     /// The leader of the log, or any log node if none is found.
     pub async fn leader(&self, chance: &Chance) -> Rc<Machine> {
-        let any = chance.pick(&self.machines_that(|machine| machine.has(Role::Log)));
+        let any = chance.pick(&self.voters());
         self.operator.leader(self).await.and_then(|leader| self.machine(&leader)).unwrap_or(any)
     }
 
