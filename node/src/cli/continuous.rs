@@ -130,8 +130,9 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(async {
         match command {
             Command::List { url, bucket } => {
-                print_periods(&Catalog::of_backup(&offline()?, &bucket.open(&url)?, None).await?.periods());
-                Ok(())
+                let catalog = Catalog::of_backup(&offline()?, &bucket.open(&url)?, None).await?;
+                print_periods(&catalog.periods());
+                Ok(catalog.check_newest()?)
             }
             Command::Drill { url, scratch, bucket, connection } => {
                 drill(url, &scratch.scratch(), &bucket, &connection).await
@@ -250,10 +251,11 @@ pub async fn verify(target: &Path, bucket: &BucketArgs) -> Result<()> {
     verified.damage.iter().for_each(|damage| println!("{damage}"));
     ensure!(
         verified.damage.is_empty(),
-        "{} of {} cannot be read. Delete the damaged ones, and the next base replaces them for later times",
+        "{} of {} cannot be read. Delete those, and the objects in bases/ that need them: a writer then repairs the newest version",
         verified.damage.len(),
         count(verified.objects, "object")
     );
+    catalog.check_newest()?;
     println!("intact: {}", count(verified.objects, "object"));
     print_periods(&catalog.periods());
     Ok(())

@@ -7,6 +7,7 @@ use super::bucket::BucketArgs;
 use super::logging::note;
 use crate::node::{BackupUse, FromBackup};
 use anyhow::{Context, Result, bail, ensure};
+use beam_backup::bucket::Bucket;
 use beam_backup::continuous::catalog::{Catalog, Goal};
 use beam_backup::continuous::standby::Limit;
 use beam_disk::private;
@@ -65,12 +66,7 @@ impl FromBackupArgs {
                 let was_standby = found.as_ref().is_some_and(|origin| origin.is_standby);
                 ensure!(was_standby || !has_data(data), "{}", occupied(data, found.as_ref()));
                 let (goal, catalog) = (self.goal(env), Catalog::of_backup(env, &bucket, Some(cluster)).await?);
-                if !is_standby || goal != Goal::Latest {
-                    let point = catalog.find(env, &bucket, goal).await?;
-                    let newest = point.run.time().filter(|_| point.index == point.run.last());
-                    let time = newest.map(|time| format!(", whose last write is of {time}")).unwrap_or_default();
-                    note(format_args!("beam: {url} has version {}{time}", point.version()));
-                }
+                self.check_goal(env, &bucket, &catalog, goal).await?;
                 let origin = Origin { url, to, goal, is_standby, was_standby };
                 let written = private::create_directory(data)
                     .and_then(|()| private::write(&path, &serde_json::to_vec_pretty(&origin)?));
@@ -86,6 +82,33 @@ impl FromBackupArgs {
             Origin { goal, .. } => BackupUse::Restore(goal),
         };
         Ok(Some(FromBackup { bucket, usage }))
+    }
+
+    /// Says what the node will get from the backup. A standby may wait for that.
+    async fn check_goal(&self, env: &Env, bucket: &Bucket, catalog: &Catalog, goal: Goal) -> Result<()> {
+        let (url, now, is_standby) = (bucket.url(), Timestamp::from_unix(env.unix_time()), self.follow.is_some());
+        match (goal, catalog.check_newest()) {
+            (Goal::Time(time), _) => {
+                ensure!(
+                    is_standby || time <= now,
+                    "--to {time} is in the future: leave it out to restore the newest version"
+                )
+            }
+            (Goal::Latest, Err(gap)) => note(format_args!("beam: warning: {gap}")),
+            _ => {}
+        }
+        if is_standby && goal == Goal::Latest {
+            let first = self.delay.map_or(goal, |delay| Goal::Time(now.before(delay)));
+            if let Err(error) = catalog.find(env, bucket, first).await {
+                note(format_args!("beam: this standby answers nothing until the backup is old enough: {error}"));
+            }
+            return Ok(());
+        }
+        let point = catalog.find(env, bucket, goal).await?;
+        let newest = point.run.time().filter(|_| point.index == point.run.last());
+        let time = newest.map(|time| format!(", whose last write is of {time}")).unwrap_or_default();
+        note(format_args!("beam: {url} has version {}{time}", point.version()));
+        Ok(())
     }
 
     fn goal(&self, env: &Env) -> Goal {
@@ -116,12 +139,12 @@ fn has_data(data: &Path) -> bool {
 
 fn occupied(data: &Path, origin: Option<&Origin>) -> String {
     let what = match origin {
-        Some(Origin { url, to: Some(to), .. }) => format!("was restored from {url} to {to}"),
-        Some(Origin { url, .. }) => format!("was restored from {url}"),
+        Some(Origin { url, to: Some(to), .. }) => format!("has a restore from {url} to {to}"),
+        Some(Origin { url, .. }) => format!("has a restore from {url}"),
         None => "has data".to_owned(),
     };
     format!(
-        "{} {what}, and nothing is restored over data: move that directory away, or choose another with --data",
+        "{} {what}, and nothing is restored over data: move that directory away, or start in an empty one",
         data.display()
     )
 }

@@ -9,7 +9,7 @@ mod view;
 
 use super::start::Start;
 use anyhow::{Result, ensure};
-use beam_backup::bucket::Bucket;
+use beam_backup::bucket::{Bucket, BucketError};
 use beam_backup::continuous::ContinuousError;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::standby::{Limit, StandbyLog};
@@ -46,7 +46,14 @@ pub enum BackupUse {
 
 /// Starts the roles of a node. Ends only with an error.
 pub(super) async fn run(start: Start, backup: FromBackup) -> Result<(), String> {
-    Box::pin(start_roles(&start, &backup)).await.map_err(|error| format!("{error:#}"))
+    Box::pin(start_roles(&start, &backup)).await.map_err(|error| match error.downcast_ref() {
+        Some(ContinuousError::Bucket(BucketError::Missing { .. } | BucketError::Unreadable { .. })) => format!(
+            "{error:#}. `beam verify-backup {}` lists all damage. Start again with empty directories, and with --to before a damaged \
+             entry or base",
+            backup.bucket.url()
+        ),
+        _ => format!("{error:#}"),
+    })
 }
 
 async fn start_roles(start: &Start, FromBackup { bucket, usage }: &FromBackup) -> Result<()> {

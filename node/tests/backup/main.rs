@@ -131,6 +131,7 @@ fn whole_life(url: &str, mut variables: Vec<(&'static str, String)>) {
     let mut restored = Site::new(&variables);
     let too_early = format!("node --name db --data data --restore-from {url} --to 2020-01-01T00:00Z");
     fails(&restored.run(&too_early), 1, &["cannot be restored", "It has versions 1."]);
+    fails(&restored.run(&too_early.replace("2020-01-01", "2999-01-01")), 1, &["is in the future"]);
     let flags = format!("--restore-from {url} --to {}", before_the_mistake.as_str().unwrap());
     restored.start(&flags);
     restored.has("1 2");

@@ -66,8 +66,10 @@ fn a_demo_that_ends_early_leaves_no_files() {
 
 #[test]
 fn three_disasters_lose_nothing() {
-    let report = succeeds(&home().run(&["demo", "--disasters", "--wan", "none", "--json"]));
-    let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+    let output = home().run(&["demo", "--disasters", "--wan", "none", "--json"]);
+    let report: serde_json::Value = serde_json::from_str(&succeeds(&output)).unwrap();
+    let warnings = String::from_utf8_lossy(&output.stderr);
+    assert!(!warnings.contains("no base that the log continues"), "each view restores itself: {warnings}");
     let disasters = report["disasters"].as_array().unwrap().iter();
     let found: Vec<_> =
         disasters.map(|disaster| (disaster["what"].as_str(), disaster["facts_lost"].as_u64())).collect();

@@ -91,7 +91,7 @@ fn assert_no_violation(runs: &[&str]) {
 /// A change of the product gives seeds other stories. If these then miss a counter, `--seeds 0..200` prints others.
 #[test]
 fn a_batch_reaches_every_counter_without_a_violation() {
-    let seeds = "132,137,145,149,150,153,175,176,181,202,218";
+    let seeds = "132,145,150,153,176,237,239,244,245,253,261,263";
     let (code, text) = simulate(&format!("--seeds {seeds} --no-shrink"));
     assert_eq!(code, 0, "{text}");
     assert!(text.contains(&format!("enough to reach every counter: {seeds}\n")), "{text}");

@@ -29,12 +29,16 @@ pub enum Credentials {
 
 /// Whether a text is a URL, and not the path of a directory.
 pub fn is_url(text: &str) -> bool {
-    text.contains("://")
+    text.contains("://") || ["s3:", "gs:", "az:"].iter().any(|scheme| text.starts_with(scheme))
 }
 
 /// The one spelling of a URL or a directory.
 pub fn normalized(text: &str) -> Result<String, String> {
-    let Some((scheme, rest)) = text.split_once("://") else { return absolute(text.as_ref()) };
+    if !is_url(text) {
+        return absolute(text.as_ref());
+    }
+    // Without both slashes, it names no bucket.
+    let (scheme, rest) = text.split_once("://").unwrap_or_else(|| (&text[..2], ""));
     if text.contains(['?', '#', '@']) && scheme != "file" {
         return Err("the URL of a backup has a bucket and a path only: credentials belong in the environment".into());
     }
@@ -239,6 +243,7 @@ mod tests {
             ("s3://id:secret@b/db", "environment"),
             ("az://c/db?sig=secret", "environment"),
             ("gs:///db", "gs://BUCKET/PATH"),
+            ("s3:/b/db", "s3://BUCKET/PATH"),
             ("https://example.org/b", "AWS_ENDPOINT"),
         ] {
             let error = normalized(text).unwrap_err();

@@ -37,6 +37,8 @@ pub struct Archiver {
     reader: Reader,
     /// The first entry of the run that it extends or begins.
     pub run_first: LogIndex,
+    /// The last entry of the run that it extends.
+    pub resumed_after: Option<LogIndex>,
     /// The entries that were read, and are not in the bucket yet.
     waiting: Vec<Entry>,
     closed_at: Option<Instant>,
@@ -62,9 +64,13 @@ impl Archiver {
         let is_recorded = catalog.epochs.contains_key(&epoch);
         // Chunks of an epoch without its record were added after the bucket was emptied. They are written again, with the record.
         let is_orphan = |run: &Run| !is_recorded && run.spans.iter().any(|span| span.chunk.epoch == epoch);
-        let run = catalog.timeline(&record.epochs).runs.pop().filter(|run| !is_orphan(run));
-        let (reader, run_first) = match &run {
-            Some(run) if run.last().next() >= first => {
+        let runs = catalog.timeline(&record.epochs).runs;
+        // If deleted chunks have cut the newest entries off from their base, the log may still fill the gap.
+        let with_base = runs.iter().rfind(|run| !run.bases.is_empty()).filter(|run| run.last().next() >= first);
+        let run = with_base.or(runs.last()).filter(|run| !is_orphan(run));
+        let resumed_after = run.map(Run::last).filter(|last| last.next() >= first);
+        let (reader, run_first) = match run {
+            Some(run) if resumed_after.is_some() => {
                 let place = place_of(env, bucket, &record, &run.spans[run.spans.len() - 1]).await?;
                 (source.log.resume(place, run.last().next(), follow), run.first())
             }
@@ -80,7 +86,17 @@ impl Archiver {
             }
         };
         let (env, bucket) = (env.clone(), bucket.clone());
-        Ok(Archiver { env, bucket, record, is_recorded, reader, run_first, waiting: Vec::new(), closed_at: None })
+        Ok(Archiver {
+            env,
+            bucket,
+            record,
+            is_recorded,
+            reader,
+            run_first,
+            resumed_after,
+            waiting: Vec::new(),
+            closed_at: None,
+        })
     }
 
     /// Writes the next chunk, and returns its name and size. None at the end of the log, unless it follows.

@@ -292,6 +292,21 @@ impl Catalog {
         Ok(found)
     }
 
+    /// Fails if the newest entries lie beyond a gap, and have no base: the newest version that can be restored is then an older one.
+    pub fn check_newest(&self) -> Result<()> {
+        let newest = self.epochs.values().next_back();
+        match &newest.map(|record| self.timeline(&record.epochs).runs).unwrap_or_default()[..] {
+            [.., before, last] if last.bases.is_empty() => Err(ContinuousError::NotRestorable(format!(
+                "the backup lacks the entries {} to {}, so the newer ones, up to {}, cannot be restored. A writer that follows the \
+                 cluster repairs that",
+                before.last().next(),
+                last.first().0 - 1,
+                last.last()
+            ))),
+            _ => Ok(()),
+        }
+    }
+
     /// All that can be restored, the oldest first. Of each epoch, only the runs that have its own entries are listed.
     pub fn periods(&self) -> Vec<Restorable> {
         let mut periods = Vec::new();

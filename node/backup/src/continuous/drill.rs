@@ -125,6 +125,7 @@ async fn live_checksums(
     let mut waiting: Option<(Version, Vec<ViewChecksums>)> = None;
     loop {
         let catalog = Catalog::of_backup(env, bucket, Some(&source.cluster)).await?;
+        catalog.check_newest()?;
         let latest = catalog.find(env, bucket, Goal::Latest).await?;
         if let Some((version, checksums)) = waiting.take_if(|(version, _)| *version <= latest.version()) {
             if let Ok(point) = catalog.find(env, bucket, Goal::Index(Some(version.epoch), version.index)).await {

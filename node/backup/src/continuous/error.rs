@@ -24,7 +24,7 @@ pub enum ContinuousError {
         url: String,
     },
     /// Objects that a writer has written are gone.
-    #[error("the newest objects of {url} were deleted, so the backup continues from what is left")]
+    #[error("objects of {url} were deleted, so the backup continues from what is left")]
     Deleted {
         /// Its URL.
         url: String,

@@ -25,8 +25,10 @@ pub use super::base::Written;
 const PAUSE: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(5));
 /// How often a writer looks whether a base, a combination or a drill is due.
 const UPKEEP_EVERY: Duration = Duration::from_secs(5);
-/// How often it lists the bucket, to learn what was pruned.
-const LIST_EVERY: Duration = Duration::from_secs(600);
+/// It lists the bucket, to learn what was pruned or lost. The pause grows with the list, which takes a request for 1,000 objects.
+const LIST_PAUSE_PER_CHUNK: Duration = Duration::from_millis(7);
+const LIST_PAUSE_MIN: Duration = Duration::from_secs(15);
+const LIST_PAUSE_MAX: Duration = Duration::from_secs(600);
 /// Attempts of [`update`] at a base.
 const BASE_ATTEMPTS: u32 = 5;
 
@@ -170,7 +172,7 @@ impl<V: Views> Active<'_, V> {
         let mut archiver = Archiver::start(env, source, bucket, &catalog, true).await?;
         let (record, first) = (archiver.record.clone(), archiver.run_first);
         progress.state.update(|state| {
-            let last = catalog.timeline(&record.epochs).last();
+            let last = archiver.resumed_after.or(catalog.timeline(&record.epochs).last());
             state.archived = last.map(|index| Version { epoch: record.epoch(), index });
             state.catalog = catalog;
             state.restorable_from = restorable_from(state, &record, first);
@@ -207,7 +209,9 @@ impl<V: Views> Active<'_, V> {
         let mut avoided = BTreeSet::new();
         loop {
             let round = async {
-                if env.now() >= listed_at + LIST_EVERY {
+                let chunks = progress.state.read(|state| state.catalog.chunks.len());
+                let pause = LIST_PAUSE_PER_CHUNK.mul_f64(chunks as f64).clamp(LIST_PAUSE_MIN, LIST_PAUSE_MAX);
+                if env.now() >= listed_at + pause {
                     self.list(record, first).await?;
                     listed_at = env.now();
                 }
@@ -234,10 +238,14 @@ impl<V: Views> Active<'_, V> {
     }
 
     async fn list(&self, record: &EpochRecord, first: LogIndex) -> Result<()> {
-        let before = self.progress.state.read(|state| state.archived);
+        let (before, had_base) = self.progress.state.read(|state| (state.archived, state.restorable_from.is_some()));
         let mut catalog = Catalog::load(self.env, self.bucket).await?;
-        let has_lost_entries = catalog.timeline(&record.epochs).last() < before.map(|before| before.index);
-        if has_lost_entries || (before.is_some() && catalog.epochs.is_empty()) {
+        let is_intact = |archived: Version| {
+            let runs = catalog.timeline(&record.epochs).runs;
+            let run = runs.iter().find(|run| run.last() >= archived.index);
+            !catalog.epochs.is_empty() && run.is_some_and(|run| !had_base || !run.bases.is_empty())
+        };
+        if !before.is_none_or(is_intact) {
             return Err(ContinuousError::Deleted { url: self.bucket.url().to_owned() });
         }
         self.progress.state.update(|state| {

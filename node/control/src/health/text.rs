@@ -360,7 +360,7 @@ impl fmt::Display for Remedy {
             }
             Remedy::ResumeBackup(url) => write!(
                 f,
-                "start its writer, or repair what that reports: beam backup {url} --follow\n\
+                "start its writer with its key, or repair what that reports: beam backup {url} --follow\n\
                  if the backup is no longer wanted: beam backup forget {url}"
             ),
             Remedy::AwaitBase => f.write_str("wait while the writer copies a base, or repair what it reports"),

@@ -94,7 +94,8 @@ fn target(start: &Start) -> Result<Option<ViewTarget>> {
 }
 
 async fn find_base(start: &Start, bucket: &Bucket, log: &LogProveReply) -> Result<Option<BaseName>, ContinuousError> {
-    let end = start.log.tail(false, start.env.now() + ANSWER_WITHIN).await?;
+    // Only the leader knows the end: a log node that was just added may still be copying.
+    let end = start.log.tail(true, start.env.now() + ANSWER_WITHIN).await?;
     let catalog = Catalog::of_backup(&start.env, bucket, Some(&start.topology.cluster)).await?;
     base_for(bucket, &catalog, log, end.index)
 }

@@ -267,9 +267,34 @@ fn a_writer_whose_bucket_was_emptied_begins_again() {
         site.archived().await?;
         site.store.objects().clear();
         let last = site.write(1).await?;
-        site.env.sleep(seconds(650)).await;
+        site.env.sleep(seconds(40)).await;
         let drilled = Box::pin(drill(&site.env, &site.source, &bucket(&site.store), &site.cluster.scratch())).await?;
         assert_eq!(drilled.version, last);
+        Ok(())
+    });
+}
+
+#[test]
+fn a_deleted_chunk_fails_the_drill_until_the_writer_has_filled_the_gap() {
+    story(single, |mut site| async move {
+        site.write(2).await?;
+        site.add_base().await?;
+        let _writer = site.follow();
+        for _ in 0..4 {
+            site.write(1).await?;
+            site.archived().await?;
+        }
+        let chunk = site.store.objects().keys().filter(|name| name.starts_with("log/")).nth_back(1).cloned();
+        site.store.objects().remove(&chunk.context("a chunk")?);
+        let run =
+            async |store| Box::pin(drill(&site.env, &site.source, &bucket(&store), &site.cluster.scratch())).await;
+        let (lost, last) = (site.written[4].index, site.written[5]);
+        let refusal = run(site.store.copy()).await.unwrap_err().to_string();
+        ensure!(refusal.contains(&format!("lacks the entries {lost} to {lost}")), "{refusal}");
+
+        site.env.sleep(seconds(40)).await;
+        assert_eq!(run(site.store.clone()).await?.version, last);
+        site.catalog().await?.find(&site.env, &bucket(&site.store), Goal::Index(None, lost)).await?;
         Ok(())
     });
 }
