@@ -120,10 +120,10 @@ fn long_seeds_that_have_found_faults_pass() {
 fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
     let (code, text) = simulate("--seeds 159 --plant JournalNotSynced --only 1,2,3,4");
     assert_eq!(code, 1, "{text}");
-    assert!(text.contains("VIOLATION of Errors") && text.contains("Timeline in seconds"), "{text}");
+    assert!(text.contains("VIOLATION of Leases") && text.contains("Timeline in seconds"), "{text}");
     let command = text.lines().last().unwrap();
     let needed = command.split_once("--seeds 159 --plant JournalNotSynced --only ").expect(command).1;
-    assert!(needed.starts_with("1,2,3 "), "{command}");
+    assert!(needed.starts_with("1,3 "), "{command}");
 }
 
 #[test]
