@@ -27,9 +27,14 @@ export class Files {
     const path = join(this.#folder, name);
     writeFileSync(path, content);
     const data = { items: [], files: [path], dragOperationsMask: 1 };
-    for (const type of ["dragEnter", "dragOver", "drop"]) {
-      await this.#tab.send("Input.dispatchDragEvent", { type, x: 200, y: 200, data });
-    }
+    const drag = (type) => this.#tab.send("Input.dispatchDragEvent", { type, x: 200, y: 200, data });
+    // A drop is lost unless the page has accepted the drag.
+    await until("the page to accept the file", async () => {
+      await drag("dragEnter");
+      await drag("dragOver");
+      return (await this.#tab.texts("#drop")).length > 0;
+    });
+    await drag("drop");
     await this.#tab.sees("#upload");
   }
 
