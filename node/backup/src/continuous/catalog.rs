@@ -105,6 +105,13 @@ pub struct Point {
     pub index: LogIndex,
 }
 
+impl Span {
+    /// All entries of a chunk of this size.
+    pub(super) fn whole(chunk: ChunkName, bytes: u64) -> Span {
+        Span { chunk, bytes, first: chunk.first, last: chunk.last }
+    }
+}
+
 impl Point {
     /// Its version.
     pub fn version(&self) -> Version {

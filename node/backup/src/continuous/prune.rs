@@ -169,7 +169,7 @@ async fn replaced_chunks(
             following.iter().take_while(|chunk| chunk.epoch == outer.epoch && chunk.last <= outer.last).count();
         rest = following;
         let Some(record) = catalog.epochs.get(&outer.epoch).filter(|_| inside > 0) else { continue };
-        let whole = Span { chunk: *outer, bytes: 0, first: outer.first, last: outer.last };
+        let whole = Span::whole(*outer, catalog.chunks[outer]);
         match chunks::read(env, bucket, record.log, &whole).await {
             Ok(_) => {
                 replaced.extend(&following[..inside]);

@@ -23,6 +23,6 @@ pub async fn drop_entry(env: &Env, bucket: &Bucket, entry: Version) -> Result<()
 
 /// The entries of a chunk.
 pub async fn entries(env: &Env, bucket: &Bucket, catalog: &Catalog, chunk: &ChunkName) -> Result<Vec<Entry>> {
-    let whole = Span { chunk: *chunk, bytes: 0, first: chunk.first, last: chunk.last };
+    let whole = Span::whole(*chunk, 0);
     chunks::read(env, bucket, catalog.epochs[&chunk.epoch].log, &whole).await
 }

@@ -34,7 +34,7 @@ pub async fn verify(env: &Env, bucket: &Bucket, catalog: &Catalog, mut tell: imp
     reads.extend(parts.iter().map(|part| async move { Ok(bucket.get(env, part).await.map(drop)?) }.boxed()));
     for (chunk, bytes) in &catalog.chunks {
         let Some(record) = catalog.epochs.get(&chunk.epoch) else { continue };
-        let whole = Span { chunk: *chunk, bytes: *bytes, first: chunk.first, last: chunk.last };
+        let whole = Span::whole(*chunk, *bytes);
         reads.push(async move { chunks::read(env, bucket, record.log, &whole).await.map(drop) }.boxed());
     }
     let all = verified.objects + reads.len() as u64;

@@ -44,7 +44,11 @@ impl Exporter {
         let ratio = ratio(variable("OTEL_TRACES_SAMPLER").as_deref(), variable("OTEL_TRACES_SAMPLER_ARG").as_deref())?;
         let attributes = variable("OTEL_RESOURCE_ATTRIBUTES").unwrap_or_default();
         let service = variable("OTEL_SERVICE_NAME").unwrap_or(service_name(&attributes).unwrap_or(service).into());
-        let client = plain_http().timeout(EXPORT_WITHIN).build().map_err(|error| TracesError(error.to_string()))?;
+        // The library applies these variables only to a client of its own.
+        let milliseconds = |name| variable(name)?.parse().ok();
+        let timeout = milliseconds("OTEL_EXPORTER_OTLP_TRACES_TIMEOUT").or(milliseconds("OTEL_EXPORTER_OTLP_TIMEOUT"));
+        let timeout = timeout.map_or(EXPORT_WITHIN, std::time::Duration::from_millis);
+        let client = plain_http().timeout(timeout).build().map_err(|error| TracesError(error.to_string()))?;
         let exporter = opentelemetry_otlp::SpanExporter::builder().with_http().with_http_client(client).build();
         let provider = SdkTracerProvider::builder()
             .with_batch_exporter(exporter.map_err(|error| TracesError(error.to_string()))?)
