@@ -4,9 +4,6 @@ use crate::client::Client;
 use crate::error::ClientError;
 use beam_wire::Version;
 use beam_wire::message::backup::{ApiBackups, BackupStatus};
-use std::time::Duration;
-
-const BACKUPS_WITHIN: Duration = Duration::from_secs(2);
 
 impl Client {
     /// Waits until a version is in a continuous backup. It then survives the loss of all datacenters.
@@ -26,12 +23,14 @@ impl Client {
         self.ask_any(&ApiBackups { archived: Some(version) }).await.map(drop)
     }
 
-    /// The continuous backups, by URL. It takes two seconds at most.
+    /// The continuous backups, by URL; none if the api nodes are of a release without them.
     ///
     /// # Errors
     /// As [`Client::api_load`].
     pub async fn backups(&self) -> Result<Vec<BackupStatus>, ClientError> {
-        let client = self.ending(self.deadline_after(BACKUPS_WITHIN));
-        Ok(client.ask_any(&ApiBackups { archived: None }).await?.backups)
+        match self.ask_any(&ApiBackups { archived: None }).await {
+            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
+            known => Ok(known?.backups),
+        }
     }
 }

@@ -20,9 +20,9 @@ use beam_testbed::{TopologyBuilder, eventually};
 use beam_view::storage::StoreOptions;
 use beam_wire::command::FORMAT;
 use beam_wire::env::sim::{Link, SimWorld};
-use beam_wire::env::{Env, Size, Sizes, SrvAnswer, SrvTarget, Task};
+use beam_wire::env::{DnsError, Env, Size, Sizes, SrvAnswer, SrvTarget, Task};
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, NodeAddress, Peers, Target};
-use beam_wire::topology::{self, LiveTopology, Topology};
+use beam_wire::topology::{self, LiveTopology, Topology, service_name};
 use beam_wire::{ClientRole, Identity, LogIndex, Name, Role};
 use futures::FutureExt;
 use std::collections::BTreeMap;
@@ -67,6 +67,8 @@ pub struct SimCluster {
     pub backup: Option<FromBackup>,
     /// The topologies that the directories of clients follow.
     of_clients: Vec<LiveTopology>,
+    /// All datacenters as of the last removal of one, so that each keeps its addresses.
+    numbered: Vec<Name>,
     clients: u8,
     joined: u8,
 }
@@ -113,6 +115,7 @@ impl SimCluster {
             adjust: |_| {},
             backup: None,
             of_clients: Vec::new(),
+            numbered: Vec::new(),
             clients: 0,
             joined: 0,
             authority,
@@ -130,7 +133,22 @@ impl SimCluster {
     }
 
     fn place(&self, datacenter: &Name) -> u8 {
-        self.topology.datacenters.iter().position(|d| d == datacenter).expect("a datacenter of the topology") as u8 + 1
+        self.all_datacenters().position(|d| d == datacenter).expect("a datacenter of the topology") as u8 + 1
+    }
+
+    /// Those of the topology, and those that were removed from it.
+    fn all_datacenters(&self) -> impl Iterator<Item = &Name> {
+        self.numbered.iter().chain(self.topology.datacenters.iter().filter(|name| !self.numbered.contains(name)))
+    }
+
+    /// Removes a datacenter from the topology and from DNS. It stops no node.
+    pub fn remove_datacenter(&mut self, datacenter: &Name) {
+        self.numbered = self.all_datacenters().cloned().collect();
+        Arc::make_mut(&mut self.topology).remove_datacenter(datacenter);
+        for role in Role::ALL {
+            let service = service_name(role, datacenter, &self.topology.zone);
+            self.world.dns().set(&service, Err(DnsError::NoSuchName(service.clone())));
+        }
     }
 
     /// All addresses that nodes and clients of a datacenter can have.
@@ -300,6 +318,13 @@ impl SimCluster {
         Ok(())
     }
 
+    /// The topology for a client, which [`SimCluster::reload_topology`] changes.
+    pub fn live_topology(&mut self) -> LiveTopology {
+        let topology = LiveTopology::new(self.topology.clone());
+        self.of_clients.push(topology.clone());
+        topology
+    }
+
     /// Whether a node is running.
     pub fn is_running(&self, name: &Name) -> bool {
         self.running.contains_key(name)
@@ -375,9 +400,7 @@ impl SimCluster {
         let options = DirectoryOptions::default();
         let roles = [Role::Log, Role::View, Role::Api];
         let directory = Directory::start(&env, &self.topology.zone, datacenters, &roles, options);
-        let topology = LiveTopology::new(self.topology.clone());
-        directory.follow(&topology);
-        self.of_clients.push(topology);
+        directory.follow(&self.live_topology());
         peers.report_failures_to(&directory);
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), datacenter.clone());
         Ok((peers, directory, log))

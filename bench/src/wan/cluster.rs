@@ -139,7 +139,7 @@ impl Cluster {
         let (status, (node, load)) = tokio::try_join!(site.client.status(), site.client.api_load())?;
         let reports = Reports {
             past: None,
-            backups: &[],
+            backups: Ok(&[]),
             status: &status,
             load: Some((&node, &load)),
             checks: None,

@@ -28,8 +28,8 @@ const TIMEOUT: Duration = Duration::from_secs(6);
 const FRESH_FOR: Duration = Duration::from_millis(300);
 
 /// What api nodes report for the findings.
-type Status =
-    (ApiStatusReply, (Name, ApiLoadReply), Option<ApiHealthReply>, Vec<Suspect>, Option<Past>, Vec<BackupStatus>);
+type Status = (ApiStatusReply, (Name, ApiLoadReply), Option<ApiHealthReply>, Vec<Suspect>, Option<Past>, Backups);
+type Backups = Result<Vec<BackupStatus>, ClientError>;
 
 /// See the top of this file.
 pub struct Monitor {
@@ -158,9 +158,9 @@ impl Monitor {
                 found => found.map(Some),
             }
         };
-        // The findings say why these are unknown.
+        // The findings say why it is unknown.
         let past = async { Ok(self.client.past().await.ok()) };
-        let backups = async { Ok(self.client.backups().await.unwrap_or_default()) };
+        let backups = async { Ok(self.client.backups().await) };
         let asking = async {
             Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined, past, backups)?)
         };
@@ -175,7 +175,7 @@ impl Monitor {
             nodes.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
         let reports = Reports {
             past: *past,
-            backups,
+            backups: backups.as_deref().map_err(|error| error as _),
             status,
             load: Some((node, load)),
             checks: checks.as_ref(),

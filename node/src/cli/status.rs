@@ -50,9 +50,7 @@ pub fn run(args: Args) -> Result<()> {
             client.past(),
             client.backups()
         );
-        // The findings say why these are unknown.
-        let backups =
-            backups.inspect_err(|error| tracing::debug!("the backups are unknown: {error}")).unwrap_or_default();
+        // The findings say why it is unknown.
         let past = past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
         let (status, checks) = (status?, checks?);
         let node_reports = node_reports(&args.connection, checks.is_none()).await?;
@@ -67,7 +65,7 @@ pub fn run(args: Args) -> Result<()> {
         expiring: &expiring,
         quarantined: &quarantined,
         past,
-        backups: &backups,
+        backups: backups.as_deref().map_err(|error| error as _),
         topology: &topology,
     };
     let health = diagnose(&reports);

@@ -36,11 +36,7 @@ pub fn without_datacenter(text: &str, topology: &Topology, name: &Name) -> Resul
     let rest: String = tables(text).into_iter().filter(|table| !is_removed(table)).collect();
 
     let mut expected = topology.clone();
-    expected.datacenters.retain(|other| other != name);
-    expected.witnesses.remove(name);
-    expected.read_regions.remove(name);
-    expected.nodes.retain(|node| node.datacenter != *name);
-    expected.links.retain(|link| link.between.0 != *name && link.between.1 != *name);
+    expected.remove_datacenter(name);
     ensure!(
         Topology::parse(&rest, "the new topology")? == expected,
         "its tables are not written as [[datacenter]], [[node]] and [[link]]: remove those of `{name}` with an editor"

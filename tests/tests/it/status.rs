@@ -15,7 +15,7 @@ async fn findings(cluster: &SimCluster, client: &Client) -> Result<Vec<Finding>>
     let status = client.status().await?;
     Ok(diagnose(&Reports {
         past: None,
-        backups: &[],
+        backups: Ok(&[]),
         status: &status,
         load: None,
         checks: None,

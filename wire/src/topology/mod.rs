@@ -316,4 +316,13 @@ impl Topology {
             (one == a && other == b) || (one == b && other == a)
         })
     }
+
+    /// Removes a datacenter with its nodes and its links.
+    pub fn remove_datacenter(&mut self, name: &Name) {
+        self.datacenters.retain(|other| other != name);
+        self.witnesses.remove(name);
+        self.read_regions.remove(name);
+        self.nodes.retain(|node| node.datacenter != *name);
+        self.links.retain(|link| link.between.0 != *name && link.between.1 != *name);
+    }
 }

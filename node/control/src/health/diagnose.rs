@@ -19,6 +19,7 @@ use beam_wire::topology::{Node, Topology};
 use beam_wire::{Name, Role};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
+use std::error::Error;
 
 /// What the nodes of a cluster report.
 #[derive(Clone, Copy, Debug)]
@@ -37,8 +38,8 @@ pub struct Reports<'a> {
     pub quarantined: &'a [Suspect],
     /// How far back the database can be read, if an api node knows that.
     pub past: Option<Past>,
-    /// The continuous backups.
-    pub backups: &'a [BackupStatus],
+    /// The continuous backups, or why they are unknown.
+    pub backups: Result<&'a [BackupStatus], &'a (dyn Error + Sync)>,
     /// What the cluster should be.
     pub topology: &'a Topology,
 }
@@ -101,7 +102,8 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     let (log, views) = (Log::of(reports), Views::of(reports));
     let options = TruncateOptions::of(topology).with(status.views.iter().map(|view| &view.datacenter));
     let options = TruncateOptions { keep_from: past.and_then(|past| past.log_kept_from), ..options };
-    let options = options.with_backups(reports.backups);
+    let known_backups = reports.backups.unwrap_or_default();
+    let options = options.with_backups(known_backups);
     let log_infos = status.log.iter().filter_map(|node| node.status.as_ref().ok());
     let truncation = truncation::decide(&options, &views.responding, log_infos);
 
@@ -134,7 +136,11 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         None => survival::add_finding(&mut findings, unexplained, &log),
     }
     datacenters::merge_findings(&mut findings, reports, views.serve_everything(), &losses);
-    findings.extend(backups::findings(reports.backups));
+    findings.extend(backups::findings(known_backups));
+    // Only log nodes know the backups. If none responds, another finding says so.
+    if let Some(error) = reports.backups.err().filter(|_| status.log.iter().any(|node| node.status.is_ok())) {
+        findings.push(Finding::degraded(Cause::BackupsUnknown(error.to_string()), None));
+    }
     findings.sort_by_key(|finding| Reverse((finding.severity, finding.is_outage())));
 
     Health {
@@ -150,7 +156,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         is_single_node: single_node.is_some(),
         newest: views.newest,
         past,
-        backups: reports.backups.to_vec(),
+        backups: known_backups.to_vec(),
         truncation: truncation.map(|truncation| (truncation, options)),
     }
 }

@@ -212,6 +212,8 @@ pub enum Cause {
         /// Why not.
         fault: BackupFault,
     },
+    /// The state of the continuous backups could not be read, for this reason.
+    BackupsUnknown(String),
     /// The log grows because it cannot be truncated, or is truncated although some nodes need the entries.
     LogRetention {
         /// What may be truncated, and what prevents more.
@@ -264,6 +266,8 @@ pub enum Remedy {
         /// Those that become voters then, all at once.
         promote: Vec<Name>,
     },
+    /// Remove these voters, whose datacenter has left the topology.
+    RemoveVoters(Vec<Name>),
     /// Wait until a voter has replaced its former Raft id, or run `beam log replace`.
     ReplaceVoter(Name),
     /// Wait until a voter has archived its outdated log, or run `beam log rebuild`.

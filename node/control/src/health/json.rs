@@ -102,6 +102,7 @@ fn cause_fields(cause: &Cause) -> Value {
         Cause::CertificatesExpire { nodes, days } => {
             json!({ "kind": "certificates_expire", "nodes": names(nodes), "days": days })
         }
+        Cause::BackupsUnknown(why) => json!({ "kind": "backups_unknown", "error": why }),
         Cause::Backup { url, fault } => fault.document(url),
         Cause::QueryQuarantined(Suspect { query, incidents, .. }) => json!({
             "kind": "query_quarantined", "id": format!("{:016x}", query.fingerprint),
@@ -150,6 +151,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::AddMembers { add, promote } => {
             json!({ "kind": "add_members", "add": names(add), "promote": names(promote) })
         }
+        Remedy::RemoveVoters(nodes) => json!({ "kind": "remove_voters", "nodes": names(nodes) }),
         Remedy::ReplaceVoter(node) => json!({ "kind": "replace_voter", "node": node.as_str() }),
         Remedy::RebuildLog(node) => json!({ "kind": "rebuild_log", "node": node.as_str() }),
         Remedy::RebuildDamagedLog { node, new_leader } => json!({

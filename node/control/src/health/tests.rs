@@ -82,6 +82,10 @@ enum Command {
         #[arg(optional)]
         text: String,
     },
+    /// A datacenter is removed from all topologies, and its log nodes stay members.
+    RemoveDatacenter(String),
+    /// The call for the continuous backups fails.
+    BackupsFail(String),
     /// The size of the log in GiB.
     LogGib(u64),
     /// Shows the findings.
@@ -130,6 +134,8 @@ struct Cluster {
     stalled: Vec<Name>,
     ahead: Vec<Name>,
     cannot_apply: Vec<Name>,
+    removed: Option<Name>,
+    backups_error: Option<std::io::Error>,
 }
 
 fn names(nodes: &[String]) -> Vec<Name> {
@@ -161,6 +167,8 @@ impl Cluster {
             stalled: vec![],
             ahead: vec![],
             cannot_apply: vec![],
+            removed: None,
+            backups_error: None,
         }
     }
 
@@ -213,6 +221,7 @@ impl Cluster {
         for (datacenter, responds) in log_nodes.chain(self.views.iter().map(|(_, dc, view)| (dc, view.is_some()))) {
             *is_up.entry(datacenter.clone()).or_default() |= responds;
         }
+        is_up.retain(|datacenter, _| self.removed.as_ref() != Some(datacenter));
         let api = is_up.into_iter().map(|(datacenter, is_up)| NodeStatus {
             node: name(&format!("api-{datacenter}-1")),
             datacenter,
@@ -246,7 +255,7 @@ impl Cluster {
             node: name("api-va-1"),
             datacenter: name("va"),
             recent: None,
-            log: log.collect(),
+            log: log.filter(|node| self.removed.as_ref() != Some(&node.datacenter)).collect(),
             views: views.collect(),
             hedges: 0,
             requests: 0,
@@ -268,7 +277,7 @@ impl Cluster {
         let load = Some((&status.node, &load));
         let health = diagnose(&Reports {
             past: None,
-            backups: &[],
+            backups: self.backups_error.as_ref().map_or(Ok(&[]), |error| Err(error)),
             status: &status,
             load,
             checks: Some(&checks),
@@ -353,6 +362,11 @@ impl goldenscript::Runner for Cluster {
                     completed_at: Duration::ZERO,
                 }];
             }
+            Command::RemoveDatacenter(datacenter) => {
+                self.topology.remove_datacenter(&name(datacenter));
+                self.removed = Some(name(datacenter));
+            }
+            Command::BackupsFail(why) => self.backups_error = Some(std::io::Error::other(why.clone())),
             Command::LogGib(gib) => self.log_gib = *gib,
             Command::Health => return self.findings(false),
             Command::Json => return self.findings(true),
@@ -363,7 +377,7 @@ impl goldenscript::Runner for Cluster {
 
 #[test]
 fn stories() {
-    stories::run("src/health/stories", 15, Cluster::new);
+    stories::run("src/health/stories", 17, Cluster::new);
 }
 
 #[test]

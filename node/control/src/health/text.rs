@@ -165,6 +165,7 @@ impl fmt::Display for Cause {
                     in_days(*days)
                 ),
             },
+            Cause::BackupsUnknown(why) => write!(f, "it is unknown whether continuous backups are up to date: {why}"),
             Cause::Backup { url, fault } => f.write_str(&fault.sentence(url)),
             Cause::QueryQuarantined(suspect) => {
                 let (id, nodes) = (suspect.query.fingerprint, nodes_of(suspect));
@@ -273,6 +274,12 @@ impl fmt::Display for Remedy {
                 let (nodes, role) = if promote.is_empty() { (add, "learn") } else { (promote, "vote") };
                 write!(f, "let {} {role}: {}", list(nodes, "and"), self.commands().join("; "))
             }
+            Remedy::RemoveVoters(_) => write!(
+                f,
+                "its datacenter is not in topology.toml; if it is gone for good: {}\n\
+                 otherwise copy a topology.toml that has the datacenter to all machines",
+                self.commands().concat()
+            ),
             Remedy::ReplaceVoter(node) => {
                 write!(
                     f,
@@ -401,6 +408,9 @@ impl Remedy {
                 let promoted: Vec<&str> = promote.iter().map(Name::as_str).collect();
                 let promotion = (!promote.is_empty()).then(|| format!("beam log promote {}", promoted.join(" ")));
                 add.iter().map(|node| format!("beam log add {node}")).chain(promotion).collect()
+            }
+            Remedy::RemoveVoters(nodes) => {
+                vec![format!("beam log remove {}", nodes.iter().map(Name::as_str).collect::<Vec<_>>().join(" "))]
             }
             Remedy::ReplaceVoter(node) => vec![format!("beam log replace {node}")],
             Remedy::RebuildLog(_) => vec![REBUILD_LOG.to_owned()],

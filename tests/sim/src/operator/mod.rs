@@ -3,6 +3,7 @@
 //! During a run, the operator carries out planned [`operations`] and deals with [`disasters`]. After it, the operator knows nothing but
 //! the remedies of the status ([`repair`]).
 
+mod datacenters;
 pub mod disasters;
 pub mod operations;
 pub mod repair;
@@ -17,7 +18,7 @@ use beam_control::repartition::Nodes;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
 use beam_tests::SimCluster;
-use beam_wire::message::log::{Apply, Change, LogInfoReply};
+use beam_wire::message::log::{Apply, Change, LogInfoReply, MemberName};
 use beam_wire::{ClientRole, Name};
 use futures::future::join_all;
 use std::cell::Cell;
@@ -59,7 +60,7 @@ impl Operator {
             reports.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
         Ok(diagnose(&Reports {
             past: None,
-            backups: &backups.unwrap_or_default(),
+            backups: backups.as_deref().map_err(|error| error as _),
             status: &status,
             load: Some((&node, &load)),
             checks: Some(&checks),
@@ -89,6 +90,12 @@ impl Operator {
     pub async fn log_infos(&self, site: &Site, within: Duration) -> Vec<LogInfoReply> {
         let (nodes, deadline) = (self.log.nodes(), site.env.now() + within);
         join_all(nodes.iter().map(|node| self.log.info(&node.node, deadline))).await.into_iter().flatten().collect()
+    }
+
+    /// As `beam log remove`.
+    async fn remove(&self, site: &Site, nodes: &[Name]) -> Result<()> {
+        let members = nodes.iter().map(|node| MemberName { node: node.clone(), raft_id: None }).collect();
+        self.change(site, Change::Remove { members }).await
     }
 
     /// Changes the members of the log, unless its plan is refused.

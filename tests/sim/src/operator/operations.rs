@@ -1,6 +1,6 @@
 //! What an operator does to a running cluster. Faults go on meanwhile, so each operation may fail, or stay half done.
 
-use super::{PATIENCE, disasters, topology};
+use super::{PATIENCE, datacenters, disasters, topology};
 use crate::chance::Chance;
 use crate::scenario::{Event, Kind};
 use crate::site::{CERTIFICATE_LIFETIME, Site};
@@ -13,7 +13,7 @@ use beam_control::truncation::{self, TruncateOptions};
 use beam_control::upgrade;
 use beam_testbed::name;
 use beam_wire::command::FORMAT;
-use beam_wire::message::log::{Change, MemberName};
+use beam_wire::message::log::Change;
 use beam_wire::topology::Node;
 use beam_wire::{Name, Role};
 use std::path::Path;
@@ -77,8 +77,7 @@ async fn change_cluster(site: &Rc<Site>, event: &Event, chance: &Chance) -> Resu
             ensure!(site.voters().len() > 3, "there are only three log nodes");
             ensure!(operator.are_all_voters_sound(site).await, "not all log nodes are sound voters");
             site.fire(event, &log_node.name);
-            let members = vec![MemberName { node: log_node.name.clone(), raft_id: None }];
-            operator.change(site, Change::Remove { members }).await?;
+            operator.remove(site, std::slice::from_ref(&log_node.name)).await?;
             if !log_node.has(Role::View) && !log_node.has(Role::Api) {
                 site.retire(&log_node);
             }
@@ -93,6 +92,9 @@ async fn change_cluster(site: &Rc<Site>, event: &Event, chance: &Chance) -> Resu
             site.fire(event, "begins");
             back_up(site).await
         }
+        Kind::AddDatacenter => datacenters::add(site, event, chance).await,
+        Kind::ReplaceDatacenter => datacenters::replace(site, event, chance).await,
+        Kind::RetireDatacenter => datacenters::retire(site, event, chance).await,
         Kind::Upgrade => upgrade_format(site, event, chance).await,
         Kind::LostMajority => disasters::lose_majority(site, event, chance).await,
         Kind::LostLogDisks => disasters::lose_log_disks(site, event).await,

@@ -191,6 +191,7 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
             }
         }
         Remedy::ReplaceVoter(node) => operator.change(site, Change::Replace { node: node.clone() }).await?,
+        Remedy::RemoveVoters(nodes) => operator.remove(site, nodes).await?,
         Remedy::RecoverLog => recover(site, &[]).await?,
         Remedy::ReturnDatacenter(datacenter) => {
             operator.change(site, Change::Return { datacenter: datacenter.clone() }).await?

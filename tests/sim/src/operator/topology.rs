@@ -27,6 +27,7 @@ async fn lose_replica_beside_spare(site: &Rc<Site>, event: &Event, chance: &Chan
     let spare = name(&format!("{}-s{}", replica.datacenter, event.number));
     {
         let _busy = site.operator.busy.lock().await;
+        ensure!(site.machine(&replica.name).is_some(), "{} was removed meanwhile", replica.name);
         site.fire(event, format!("{spare} is added, and {} is switched off", replica.name));
         site.edit_topology(|topology| topology.view.spare_after = Some(patience));
         let (name, datacenter) = (spare.clone(), replica.datacenter.clone());
@@ -80,7 +81,7 @@ async fn add_read_region(site: &Rc<Site>, event: &Event, chance: &Chance) -> Res
 }
 
 /// Copies the topology to one machine after the other, so that nodes run with different ones for a while.
-async fn hand_out(site: &Site, chance: &Chance) -> Result<()> {
+pub(super) async fn hand_out(site: &Site, chance: &Chance) -> Result<()> {
     site.cluster.borrow().reload_topology()?;
     for machine in site.machines() {
         machine.reload_topology(site)?;

@@ -8,7 +8,8 @@ use std::time::Duration;
 const FIRST_FAULTS_MAX: usize = 40;
 
 macro_rules! kinds {
-    (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+; topology: $($change:ident),+;) => {
+    (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+; topology: $($change:ident),+;
+     datacenters: $($move:ident),+;) => {
         /// What happens. [`crate::faults`], [`crate::operator::operations`] and [`crate::backups`] say what each kind does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Kind {
@@ -16,6 +17,7 @@ macro_rules! kinds {
             $($operation,)+
             $($backup,)+
             $($change,)+
+            $($move,)+
         }
 
         impl Kind {
@@ -23,7 +25,9 @@ macro_rules! kinds {
             const OPERATIONS: &[Kind] = &[$(Kind::$operation),+];
             const BACKUPS: &[Kind] = &[$(Kind::$backup),+];
             const OF_TOPOLOGY: &[Kind] = &[$(Kind::$change),+];
-            pub const ALL: &[Kind] = &[$(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup,)+ $(Kind::$change),+];
+            const OF_DATACENTERS: &[Kind] = &[$(Kind::$move),+];
+            pub const ALL: &[Kind] =
+                &[$(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup,)+ $(Kind::$change,)+ $(Kind::$move),+];
         }
     };
 }
@@ -41,6 +45,8 @@ kinds! {
         Follow, BucketFault, KillWriter, Prune, Drill, Standby, RestoreFromBucket;
     topology:
         Spare, Witness, ReadRegion;
+    datacenters:
+        AddDatacenter, ReplaceDatacenter, RetireDatacenter;
 }
 
 impl Kind {
@@ -124,6 +130,10 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
         if !chance.one_in(3) {
             events.push(Event { number: 0, kind, at: any_time() / 2, lasts: chance.ms(1000..=20_000) });
         }
+    }
+    if chance.one_in(6) {
+        let kind = chance.pick(Kind::OF_DATACENTERS);
+        events.push(Event { number: 0, kind, at: any_time() / 2, lasts: chance.ms(1000..=20_000) });
     }
     events.into_iter().enumerate().map(|(number, event)| Event { number, ..event }).collect()
 }

@@ -77,6 +77,10 @@ impl Site {
         }
         let reader = cluster.client(&topology.datacenters[0], &topology.datacenters, ClientRole::Reader).await?;
         let operator = Operator::connect(&mut cluster).await?;
+        let live = cluster.live_topology();
+        for client in clients.iter().map(|(_, client)| client).chain([&reader, &operator.client]) {
+            client.follow_topology(&live);
+        }
         let backups = Backups::new(&mut cluster, &Scenario::draw(scenario.seed))?;
 
         let is_renewed = scenario.has(Kind::RenewCertificates);
@@ -111,21 +115,24 @@ impl Site {
             env,
         });
         site.set_all_links();
-        topology.nodes.iter().for_each(|node| site.install(node));
+        for node in &topology.nodes {
+            site.install(node);
+        }
         Ok(site)
     }
 
     /// Adds a machine that is in DNS, but not in the topology that running nodes have read.
-    pub fn add_machine(self: &Rc<Site>, node: Node) {
+    pub fn add_machine(self: &Rc<Site>, node: Node) -> Rc<Machine> {
         self.cluster.borrow_mut().add_node(node.clone(), 0.0);
         self.set_all_links();
-        self.install(self.topology().node(&node.name).expect("it was added"));
+        self.install(self.topology().node(&node.name).expect("it was added"))
     }
 
-    fn install(self: &Rc<Site>, node: &Node) {
+    fn install(self: &Rc<Site>, node: &Node) -> Rc<Machine> {
         let machine = Rc::new(Machine::new(self, node));
         self.machines.borrow_mut().push(machine.clone());
-        self.spawn(machine.supervise(self.clone()));
+        self.spawn(machine.clone().supervise(self.clone()));
+        machine
     }
 
     /// Stops a log node for good, and removes it from the topology and from DNS.
@@ -138,6 +145,15 @@ impl Site {
         let service = service_name(Role::Log, &machine.datacenter, &self.topology().zone);
         self.world.dns().set(&service, Ok(SrvAnswer { targets: Vec::new(), ttl: Duration::from_secs(30) }));
         self.cluster.borrow().publish_dns();
+    }
+
+    /// Removes a datacenter from the topology and from DNS. Returns its machines, which go on running, but never start again.
+    pub fn remove_datacenter(&self, datacenter: &Name) -> Vec<Rc<Machine>> {
+        let removed = self.machines_that(|machine| machine.datacenter == *datacenter);
+        removed.iter().for_each(|machine| machine.is_off.set(true));
+        self.machines.borrow_mut().retain(|machine| machine.datacenter != *datacenter);
+        self.cluster.borrow_mut().remove_datacenter(datacenter);
+        removed
     }
 
     /// Runs a part of the simulator beside the others.

@@ -156,7 +156,7 @@ impl Site {
             expiring: &[],
             quarantined: &[],
             past: None,
-            backups: &backups,
+            backups: Ok(&backups),
             topology: &self.cluster.topology,
         }))
     }

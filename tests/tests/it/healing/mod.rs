@@ -68,7 +68,7 @@ impl Site {
         let (status, (node, load), checks) = tokio::try_join!(client.status(), client.api_load(), client.health())?;
         Ok(diagnose(&Reports {
             past: None,
-            backups: &[],
+            backups: Ok(&[]),
             status: &status,
             load: Some((&node, &load)),
             checks: Some(&checks),

@@ -1,11 +1,12 @@
 //! The simulated network. The delay and loss of each packet are determined by the seed.
 
 use crate::env::{Env, Sockets, now};
+use foldhash::{HashMap, HashSet};
 use quinn::udp::{EcnCodepoint, RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, UdpPoller};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha20Rng;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, SocketAddr};
 use std::pin::Pin;
@@ -92,15 +93,15 @@ struct State {
     start: Instant,
     rng: ChaCha20Rng,
     link: Link,
-    links: BTreeMap<Direction, Link>,
-    cut: BTreeSet<Direction>,
+    links: HashMap<Direction, Link>,
+    cut: HashSet<Direction>,
     /// Each with the time at which its queue is empty.
     bottlenecks: BTreeMap<Direction, (Bottleneck, Instant)>,
     overflows: u64,
     /// Until when an address neither sends nor receives.
     stalled: BTreeMap<SocketAddr, Instant>,
     /// The arrival time of the last packet in each direction: later packets that may not overtake it arrive after it.
-    last: BTreeMap<Direction, Instant>,
+    last: HashMap<Direction, Instant>,
     /// Packets in flight, by arrival time, then by sending order.
     in_flight: BTreeMap<(Instant, u64), Packet>,
     sockets: BTreeMap<SocketAddr, Port>,
@@ -132,12 +133,12 @@ impl SimNet {
             start,
             rng: ChaCha20Rng::seed_from_u64(seed),
             link: Link::default(),
-            links: BTreeMap::new(),
-            cut: BTreeSet::new(),
+            links: HashMap::default(),
+            cut: HashSet::default(),
             bottlenecks: BTreeMap::new(),
             overflows: 0,
             stalled: BTreeMap::new(),
-            last: BTreeMap::new(),
+            last: HashMap::default(),
             in_flight: BTreeMap::new(),
             sockets: BTreeMap::new(),
             next: 0,

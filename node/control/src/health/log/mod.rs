@@ -63,6 +63,11 @@ fn leads(info: &LogInfoReply) -> bool {
     info.leader.as_ref() == Some(&info.node)
 }
 
+/// Whether voters, each given as its datacenter, keep a majority without any one datacenter.
+fn survive_any_loss(voters: &[&Name]) -> bool {
+    voters.iter().all(|lost| voters.iter().filter(|other| *other != lost).count() > voters.len() / 2)
+}
+
 impl<'a> Log<'a> {
     pub fn of(reports: &Reports<'a>) -> Self {
         let infos = reports.status.log.iter().filter_map(|node| node.status.as_ref().ok());
@@ -266,10 +271,29 @@ impl<'a> Log<'a> {
     fn voters_without_address(&self) -> Vec<Finding> {
         let is_unknown = |voter: &&Member| self.status.log.iter().all(|known| known.node != voter.node);
         let finding = |voter: &Member| Finding {
-            remedy: Some(Remedy::PublishNodes(vec![voter.node.clone()])),
+            remedy: match self.has_left(voter) && self.has_leader() {
+                true => self.do_without_former_voters(),
+                false => Some(Remedy::PublishNodes(vec![voter.node.clone()])),
+            },
             ..self.unreachable(&voter.node, &voter.datacenter, "it is a voter, but its address is unknown")
         };
         self.voting().into_iter().filter(is_unknown).map(finding).collect()
+    }
+
+    /// Whether the datacenter of a member was removed from the topologies of both the caller and the api node.
+    fn has_left(&self, member: &Member) -> bool {
+        let is_discovered = self.status.log.iter().any(|known| known.datacenter == member.datacenter);
+        !is_discovered && !self.topology.datacenters.contains(&member.datacenter)
+    }
+
+    /// The next step of replacing a datacenter: the old voters go once the others survive the loss of a datacenter.
+    fn do_without_former_voters(&self) -> Option<Remedy> {
+        let (former, staying): (Vec<_>, Vec<_>) = self.voting().into_iter().partition(|voter| self.has_left(voter));
+        let staying: Vec<&Name> = staying.iter().map(|voter| &voter.datacenter).collect();
+        match survive_any_loss(&staying) {
+            true => Some(Remedy::RemoveVoters(former.iter().map(|voter| voter.node.clone()).collect())),
+            false => self.more_voters_than(&staying),
+        }
     }
 
     /// A datacenter was declared a read region while it had a voter.
@@ -342,17 +366,21 @@ impl<'a> Log<'a> {
 
     /// How to get voters that survive the loss of any datacenter. None if the remedy of another finding comes first.
     pub fn more_voters(&self) -> Option<Remedy> {
+        self.more_voters_than(&self.voters())
+    }
+
+    /// The same if only the voters in these datacenters count.
+    fn more_voters_than(&self, voters: &[&'a Name]) -> Option<Remedy> {
         let is_candidate = |node: &Name| self.may_vote(node) && !self.is_listed_as_voter(node);
         let others: Vec<_> = self.status.log.iter().filter(|node| is_candidate(&node.node)).collect();
         let with =
             |standing: Standing| others.iter().copied().filter(move |node| self.standing(&node.node) == standing);
         let ready: Vec<_> = with(Standing::Learner).chain(with(Standing::Outsider)).collect();
         // The fewest that may do: one in each datacenter that has no voter.
-        let mut covered: BTreeSet<&Name> = self.voters().into_iter().collect();
+        let mut covered: BTreeSet<&Name> = voters.iter().copied().collect();
         let fewest: Vec<_> = ready.iter().copied().filter(|node| covered.insert(&node.datacenter)).collect();
         let are_enough = |new: &Vec<&NodeStatus<LogInfoReply>>| {
-            let voters: Vec<&Name> = self.voters().into_iter().chain(new.iter().map(|n| &n.datacenter)).collect();
-            voters.iter().all(|lost| voters.iter().filter(|other| *other != lost).count() > voters.len() / 2)
+            survive_any_loss(&Vec::from_iter(voters.iter().copied().chain(new.iter().map(|node| &node.datacenter))))
         };
         let is_complete = ready.len() == others.len();
         let Some(new) = [fewest, ready].into_iter().find(are_enough) else {
