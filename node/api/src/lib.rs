@@ -6,7 +6,7 @@
 //! A write becomes one entry of the log ([`transact`], [`update`]), or several if it is large ([`bulk`]), and any view can say whether it
 //! was committed ([`committed`]).
 //! [`settings`] reads and guards the settings of the database. [`watch`] streams the changes of each version, [`graph`] a whole graph.
-//! [`history`] finds versions by their time, says who changed what, and undoes it.
+//! [`history`] finds versions by their time, says who changed what, and undoes it. [`backups`] waits until a write is archived.
 //!
 //! The way in is [`ApiRole::start`]. It shows which parts each operation gets; [`serve`] hands each call to its operation.
 //!
@@ -23,6 +23,7 @@
 //! What it never does: it needs no disk, it does not decide the order of writes, and it knows of a view's state only what that reports.
 
 mod admit;
+mod backups;
 mod bulk;
 mod committed;
 mod format;
@@ -95,6 +96,7 @@ pub struct ApiRole {
     requests: Arc<Requests>,
     quarantine: Arc<Quarantine>,
     admission: Arc<Admission>,
+    backups: backups::BackupCalls,
     status_calls: Limit,
     inquiries: Limit,
     _truncation: Task,
@@ -189,6 +191,7 @@ impl ApiRole {
                 limit: watch::limit(),
             },
             versions: versions.clone(),
+            backups: backups::BackupCalls::new(env, &log),
             status: status::Status {
                 env: env.clone(),
                 node,

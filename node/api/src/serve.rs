@@ -168,7 +168,7 @@ impl ApiRole {
                 }
                 Kind::ApiBackups => {
                     let mut call = call.open::<ApiBackups>()?;
-                    let backups = Box::pin(api.status.backups(call.request.archived, deadline)).await?;
+                    let backups = Box::pin(api.backups.answer(call.request.archived, deadline)).await?;
                     call.reply(&backups).await
                 }
                 Kind::ApiMetrics => {
@@ -193,7 +193,7 @@ impl ApiRole {
         match kind {
             _ if is_update => self.admission.write().map(Some),
             ApiTransact | ApiTransactFor | ApiCommitted => self.admission.write().map(Some),
-            ApiPlace | ApiVersionAt | ApiBackups => self.admission.version().map(Some),
+            ApiPlace | ApiVersionAt => self.admission.version().map(Some),
             ApiProgress => self.inquiries.enter().map(Some),
             ApiQueries | ApiLoad | ApiStatus | ApiHealth | ApiMetrics | ApiPast => self.status_calls.enter().map(Some),
             _ => Ok(None),

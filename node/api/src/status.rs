@@ -11,11 +11,10 @@ use beam_remote::log::RemoteLog;
 use beam_remote::view::RemoteViews;
 use beam_wire::env::Env;
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply, NodeStatus};
-use beam_wire::message::backup::Backups;
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::message::view::ViewStatusReply;
 use beam_wire::quic::{Directory, NodeAddress, Peers};
-use beam_wire::{CallError, Code, Name, Role, Version};
+use beam_wire::{CallError, Code, Name, Role};
 use futures::future::{join, join_all};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -24,9 +23,6 @@ use tokio::time::Instant;
 
 /// A node that does not answer within this time is reported as not responding.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// All log nodes know the same backups, so a slow one is not worth a long wait.
-const BACKUPS_TIMEOUT: Duration = Duration::from_millis(700);
 
 /// Concurrent calls for the state of the cluster: each of them asks every log node, or every view.
 const STATUS_CALLS_MAX: usize = 16;
@@ -65,17 +61,6 @@ impl Status {
             views,
             hedges: self.fanout.total.hedges(),
             requests: self.fanout.total.requests(),
-        }
-    }
-
-    /// The continuous backups; with a version, once one of them has it.
-    pub(super) async fn backups(&self, archived: Option<Version>, deadline: Instant) -> Result<Backups, CallError> {
-        let now = self.env.now();
-        // The caller is to get the reason, and not only its own timeout.
-        let deadline = now + deadline.saturating_duration_since(now).mul_f64(0.9);
-        match archived {
-            Some(version) => self.log.archived(version, deadline).await,
-            None => self.log.backups(deadline.min(now + BACKUPS_TIMEOUT)).await,
         }
     }
 

@@ -35,10 +35,6 @@ impl RemoteLog {
                 Err(_) => {}
             }
         }
-        if self.env.now() >= deadline {
-            let message = format!("version {version} is committed, but no backup has it yet: see `beam status`");
-            return Err(CallError::never(Code::Deadline, message));
-        }
         Err(failure)
     }
 

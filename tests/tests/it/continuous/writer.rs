@@ -1,6 +1,6 @@
 //! Writers keep a backup up to date, and the cluster waits for them.
 
-use super::{PATIENCE, single, small, story};
+use super::{PATIENCE, connect, single, small, story};
 use anyhow::{Context, ensure};
 use beam_backup::continuous::ContinuousError;
 use beam_backup::continuous::catalog::Goal;
@@ -15,7 +15,8 @@ use beam_testbed::{eventually, name};
 use beam_tests::backups::bucket;
 use beam_tests::{ms, seconds};
 use beam_wire::message::log::LogInfoReply;
-use beam_wire::{Code, Role};
+use beam_wire::{Code, Position, Role};
+use futures::future::{try_join, try_join_all};
 
 #[test]
 fn a_write_is_archived_within_two_seconds_and_an_idle_log_writes_nothing() {
@@ -42,6 +43,29 @@ fn a_write_is_archived_within_two_seconds_and_an_idle_log_writes_nothing() {
         let version = site.write(1).await?;
         let refusal = site.client.within(seconds(5)).archived(version).await.unwrap_err();
         ensure!(refusal.code() == Some(Code::Deadline) && refusal.to_string().contains("is committed"), "{refusal}");
+        Ok(())
+    });
+}
+
+#[test]
+fn writes_that_wait_for_a_dead_writer_hold_up_no_other_call() {
+    story(single, |mut site| async move {
+        let writer = site.follow();
+        site.write(1).await?;
+        site.archived().await?;
+        drop(writer);
+        let version = site.write(1).await?;
+        // More than a connection has streams.
+        let others = [connect(&mut site.cluster).await?, connect(&mut site.cluster).await?];
+        let waiting = try_join_all((0..1100).map(|number| others[number % 2].archived(version)));
+        let working = async {
+            site.env.sleep(ms(500)).await;
+            let client = site.client.within(seconds(1));
+            assert_eq!(client.version_of(Position::Latest).await?.version, version);
+            assert_eq!(client.backups().await?.len(), 1);
+            Ok(site.follow())
+        };
+        try_join(waiting, working).await.map(drop)?;
         Ok(())
     });
 }
