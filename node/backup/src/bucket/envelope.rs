@@ -25,6 +25,21 @@ const CONTENT_BYTES_MAX: u64 = 1 << 30;
 
 const DAMAGED: &str = "is damaged: its checksum is wrong";
 
+/// Why an object cannot be opened. Each text is the rest of a sentence that begins with the object's name.
+#[derive(Debug, PartialEq, Eq)]
+pub enum OpenError {
+    /// The keys are not those that it was written with.
+    WrongKey(&'static str),
+    /// It is damaged, or needs a newer release.
+    Unreadable(String),
+}
+
+impl From<&str> for OpenError {
+    fn from(why: &str) -> OpenError {
+        OpenError::Unreadable(why.into())
+    }
+}
+
 /// The bytes of an object. `random` must never be used twice.
 pub fn seal(keys: &Keys, name: &str, content: &[u8], random: [u8; 64]) -> Vec<u8> {
     let packed = zstd::bulk::compress(content, LEVEL).expect("compressing in memory does not fail");
@@ -42,18 +57,21 @@ pub fn seal(keys: &Keys, name: &str, content: &[u8], random: [u8; 64]) -> Vec<u8
     [header, encrypted].concat()
 }
 
-/// The content of an object. The error is the rest of a sentence that begins with the object's name.
-pub fn open(keys: &Keys, name: &str, bytes: &[u8]) -> Result<Vec<u8>, String> {
+/// The content of an object.
+pub fn open(keys: &Keys, name: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError> {
     let Some([format, recipients, rest @ ..]) = bytes.strip_prefix(MAGIC) else {
         return Err("is damaged, or no object of a backup".into());
     };
     if *format != FORMAT {
-        return Err(format!("has format {format}, and this version of Beam reads format {FORMAT}: use a newer one"));
+        return Err(OpenError::Unreadable(format!(
+            "has format {format}, and this version of Beam reads format {FORMAT}: use a newer one"
+        )));
     }
     let (first, rest) = rest.split_first_chunk::<32>().ok_or(DAMAGED)?;
     if *recipients == 0 {
         if !keys.0.is_empty() {
-            return Err("is not encrypted, but a key was given: omit the key, or begin a backup at another URL".into());
+            let why = "is not encrypted, but a key was given: omit the key, or begin a backup at another URL";
+            return Err(OpenError::WrongKey(why));
         }
         return if checksum(name, rest) == *first { unpack(rest) } else { Err(DAMAGED.into()) };
     }
@@ -62,10 +80,10 @@ pub fn open(keys: &Keys, name: &str, bytes: &[u8]) -> Result<Vec<u8>, String> {
         let (id, wrapped) = recipient.split_at(size_of::<KeyId>());
         Some((keys.0.iter().find(|key| key.id() == id)?, wrapped))
     });
-    let (key, wrapped) = known.ok_or(match keys.0.is_empty() {
+    let (key, wrapped) = known.ok_or(OpenError::WrongKey(match keys.0.is_empty() {
         true => "is encrypted: name its key file with --key",
         false => "is encrypted with another key: name that key file with --key",
-    })?;
+    }))?;
     let data_key = decrypt(&wrapping_key(key, first), &[], wrapped).ok_or(DAMAGED)?;
     let header = &bytes[..bytes.len() - encrypted.len()];
     unpack(&decrypt(&data_key, &[header, name.as_bytes()].concat(), encrypted).ok_or(DAMAGED)?)
@@ -98,11 +116,11 @@ fn decrypt(key: &[u8], associated: &[u8], bytes: &[u8]) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-fn unpack(packed: &[u8]) -> Result<Vec<u8>, String> {
+fn unpack(packed: &[u8]) -> Result<Vec<u8>, OpenError> {
     let mut content = Vec::new();
     let read =
         zstd::Decoder::with_buffer(packed).and_then(|from| from.take(CONTENT_BYTES_MAX).read_to_end(&mut content));
-    read.map(|_| content).map_err(|why| format!("is damaged: {why}"))
+    read.map(|_| content).map_err(|why| OpenError::Unreadable(format!("is damaged: {why}")))
 }
 
 #[cfg(test)]
@@ -118,10 +136,14 @@ mod tests {
         for key in [1, 2] {
             assert_eq!(open(&Keys::of(&[[3; 32], [key; 32]]), "a", &sealed).unwrap(), CONTENT);
         }
-        assert!(open(&Keys::of(&[[3; 32]]), "a", &sealed).unwrap_err().contains("another key"));
-        assert!(open(&Keys::default(), "a", &sealed).unwrap_err().contains("--key"));
         let plain = seal(&Keys::default(), "a", CONTENT, [9; 64]);
-        assert!(open(&Keys::of(&[[1; 32]]), "a", &plain).unwrap_err().contains("not encrypted"));
+        for (keys, object, advice) in [
+            (Keys::of(&[[3; 32]]), &sealed, "another key"),
+            (Keys::default(), &sealed, "--key"),
+            (Keys::of(&[[1; 32]]), &plain, "not encrypted"),
+        ] {
+            assert!(matches!(open(&keys, "a", object), Err(OpenError::WrongKey(why)) if why.contains(advice)));
+        }
     }
 
     #[test]
@@ -129,7 +151,7 @@ mod tests {
         for keys in [Keys::default(), Keys::of(&[[1; 32], [2; 32]])] {
             let sealed = seal(&keys, "a", CONTENT, [9; 64]);
             assert_eq!(open(&keys, "a", &sealed).unwrap(), CONTENT);
-            assert_eq!(open(&keys, "b", &sealed).unwrap_err(), DAMAGED);
+            assert_eq!(open(&keys, "b", &sealed).unwrap_err(), DAMAGED.into());
             for at in 0..sealed.len() {
                 let mut changed = sealed.clone();
                 changed[at] ^= 4;

@@ -17,6 +17,7 @@ use beam_wire::codec;
 use beam_wire::env::Env;
 use beam_wire::resilience::Backoff;
 use bytes::Bytes;
+use envelope::OpenError;
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -83,7 +84,15 @@ pub enum BucketError {
         /// Its URL.
         object: String,
     },
-    /// An object is damaged, or needs another key or release.
+    /// An object was written with other keys, or with none.
+    #[error("{object} {why}")]
+    WrongKey {
+        /// Its URL.
+        object: String,
+        /// What to do, as the rest of a sentence.
+        why: &'static str,
+    },
+    /// An object is damaged, or needs another release.
     #[error("{object} {why}")]
     Unreadable {
         /// Its URL.
@@ -145,7 +154,10 @@ impl Bucket {
         let bytes = self.request(env, "read", name, || self.objects.get(name)).await?;
         let (keys, of) = (self.keys.clone(), name.to_owned());
         let opened = env.blocking(move || envelope::open(&keys, &of, &bytes)).await;
-        opened.map_err(|why| self.unreadable(name, why))
+        opened.map_err(|error| match error {
+            OpenError::WrongKey(why) => BucketError::WrongKey { object: format!("{}/{name}", self.url), why },
+            OpenError::Unreadable(why) => self.unreadable(name, why),
+        })
     }
 
     /// Reads what [`Bucket::put_value`] wrote.

@@ -14,7 +14,7 @@ use beam_remote::copy::replicas::usable;
 use beam_remote::log::Reader;
 use beam_remote::view::Views;
 use beam_wire::env::Env;
-use beam_wire::message::log::{Entry, Place, Proposed};
+use beam_wire::message::log::{Entries, Entry, Place, Proposed};
 use beam_wire::message::view::Served;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Timestamp, Version};
 use futures::future::join_all;
@@ -41,7 +41,9 @@ pub struct Archiver {
     pub resumed_after: Option<LogIndex>,
     /// The entries that were read, and are not in the bucket yet.
     waiting: Vec<Entry>,
-    closed_at: Option<Instant>,
+    /// When the next chunk may begin.
+    due: Instant,
+    follow: bool,
 }
 
 impl Archiver {
@@ -87,6 +89,8 @@ impl Archiver {
         };
         let (env, bucket) = (env.clone(), bucket.clone());
         Ok(Archiver {
+            due: env.now(),
+            follow,
             env,
             bucket,
             record,
@@ -95,7 +99,6 @@ impl Archiver {
             run_first,
             resumed_after,
             waiting: Vec::new(),
-            closed_at: None,
         })
     }
 
@@ -105,7 +108,6 @@ impl Archiver {
         if self.waiting.is_empty() {
             return Ok(None);
         }
-        self.closed_at = Some(self.env.now());
         let entries = std::mem::take(&mut self.waiting);
         let first = LogIndex(self.reader.position().0 - entries.len() as u64);
         if !self.is_recorded {
@@ -115,32 +117,43 @@ impl Archiver {
         chunks::write(&self.env, &self.bucket, of, first, entries).await.map(Some)
     }
 
-    /// Reads until a chunk is full or due. After a pause, the first entry is due at once.
+    /// Waits until a chunk is due, and reads the entries that are committed by then, or else the next one.
+    ///
+    /// Between two chunks it reads nothing. A frame for each commit would cost the log node and the writer more than the entries do.
     async fn collect(&mut self) -> Result<()> {
-        let due = self.closed_at.map_or(self.env.now(), |closed| closed + CHUNK_EVERY);
-        let (mut bytes, mut is_behind) = (0, true);
-        while bytes < CHUNK_BYTES {
-            let frame = match self.waiting.is_empty() {
-                true => self.reader.next().await,
-                false => {
-                    let until = if is_behind { due.max(self.env.now() + CHUNK_EVERY) } else { due };
-                    let Ok(frame) = self.env.timeout_at(until, self.reader.next()).await else { break };
-                    frame
-                }
-            };
-            let Some(frame) = frame.map_err(|error| self.refusal(error))? else { break };
-            if frame.epoch != self.record.epoch() {
-                return Err(ContinuousError::Interrupted(format!("the log has begun epoch {}", frame.epoch)));
-            }
-            bytes += frame.entries.iter().map(chunks::bytes_of).sum::<usize>();
-            self.waiting.extend(frame.entries);
-            is_behind = self.reader.position() <= frame.committed;
-            let is_overdue = self.env.now() >= if is_behind { due + CHUNK_EVERY / 4 } else { due };
-            if is_overdue && !self.waiting.is_empty() {
+        self.env.sleep_until(self.due).await;
+        let mut frame = self.read().await?;
+        while frame.as_ref().is_some_and(|frame| frame.entries.is_empty()) {
+            frame = self.read().await?;
+        }
+        let Some(goal) = frame.as_ref().map(|frame| frame.committed) else { return Ok(()) };
+        let next_due = self.env.now() + CHUNK_EVERY;
+        let mut bytes = 0;
+        while let Some(Entries { entries, .. }) = frame {
+            bytes += entries.iter().map(chunks::bytes_of).sum::<usize>();
+            self.waiting.extend(entries);
+            if bytes >= CHUNK_BYTES {
                 break;
             }
+            if self.follow && self.reader.position() > goal {
+                self.reader.suspend();
+                self.due = next_due;
+                break;
+            }
+            // Over a slow link, the entries that have arrived do not wait for the rest.
+            frame = self.env.clone().timeout_at(next_due, self.read()).await.unwrap_or(Ok(None))?;
         }
         Ok(())
+    }
+
+    /// The next frame of this epoch.
+    async fn read(&mut self) -> Result<Option<Entries>> {
+        match self.reader.next().await.map_err(|error| self.refusal(error))? {
+            Some(frame) if frame.epoch != self.record.epoch() => {
+                Err(ContinuousError::Interrupted(format!("the log has begun epoch {}", frame.epoch)))
+            }
+            frame => Ok(frame),
+        }
     }
 
     /// After a truncation or a recovery, the next start finds the way on. If the log has other entries in this epoch, nothing does.

@@ -97,9 +97,7 @@ pub async fn report(env: &Env, log: &RemoteLog, bucket: &Bucket, outcome: &Resul
     let outcome = match outcome {
         Ok(drilled) => Ok(drilled.slowest()),
         Err(error @ ContinuousError::Differs(_)) => Err(error.to_string()),
-        Err(error @ ContinuousError::Bucket(BucketError::Missing { .. })) => Err(error.to_string()),
-        // A wrong key says nothing about the backup.
-        Err(ContinuousError::Bucket(error @ BucketError::Unreadable { why, .. })) if !why.contains("encrypted") => {
+        Err(ContinuousError::Bucket(error @ (BucketError::Missing { .. } | BucketError::Unreadable { .. }))) => {
             Err(error.to_string())
         }
         Err(_) => return None,

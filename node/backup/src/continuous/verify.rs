@@ -50,7 +50,9 @@ impl Verified {
     fn note(&mut self, outcome: Result<()>) -> Result<()> {
         self.objects += 1;
         match outcome {
-            Err(ContinuousError::Bucket(damage @ (BucketError::Missing { .. } | BucketError::Unreadable { .. }))) => {
+            Err(ContinuousError::Bucket(
+                damage @ (BucketError::Missing { .. } | BucketError::Unreadable { .. } | BucketError::WrongKey { .. }),
+            )) => {
                 self.damage.push(damage);
                 Ok(())
             }

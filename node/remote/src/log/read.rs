@@ -127,6 +127,14 @@ impl Reader {
         Ok(None)
     }
 
+    /// Closes the stream until the next call of [`Reader::next`]. The entries of the meantime then come in a few large frames, instead
+    /// of one for each commit. A stream from another datacenter stays open, because it looks for a way back meanwhile.
+    pub fn suspend(&mut self) {
+        if let Some(open) = self.open.take_if(|open| open.try_home_at.is_none()) {
+            self.instead = Some(open.node);
+        }
+    }
+
     /// The index that comes next.
     pub fn position(&self) -> LogIndex {
         self.next
