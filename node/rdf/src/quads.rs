@@ -5,6 +5,7 @@ use super::write::{Declare, Document, WriteError, text};
 use beam_wire::term::{Term, TermError};
 use beam_wire::{Fact, TermId};
 use std::collections::{BTreeMap, HashMap};
+use std::hash::BuildHasher;
 use std::io::{self, Write};
 use std::path::Path;
 
@@ -119,7 +120,11 @@ impl<W: Write> Quads<W> {
     ///
     /// # Panics
     /// If a term is missing.
-    pub fn write(&mut self, mut facts: Vec<Fact>, terms: &HashMap<TermId, Term>) -> Result<(), QuadsError> {
+    pub fn write(
+        &mut self,
+        mut facts: Vec<Fact>,
+        terms: &HashMap<TermId, Term, impl BuildHasher>,
+    ) -> Result<(), QuadsError> {
         if matches!(self.format, QuadFormat::TriG | QuadFormat::JsonLd) {
             // Facts of one graph and subject are written together.
             facts.sort_unstable_by_key(|fact| (fact.graph, *fact));
@@ -197,7 +202,7 @@ mod tests {
         let mut output = Quads::new(format, one_graph, Vec::new());
         for batch in quads.chunks(5) {
             let terms = batch.iter().flat_map(|quad| quad.fact.iter().chain(&quad.graph));
-            let terms = terms.map(|term| (TermId::of(term), term.clone())).collect();
+            let terms: HashMap<_, _> = terms.map(|term| (TermId::of(term), term.clone())).collect();
             let fact = |quad: &Quad| {
                 let [subject, predicate, object] = quad.fact.each_ref().map(TermId::of);
                 Fact {

@@ -9,9 +9,8 @@ use crate::ids::{LogIndex, TransactionId};
 use crate::message::log::BODY_BYTES_MAX;
 use crate::term::{Term, TermError, TermId};
 use bytes::Bytes;
-use foldhash::HashMap;
+use foldhash::{HashMap, HashSet};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
 use std::hash::BuildHasher;
 
 /// The maximum number of entries with parts of one transaction.
@@ -76,13 +75,13 @@ pub struct Bulk {
 /// Collects facts for the parts of a large transaction.
 #[derive(Clone, Debug, Default)]
 pub struct PartBuilder {
-    /// The iteration order of both maps has no effect.
+    /// The iteration order of the maps and sets has no effect.
     numbers: HashMap<TermId, u32>,
     /// The numbers of terms by a quick hash of their text. It spares computing an id again.
     by_text: HashMap<u64, u32>,
     terms: Vec<(TermId, Option<Term>)>,
-    deletes: BTreeSet<[u32; 4]>,
-    inserts: BTreeSet<[u32; 4]>,
+    deletes: HashSet<[u32; 4]>,
+    inserts: HashSet<[u32; 4]>,
     bytes: usize,
 }
 
@@ -107,9 +106,6 @@ impl PartBuilder {
                 let text = term(id).filter(|_| !id.is_inline());
                 self.bytes += text.map_or(id.0.len(), super::Builder::bytes_of_term);
                 self.terms.push((*id, text.cloned()));
-                if let Some(text) = text {
-                    self.by_text.insert(self.by_text.hasher().hash_one(text), next);
-                }
                 next
             })
         };
@@ -136,9 +132,15 @@ impl PartBuilder {
         };
         // Known terms were checked when they were added.
         terms().filter(|(id, _)| !self.numbers.contains_key(id)).try_for_each(|(_, term)| term.check())?;
+        let first_new = self.terms.len();
         self.add(insert, &Fact { subject, predicate, object, graph: graph_id }, |id| {
             terms().find(|(of, _)| of == id).map(|(_, term)| term)
         });
+        for (number, (_, text)) in (first_new as u32..).zip(&self.terms[first_new..]) {
+            if let Some(text) = text {
+                self.by_text.insert(self.by_text.hasher().hash_one(text), number);
+            }
+        }
         Ok(())
     }
 
@@ -178,7 +180,7 @@ impl PartBuilder {
                 *next - 1
             })
             .collect();
-        let facts = |numbers: &BTreeSet<[u32; 4]>| {
+        let facts = |numbers: &HashSet<[u32; 4]>| {
             let position = |number: u32| positions[number as usize];
             let place = |[s, p, o, g]: &[u32; 4]| FactRef {
                 subject: position(*s),

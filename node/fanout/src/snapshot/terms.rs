@@ -8,8 +8,8 @@ use beam_remote::view::Views;
 use beam_wire::env::{Env, Size};
 use beam_wire::message::view::KEYS_MAX;
 use beam_wire::{CallError, Code, Fact, Term, TermId, Version};
+use foldhash::{HashMap, HashSet};
 use futures::future::try_join_all;
-use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -41,11 +41,11 @@ impl<'a, V: Views> Terms<'a, V> {
     /// All terms of these facts; none if they are too large. Those of one fact never are.
     pub async fn of(&self, facts: &[Fact]) -> Result<Option<Found>, CallError> {
         let ids = facts.iter().flat_map(|fact| [fact.subject, fact.predicate, fact.object, fact.graph]);
+        let mut seen = HashSet::with_capacity_and_hasher(facts.len(), Default::default());
+        let ids: Vec<TermId> = ids.filter(|id| *id != TermId::DEFAULT_GRAPH && seen.insert(*id)).collect();
+        let (known, mut unknown) = self.cache.find(ids);
         // In ascending order, views read adjacent terms together.
-        let mut ids: Vec<TermId> = ids.filter(|id| *id != TermId::DEFAULT_GRAPH).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        let (known, unknown) = self.cache.find(ids.clone());
+        unknown.sort_unstable();
         let usual_bytes = self.env.sizes().get(Size::ExportTermBytes);
         let max = if facts.len() > 1 { usual_bytes } else { usize::MAX };
         let limit = BytesLimit { received: AtomicUsize::new(0), max };
@@ -61,7 +61,7 @@ impl<'a, V: Views> Terms<'a, V> {
         };
         self.cache.keep(&found);
         let terms: HashMap<TermId, Term> = known.into_iter().chain(found).collect();
-        if let Some(missing) = ids.iter().find(|id| !terms.contains_key(id)) {
+        if let Some(missing) = unknown.iter().find(|id| !terms.contains_key(id)) {
             let message =
                 format!("no view has the term {missing} of a fact: compare the views with `beam verify --scan`");
             return Err(CallError::never(Code::Internal, message));

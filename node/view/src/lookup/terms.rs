@@ -3,11 +3,15 @@
 use super::version::{LookupError, check_version};
 use crate::storage::{Snapshot, StorageError, Store};
 use beam_wire::{LogIndex, Term, TermId, Version, codec};
+use bytes::Bytes;
 
 /// Reads a term; none if it is not stored here.
 pub fn read_term(snapshot: &Snapshot, id: &TermId) -> Result<Option<Term>, StorageError> {
-    let Some(term) = snapshot.term(id)? else { return Ok(None) };
-    codec::decode(&term).map(Some).map_err(|e| StorageError::Damaged(format!("a term cannot be decoded: {e}")))
+    snapshot.term(id)?.map(decode).transpose()
+}
+
+fn decode(term: Bytes) -> Result<Term, StorageError> {
+    codec::decode(&term).map_err(|e| StorageError::Damaged(format!("a term cannot be decoded: {e}")))
 }
 
 /// A look-up of a batch of ids.
@@ -39,11 +43,10 @@ impl TermLookup {
     /// Finds more terms. Returns whether this was the last slice. Any slice may be empty.
     pub fn slice(&mut self) -> Result<(Vec<(u32, Term)>, bool), LookupError> {
         let (mut terms, mut bytes) = (Vec::new(), 0);
-        for _ in 0..SLICE_IDS {
-            let Some((number, id)) = self.ids.pop() else { return Ok((terms, true)) };
-            let inline = id.inline();
-            let term = if inline.is_some() { inline } else { read_term(&self.snapshot, &id)? };
-            if let Some(term) = term {
+        let next: Vec<TermId> = self.ids.iter().rev().take(SLICE_IDS).map(|(_, id)| *id).collect();
+        for stored in self.snapshot.terms(&next)? {
+            let (number, id) = self.ids.pop().expect("the next ids are the last ones");
+            if let Some(term) = stored?.map(decode).transpose()?.or_else(|| id.inline()) {
                 bytes += 40 + text_bytes(&term);
                 terms.push((number, term));
             } else {

@@ -120,6 +120,25 @@ impl Snapshot {
         }
     }
 
+    /// As [`Snapshot::term`] for many ids. They are searched together, and each term is read when its turn comes.
+    pub fn terms<'a>(&'a self, ids: &'a [TermId]) -> Result<impl Iterator<Item = Result<Option<Bytes>>>> {
+        let mut places: Vec<Option<(&Segment, u32)>> = vec![None; ids.len()];
+        let mut missing: Vec<usize> = (0..ids.len()).filter(|i| !ids[*i].is_inline()).collect();
+        for segment in self.segments().filter(|segment| segment.terms() > 0) {
+            let wanted: Vec<TermId> = missing.iter().map(|i| ids[*i]).collect();
+            for (i, local) in std::mem::take(&mut missing).into_iter().zip(segment.search_all(&wanted)?) {
+                match local {
+                    Some(local) if segment.is_stored(local)? => places[i] = Some((segment, local)),
+                    _ => missing.push(i),
+                }
+            }
+        }
+        Ok(ids.iter().zip(places).map(|(id, place)| match place {
+            Some((segment, local)) => Ok(segment.term_at(local)?.map(Bytes::from_owner)),
+            None => self.state.released.as_ref().map_or(Ok(None), |released| released.data.term(id)),
+        }))
+    }
+
     /// Whether a term is stored.
     pub fn has_term(&self, id: &TermId) -> Result<bool> {
         for segment in self.segments() {
