@@ -1,5 +1,7 @@
 //! Interactive transactions: reads from a snapshot, then an atomic commit.
 
+mod snapshot;
+
 use crate::answer::{QueryResult, Reads, Replies};
 use crate::client::{Client, lock};
 use crate::error::ClientError;
@@ -11,6 +13,9 @@ use beam_wire::message::options::ApiQueryWith;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::resilience::Backoff;
 use beam_wire::{Code, Position, Term, TransactionId, Version};
+use futures::FutureExt;
+use snapshot::Snapshot;
+use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -19,8 +24,9 @@ use std::time::Duration;
 const PAUSE_FIRST: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(640);
 
-/// One attempt of a transaction. All queries read the same snapshot, which is the newest version when the first query starts.
-/// They do not see the writes of this transaction, which are buffered until the commit. Clones are the same attempt.
+/// One attempt of a transaction. All queries read the same snapshot, the newest version that the api node knows when the first
+/// query starts. An attempt that has missed a write counts only if that made no difference. Queries do not see the writes of this
+/// transaction, which are buffered until the commit. Clones are the same attempt.
 #[derive(Clone)]
 pub struct Transaction {
     inner: Arc<Inner>,
@@ -29,8 +35,8 @@ pub struct Transaction {
 struct Inner {
     /// The client, with the deadline of the transaction.
     client: Client,
-    /// The snapshot. Locked during the first query, so that concurrent ones wait for its version.
-    version: tokio::sync::Mutex<Option<Version>>,
+    /// Locked during the first query, so that concurrent ones wait for its version.
+    snapshot: tokio::sync::Mutex<Snapshot>,
     work: Mutex<Option<Work>>,
     /// A recovery has lost the snapshot.
     snapshot_lost: AtomicBool,
@@ -52,7 +58,7 @@ pub struct Committed<T> {
     /// the version that it read, or, without reads, a recent version. With an idempotency key ([`Client::transaction_as`]), there
     /// always is a log entry.
     pub version: Version,
-    /// The number of attempts: 1, and 1 more for each conflict or recovery.
+    /// The number of attempts: 1, and 1 more for each conflict, outdated snapshot or recovery.
     pub attempts: u32,
 }
 
@@ -110,6 +116,9 @@ impl Client {
     /// Transactions are strictly serializable. After a conflict with another transaction, `attempt` runs again, until the timeout
     /// of this client. So it may run several times, and must not have other side effects that cannot be repeated. It also runs
     /// again if the database is recovered or restored meanwhile, unless the earlier attempt was committed.
+    ///
+    /// To save a round trip, `attempt` may read a snapshot that lacks the last writes of other clients. If it has read what those have
+    /// changed, that is a conflict. If it writes nothing, fails or panics, it runs again unless its snapshot is known to be the latest.
     ///
     /// ```no_run
     /// use beam_client::{Client, ClientError, Term};
@@ -197,27 +206,40 @@ impl Client {
     {
         let mut backoff = Backoff::new(PAUSE_FIRST, PAUSE_MAX);
         let provided = id.is_some();
+        let mut snapshot = Snapshot::default();
         for attempts in 1.. {
-            let transaction = Transaction::begin(self);
-            let value = match attempt(transaction.clone()).await {
-                Ok(value) => Some(value),
-                Err(error) => {
+            let transaction = Transaction::begin(self, std::mem::take(&mut snapshot));
+            // A panic counts as an error: a program may insist on a fact that it knows to be there. Errors need not be `Send`, so they
+            // cannot wait here until the snapshot is confirmed.
+            let mut value = match AssertUnwindSafe(attempt(transaction.clone())).catch_unwind().await {
+                Ok(Ok(value)) => Some(value),
+                _ if !transaction.is_failure_final() => None,
+                Ok(Err(error)) => {
                     transaction.rollback();
-                    // If the snapshot was lost, the next attempt reads a new one. Nothing was sent yet.
-                    if !transaction.inner.snapshot_lost.load(Ordering::Relaxed) || self.env().now() >= self.deadline() {
-                        return Err(error);
+                    return Err(error);
+                }
+                Err(panic) => resume_unwind(panic),
+            };
+            let gets_verdict = value.is_some() && (provided || transaction.has_writes());
+            if !gets_verdict {
+                let used = transaction.inner.snapshot.lock().await;
+                snapshot = used.successor().await;
+                value = value.filter(|_| used.is_confirmed());
+            }
+            let again = match value {
+                None => {
+                    transaction.rollback();
+                    if !transaction.is_snapshot_lost() {
+                        continue;
                     }
                     None
                 }
-            };
-            let again = match value {
-                None => None,
                 Some(value) => match transaction.clone().commit(id, provided).await {
                     Ok((version, duplicate)) => return Ok((Committed { value, version, attempts }, duplicate)),
                     Err(error @ ClientError::EpochChanged { .. }) => {
                         // An earlier request with this id may have been committed before the recovery.
                         if let Some(sent) = *id {
-                            let epoch = transaction.inner.version.lock().await.map(|at| at.epoch);
+                            let epoch = transaction.version().await.map(|at| at.epoch);
                             let (now, made) = self.committed_before_recovery(sent, epoch, &error).await?;
                             if let Some(version) = made {
                                 return Ok((Committed { value, version, attempts }, provided));
@@ -244,6 +266,10 @@ impl Client {
                     },
                 },
             };
+            // After a recovery, the api node may not know the new epoch yet.
+            if !matches!(again, Some(ClientError::Conflicts { .. })) {
+                snapshot = Snapshot::at(Position::Latest);
+            }
             let wait = backoff.scattered(|below| self.env().random_below(below));
             if let (true, Some(error)) = (self.env().now() + wait >= self.deadline(), again) {
                 return Err(error.into());
@@ -255,10 +281,10 @@ impl Client {
 }
 
 impl Transaction {
-    fn begin(client: &Client) -> Transaction {
-        let (version, work) = (Default::default(), Mutex::new(Some(Work::default())));
+    fn begin(client: &Client, snapshot: Snapshot) -> Transaction {
+        let (snapshot, work) = (snapshot.into(), Mutex::new(Some(Work::default())));
         Transaction {
-            inner: Arc::new(Inner { client: client.clone(), version, work, snapshot_lost: AtomicBool::new(false) }),
+            inner: Arc::new(Inner { client: client.clone(), snapshot, work, snapshot_lost: AtomicBool::new(false) }),
         }
     }
 
@@ -268,15 +294,15 @@ impl Transaction {
     /// As [`Client::query`]; [`ClientError::Over`] after the end of the attempt.
     pub async fn query(&self, sparql: &str) -> Result<QueryResult, ClientError> {
         self.at_work(|_| Ok(()))?;
-        let mut version = self.inner.version.lock().await;
-        let (answer, reads) = match *version {
+        let mut snapshot = self.inner.snapshot.lock().await;
+        let (answer, reads) = match snapshot.version {
             None => {
-                let (answer, reads) = self.read(sparql, Position::Latest).await?;
-                *version = Some(answer.version);
+                let (answer, reads) = self.read_first(sparql, &mut snapshot).await?;
+                snapshot.version = Some(answer.version);
                 (answer, reads)
             }
             Some(known) => {
-                drop(version);
+                drop(snapshot);
                 let read = self.read(sparql, Position::Exact(known)).await;
                 if let Err(ClientError::EpochChanged { .. }) = read {
                     self.inner.snapshot_lost.store(true, Ordering::Relaxed);
@@ -294,6 +320,18 @@ impl Transaction {
             Ok(())
         })?;
         Ok(answer)
+    }
+
+    async fn read_first(&self, sparql: &str, snapshot: &mut Snapshot) -> Result<(QueryResult, Reads), ClientError> {
+        let position = snapshot.position(&self.inner.client);
+        let read = self.read(sparql, position).await;
+        // A recovery may have lost the version that this client has seen last.
+        let code = read.as_ref().err().and_then(ClientError::code);
+        if position == Position::Latest || !matches!(code, Some(Code::WrongEpoch | Code::Ahead | Code::TooOld)) {
+            return read;
+        }
+        *snapshot = Snapshot::at(Position::Latest);
+        self.read(sparql, Position::Latest).await
     }
 
     async fn read(&self, sparql: &str, position: Position) -> Result<(QueryResult, Reads), ClientError> {
@@ -330,7 +368,25 @@ impl Transaction {
 
     /// The version of the snapshot; none before the first query has returned.
     pub async fn version(&self) -> Option<Version> {
-        *self.inner.version.lock().await
+        self.inner.snapshot.lock().await.version
+    }
+
+    /// Whether an error of the program's code ends the transaction. Otherwise it may be due to the snapshot.
+    fn is_failure_final(&self) -> bool {
+        let client = &self.inner.client;
+        if self.is_snapshot_lost() {
+            return client.env().now() >= client.deadline();
+        }
+        // While the first query holds the lock, nothing was read yet.
+        self.inner.snapshot.try_lock().map_or(true, |snapshot| snapshot.is_confirmed())
+    }
+
+    fn is_snapshot_lost(&self) -> bool {
+        self.inner.snapshot_lost.load(Ordering::Relaxed)
+    }
+
+    fn has_writes(&self) -> bool {
+        lock(&self.inner.work).as_ref().is_some_and(|work| !work.facts.is_empty())
     }
 
     fn at_work(&self, with: impl FnOnce(&mut Work) -> Result<(), ClientError>) -> Result<(), ClientError> {
@@ -350,7 +406,7 @@ impl Transaction {
     /// write.
     async fn commit(self, id: &mut Option<TransactionId>, provided: bool) -> Result<(Version, bool), ClientError> {
         let work = lock(&self.inner.work).take().ok_or(ClientError::Over)?;
-        let read = *self.inner.version.lock().await;
+        let read = self.version().await;
         let needs_no_entry = work.facts.is_empty() && !provided;
         if let (Some(read), true) = (read, needs_no_entry) {
             return Ok((read, false));
@@ -361,7 +417,7 @@ impl Transaction {
             return Ok((known, false));
         }
         let id = *id.get_or_insert(fresh);
-        let at = *self.inner.version.lock().await.get_or_insert(known);
+        let at = *self.inner.snapshot.lock().await.version.get_or_insert(known);
         let reads = if work.read { work.reads.within_bounds() } else { Vec::new() };
         let transact = work.facts.build(at.epoch, id, at.index, reads);
         // With a provided id, wait for the verdict: another call may have committed first, and its value is unknown.

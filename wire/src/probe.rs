@@ -88,6 +88,8 @@ listed! {
         WatchSkips,
         /// A transaction is checked for conflicts with its first query only.
         ReadSetIncomplete,
+        /// A transaction or an update that commits nothing does not check that it has read the latest version.
+        SnapshotUnconfirmed,
         /// The SDK reports a write whose response was lost as not committed.
         UnknownTakenForFailed,
         /// The SDK goes on trying after the deadline of a call.

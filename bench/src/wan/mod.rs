@@ -215,7 +215,7 @@ async fn latencies(run: &mut Run, sites: &[Site], args: &Args, progress: &Progre
     for in_flight in args.in_flight.iter().copied() {
         for operation in Operation::ALL {
             progress.begin(format!("{}, {in_flight} in flight", operation.name()));
-            let longer = if in_flight == 1 && operation.quorums() > 0 { 4 } else { 1 };
+            let longer = if in_flight == 1 && operation.needs_quorum() { 4 } else { 1 };
             let latencies = latency::measure(run, sites, operation, in_flight, time * longer).await?;
             run.latencies.extend(latencies);
             progress.end();

@@ -28,6 +28,7 @@ pub enum Operation {
     Append,
     Write,
     Transaction,
+    Update,
     Latest,
     Recent,
     AtLeast,
@@ -36,10 +37,11 @@ pub enum Operation {
 
 impl Operation {
     /// All, in the order of reports.
-    pub const ALL: [Operation; 7] = [
+    pub const ALL: [Operation; 8] = [
         Operation::Append,
         Operation::Write,
         Operation::Transaction,
+        Operation::Update,
         Operation::Latest,
         Operation::Recent,
         Operation::AtLeast,
@@ -52,6 +54,7 @@ impl Operation {
             Operation::Append => "append to the log",
             Operation::Write => "write a fact",
             Operation::Transaction => "transaction: read, write",
+            Operation::Update => "update with a WHERE",
             Operation::Latest => "look up, Latest",
             Operation::Recent => "look up, Recent",
             Operation::AtLeast => "look up, AtLeast",
@@ -59,13 +62,9 @@ impl Operation {
         }
     }
 
-    /// How often it must reach a quorum of the log, one after the other.
-    pub fn quorums(self) -> u32 {
-        match self {
-            Operation::Append | Operation::Write | Operation::Latest => 1,
-            Operation::Transaction => 2,
-            Operation::Recent | Operation::AtLeast | Operation::Join => 0,
-        }
+    /// Whether it must reach a quorum of the log.
+    pub fn needs_quorum(self) -> bool {
+        !matches!(self, Operation::Recent | Operation::AtLeast | Operation::Join)
     }
 }
 
@@ -133,6 +132,14 @@ impl Site {
         format!("SELECT ?name {{ GRAPH <{}> {{ {patterns} }} }}", self.graph)
     }
 
+    /// Copies the name of a subject to a new one.
+    fn update(&self) -> String {
+        let (graph, number, new) = (&self.graph, self.env.random_below(SUBJECTS), self.env.random_u64());
+        format!(
+            "WITH <{graph}> INSERT {{ <urn:w:{new:016x}> <urn:copies> ?name }} WHERE {{ <urn:s:{number}> <urn:name> ?name }}"
+        )
+    }
+
     /// One new fact.
     fn fact(&self) -> Result<Builder> {
         let mut facts = Builder::new();
@@ -186,6 +193,7 @@ impl Caller {
                 site.client.transaction::<_, ClientError, _, _>(attempt).await?;
                 Ok(())
             }
+            Operation::Update => Ok(site.client.update(&site.update()).await.map(drop)?),
             Operation::Latest => site.query(&site.look_up(), Position::Latest).await,
             Operation::Recent => site.query(&site.look_up(), Position::Recent).await,
             Operation::AtLeast => site.query(&site.look_up(), Position::AtLeast(self.version)).await,

@@ -238,9 +238,6 @@ impl Run {
             others.map(|other| self.round_trip_ms(from, other)).fold(f64::INFINITY, f64::min)
         };
         let quorum = if *from == self.leader { nearest() } else { self.round_trip_ms(from, &self.leader) };
-        match operation.quorums() {
-            0 => self.local.p50_ms,
-            count => f64::from(count) * quorum,
-        }
+        if operation.needs_quorum() { quorum } else { self.local.p50_ms }
     }
 }

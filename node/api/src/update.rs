@@ -1,5 +1,9 @@
 //! Everything that a SPARQL update does: read, plan, commit; and again after a conflict.
 //!
+//! It does not wait to learn the latest version, which takes a round trip between datacenters. It reads the newest one that this node
+//! knows. If its entry is committed, nothing that it has read was changed in between, so the version made no difference. Every other
+//! outcome rests on the read alone, and counts only once the log has confirmed the version.
+//!
 //! All attempts have the same id. An attempt with a conflict changes nothing, so one of them at most is committed, and a caller that
 //! lost the answer can send the update again without doing it twice.
 //!
@@ -21,11 +25,13 @@ use beam_wire::message::api::{CountedOutcome, Effect, Outcome};
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::options::ApiUpdateWith;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::resilience::Backoff;
 use beam_wire::term::TermError;
 use beam_wire::{CallError, Code, LogIndex, Position, Version};
 use bytes::Bytes;
 use futures::FutureExt;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -92,14 +98,14 @@ impl Updates {
         self.versions.hold_back().await?;
         let mut pause = AFTER_CONFLICT;
         for attempts in 1.. {
-            let read = self.readable(&update, asked.request, deadline).await?;
-            match self.attempt(&update, asked, read).await {
-                Ok(Some((version, effect))) => {
+            let snapshot = self.snapshot(&update, asked.request, deadline).await?;
+            match self.attempt(&update, asked, snapshot).await {
+                Ok(Attempted::Committed(version, effect)) => {
                     return Ok(CountedOutcome { outcome: Outcome { version, attempts }, effect });
                 }
-                Ok(None) => {
+                Ok(Attempted::Unchanged(version)) => {
                     let nothing = Effect { inserted: 0, deleted: 0, exact: true };
-                    let outcome = Outcome { version: read, attempts: 0 };
+                    let outcome = Outcome { version, attempts: 0 };
                     return Ok(CountedOutcome { outcome, effect: counted.then_some(nothing) });
                 }
                 // A new epoch began meanwhile. What the update has read must be read again, as after a conflict.
@@ -124,54 +130,93 @@ impl Updates {
 
     /// The version at which the update's conditions are read. An update without conditions reads nothing, so any version will do, unless its
     /// changes are counted.
-    async fn readable(
+    async fn snapshot(
         &self,
         update: &Update,
         request: &ApiUpdateWith,
         deadline: Instant,
-    ) -> Result<Version, CallError> {
+    ) -> Result<Snapshot, CallError> {
         let since = request.condition.as_ref().map(|condition| condition.since);
         let position = match since {
             _ if request.counted || update.needs_read() => Position::Latest,
             Some(since) => Position::AtLeast(since),
             None => Position::Recent,
         };
-        let version = self.versions.resolve(position, deadline).await?;
+        // A conflict with a condition is final, so it must not come from a wrong guess.
+        let may_guess = position == Position::Latest && since.is_none();
+        let snapshot = match may_guess.then(|| self.versions.guess_latest()).flatten() {
+            Some(version) => Snapshot { version, is_guess: true },
+            None => Snapshot::certain(self.versions.resolve(position, deadline).await?),
+        };
+        self.check_seen(request, deadline).await?;
+        Ok(snapshot)
+    }
+
+    /// Fails if a recovery has lost a version that the caller has seen.
+    async fn check_seen(&self, request: &ApiUpdateWith, deadline: Instant) -> Result<(), CallError> {
+        let since = request.condition.as_ref().map(|condition| condition.since);
         for least in request.update.at_least.into_iter().chain(since) {
             self.versions.current(least, deadline).await?;
         }
-        Ok(version)
+        Ok(())
     }
 
-    /// The version that committed the change, and how many facts it changed if that is counted; none if there was nothing to change.
-    async fn attempt(
+    async fn attempt(&self, update: &Update, asked: Asked<'_>, snapshot: Snapshot) -> Result<Attempted, CallError> {
+        let Asked { request, writer, exposure, deadline, .. } = asked;
+        let counted = request.counted;
+        let (Snapshot { version: read, is_guess }, planned) = match snapshot.is_guess {
+            true => Box::pin(self.plan_ahead(update, asked, snapshot.version)).await?,
+            false => (snapshot, self.plan(update, asked, snapshot.version).await?),
+        };
+        exposure.set_evaluating(false);
+        match planned {
+            Planned::Nothing => Ok(Attempted::Unchanged(read)),
+            Planned::Entry(preconditions, body, mut effect) => {
+                let (at, verdict) = self.transactions.commit(preconditions, body, writer, counted, deadline).await?;
+                let version = verdict.map_or(Ok(at), |verdict| judge(at, verdict))?;
+                // The look-ups for the counts are in no read set. A duplicate may have counted after its own first copy.
+                let is_duplicate = matches!(verdict, Some(Verdict::Duplicate { .. }));
+                let may_have_missed_writes = is_guess && read.index.next() < version.index;
+                if counted && (is_duplicate || may_have_missed_writes) {
+                    effect = Box::pin(self.effect_at(update, asked, version)).await;
+                }
+                Ok(Attempted::Committed(version, effect))
+            }
+            Planned::Large(large, reads) => {
+                let committing = self.transactions.commit_large(request, writer, read, *large, reads, deadline);
+                committing.await.map(|(version, effect)| Attempted::Committed(version, effect))
+            }
+        }
+    }
+
+    /// Plans at a guess, while the log is asked for the latest version. Only the plan of one entry goes ahead without the answer. If the
+    /// guess proves outdated, planning begins again at once, so it has lost no more than the wait for that answer.
+    async fn plan_ahead(
         &self,
         update: &Update,
         asked: Asked<'_>,
-        read: Version,
-    ) -> Result<Option<(Version, Option<Effect>)>, CallError> {
-        let Asked { request, writer, exposure, deadline, .. } = asked;
-        let counted = request.counted;
-        let planned = self.plan(update, asked, read).await?;
-        exposure.set_evaluating(false);
-        match planned {
-            Planned::Nothing => Ok(None),
-            // The counts are wrong for a duplicate that has read its own first copy, so they wait for the verdict.
-            Planned::Entry(preconditions, body, effect) => {
-                match self.transactions.commit(preconditions, body, writer, counted, deadline).await? {
-                    (version, Some(verdict @ Verdict::Duplicate { .. })) => {
-                        let first = judge(version, verdict)?;
-                        let effect = if counted { Box::pin(self.effect_at(update, asked, first)).await } else { None };
-                        Ok(Some((first, effect)))
-                    }
-                    (version, Some(verdict)) => Ok(Some((judge(version, verdict)?, effect))),
-                    (version, None) => Ok(Some((version, effect))),
+        guess: Version,
+    ) -> Result<(Snapshot, Planned), CallError> {
+        let mut asking = pin!(self.versions.tail(asked.deadline));
+        let mut planning = self.plan(update, asked, guess).boxed();
+        let latest = tokio::select! { biased;
+            latest = &mut asking => latest?,
+            planned = &mut planning => {
+                if matches!(planned, Ok(Planned::Entry(..))) || is_planted(Bug::SnapshotUnconfirmed) {
+                    return Ok((Snapshot { version: guess, is_guess: true }, planned?));
                 }
+                asked.exposure.set_evaluating(false);
+                planning = std::future::ready(planned).boxed();
+                asking.await?
             }
-            Planned::Large(large, reads) => {
-                self.transactions.commit_large(request, writer, read, *large, reads, deadline).await.map(Some)
-            }
+        };
+        if latest == guess {
+            return Ok((Snapshot::certain(guess), planning.await?));
         }
+        drop(planning);
+        asked.exposure.set_evaluating(false);
+        self.check_seen(asked.request, asked.deadline).await?;
+        Ok((Snapshot::certain(latest), self.plan(update, asked, latest).await?))
     }
 
     /// How many facts the update has changed when it was committed at a version. None if they can't be counted any more.
@@ -248,6 +293,28 @@ fn refusal(error: QueryError) -> CallError {
         QueryError::Limit(what) => CallError::never(Code::TooLarge, format!("the update is too large: {what}")),
         error => error.into(),
     }
+}
+
+/// The version that an attempt reads.
+#[derive(Clone, Copy)]
+struct Snapshot {
+    version: Version,
+    /// It stands for the latest version, and may be older.
+    is_guess: bool,
+}
+
+impl Snapshot {
+    fn certain(version: Version) -> Snapshot {
+        Snapshot { version, is_guess: false }
+    }
+}
+
+/// How an attempt has succeeded.
+enum Attempted {
+    /// There was nothing to change at this version.
+    Unchanged(Version),
+    /// The version of the change, and how many facts it has changed if that is counted.
+    Committed(Version, Option<Effect>),
 }
 
 /// What an update writes.

@@ -5,6 +5,7 @@
 mod backup;
 mod bulk;
 mod certificates;
+mod conditional;
 mod containment;
 mod continuous;
 mod cuts;

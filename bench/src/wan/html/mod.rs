@@ -139,7 +139,7 @@ fn load_title(in_flight: usize) -> String {
 
 fn load_sentence(run: &Run, in_flight: usize) -> String {
     let ratios = |quorum: bool| {
-        let of = run.latencies.iter().filter(|l| l.in_flight == in_flight && (l.operation.quorums() > 0) == quorum);
+        let of = run.latencies.iter().filter(|l| l.in_flight == in_flight && l.operation.needs_quorum() == quorum);
         spread(of.filter_map(|l| l.percentiles.p50).map(|p| p.ratio)).unwrap_or_else(|| "–".to_owned())
     };
     match in_flight {

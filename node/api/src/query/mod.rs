@@ -213,7 +213,10 @@ impl Queries {
             let Asked { sparql, base_iri, position, scope, options, wanted, reads } = asked;
             // The version comes first: calls that wait for the log hold no slot.
             exposure.set_evaluating(false);
-            let at = self.versions.resolve(position, deadline).await?;
+            let at = match reads {
+                true => self.versions.resolve_snapshot(position, deadline).await?,
+                false => self.versions.resolve(position, deadline).await?,
+            };
             let mut admitted = self.versions.admit_for(at, options.tenant.as_ref(), deadline).await?;
             exposure.set_evaluating(true);
             // The result of a transaction's query is checked by the hashes of what it has read, so it need not be repeatable.

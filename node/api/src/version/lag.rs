@@ -65,6 +65,11 @@ impl Lag {
         }
     }
 
+    /// The newest version that the log was seen to reach.
+    pub fn newest(&self) -> Option<Version> {
+        Some(Version { epoch: self.epoch?, index: self.marks.back()?.1 })
+    }
+
     /// A quorum, asked at this time, has said where the log ends. What was seen beyond that before was of another log.
     pub fn ends_at(&mut self, end: Version, asked_at: Duration) {
         let is_beyond = |(at, index): &(Duration, LogIndex)| *index > end.index && *at + MARK_EVERY < asked_at;

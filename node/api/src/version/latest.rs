@@ -56,6 +56,11 @@ impl Latest {
         self.env.timeout_at(deadline, next).await.unwrap_or_else(|_| Err(self.timed_out()))
     }
 
+    /// Whether the last question that has ended has failed.
+    pub fn has_failed(&self) -> bool {
+        lock(&self.state).error.is_some()
+    }
+
     /// A reader's deadline may pass before the log reports what is wrong. Then the error of the last question explains the delay.
     fn timed_out(&self) -> CallError {
         let message = "the log did not report its newest version before the deadline";

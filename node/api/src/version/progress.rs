@@ -41,6 +41,11 @@ impl Progress {
         state.first_seen = state.first_seen.filter(|first| first.epoch == end.epoch).or(Some(end));
     }
 
+    /// The newest version that the log is known to have reached.
+    pub fn newest(&self) -> Option<Version> {
+        self.state().lag.newest()
+    }
+
     /// See [`Lag::ends_at`].
     pub fn log_ends_at(&self, end: Version, asked_at: Duration) {
         self.state().lag.ends_at(end, asked_at);

@@ -56,6 +56,28 @@ impl Versions {
         }
     }
 
+    /// As [`Versions::resolve`], for the reads of a transaction. Where the position leaves a choice, it takes the newest version that
+    /// this node has heard of, even if views have yet to apply it: waiting for them is cheaper than a conflict.
+    pub(crate) async fn resolve_snapshot(&self, position: Position, deadline: Instant) -> Result<Version, CallError> {
+        let version = self.resolve(position, deadline).await?;
+        Ok(match position {
+            Position::Recent | Position::AtLeast(_) => self.newest_from(version),
+            Position::Latest | Position::Exact(_) => version,
+        })
+    }
+
+    /// A guess at the latest version that costs no call. None if the log has failed to report its end: a write is then better refused
+    /// than appended with an unknown outcome.
+    pub(crate) fn guess_latest(&self) -> Option<Version> {
+        let recent = self.recent_now().ok().filter(|_| !self.latest.has_failed())?;
+        Some(self.newest_from(recent))
+    }
+
+    fn newest_from(&self, version: Version) -> Version {
+        let newest = self.progress.newest().filter(|newest| newest.epoch == version.epoch);
+        newest.map_or(version, |newest| newest.max(version))
+    }
+
     /// The version to read, where the views have reported enough to know it.
     fn resolve_now(&self, position: Position) -> Option<Version> {
         match position {

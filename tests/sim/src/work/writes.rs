@@ -1,13 +1,13 @@
 //! The ways in which a change gets into the database.
 
-use super::data::{Change, Facts, Query, value};
+use super::data::{Change, Facts, Query, Row, value};
 use super::{Job, Worker};
 use crate::check::Checker;
 use crate::check::history::{Outcome, Read, Write};
 use beam_client::{
     Builder, ClientError, Done, LoadError, LoadEvent, LoadOptions, Position, QueryResult, Session, Transaction, Version,
 };
-use beam_wire::Code;
+use beam_wire::{Code, Term};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -26,6 +26,8 @@ pub(super) async fn write(worker: &Worker<'_>, job: Job) -> bool {
     let client = worker.client.within(limit);
     match job {
         Job::Write => write_once(worker, limit).await.is_ok(),
+        Job::Transact if chance.one_in(4) => transact_without_commit(worker, limit).await,
+        Job::Update if chance.one_in(6) => update_nothing(worker, limit).await,
         Job::Transact => {
             let (number, change) = (next_number(worker), Change::draw_sum(chance));
             let committing = async { Ok(client.transaction(|tx| attempt(worker, tx, number, &change)).await?.version) };
@@ -49,6 +51,53 @@ pub async fn write_once(worker: &Worker<'_>, limit: Duration) -> Result<Version,
     let (number, change) = (next_number(worker), Change::draw_facts(&worker.chance, 12, false));
     let client = worker.client.within(limit);
     record(worker, "a write", limit, number, &change, client.write(builder(number, &change))).await
+}
+
+/// A transaction that only reads, or that its program refuses. It gets no verdict, and must be as good as a query of the latest version.
+async fn transact_without_commit(worker: &Worker<'_>, limit: Duration) -> bool {
+    enum Stop {
+        Refused(QueryResult),
+        Failed(ClientError),
+    }
+    impl From<ClientError> for Stop {
+        fn from(error: ClientError) -> Stop {
+            Stop::Failed(error)
+        }
+    }
+    let is_refused = worker.chance.one_in(2);
+    let attempt = |tx: Transaction| async move {
+        let result = tx.query(&Query::Marks.sparql()).await?;
+        if is_refused { Err(Stop::Refused(result)) } else { Ok(result) }
+    };
+    let reading = async {
+        match worker.client.within(limit).transaction(attempt).await.map(|committed| committed.value) {
+            Ok(result) | Err(Stop::Refused(result)) => Ok((result.version, result.rows)),
+            Err(Stop::Failed(error)) => Err(error),
+        }
+    };
+    record_as_latest(worker, "a transaction without writes", limit, Query::Marks, reading).await
+}
+
+/// An update that finds nothing to change. It gets no verdict either.
+async fn update_nothing(worker: &Worker<'_>, limit: Duration) -> bool {
+    let (client, absent) = (worker.client.within(limit), "urn:absent");
+    let sparql = format!("DELETE WHERE {{ GRAPH ?g {{ <{absent}> ?p ?o }} }}");
+    let updating = async { Ok((client.update(&sparql).await?.version, Vec::new())) };
+    let query = Query::Subject(Term::Iri(absent.into()));
+    record_as_latest(worker, "an update without changes", limit, query, updating).await
+}
+
+async fn record_as_latest(
+    worker: &Worker<'_>,
+    what: &str,
+    limit: Duration,
+    query: Query,
+    reading: impl Future<Output = Result<(Version, Vec<Row>), ClientError>>,
+) -> bool {
+    let (call, Ok((version, rows))) = worker.call(what, limit, reading).await else { return false };
+    let read = Read { call, query, position: Position::Latest, includes: Vec::new(), version, rows };
+    worker.site.history.borrow_mut().add_read(read);
+    true
 }
 
 /// Writes in a session, whose client has this limit.
@@ -111,7 +160,7 @@ fn builder(number: u64, change: &Change) -> Builder {
 /// Reads each register of a sum with a query of its own, and writes the sum. The answers count even if the attempt is not committed.
 async fn attempt(worker: &Worker<'_>, tx: Transaction, number: u64, change: &Change) -> Result<(), ClientError> {
     let Change::Sum { of: [a, b], into } = *change else { unreachable!("transactions add registers") };
-    let (mut read, mut position) = (Facts::new(), Position::Latest);
+    let (mut read, mut position) = (Facts::new(), Position::Recent);
     for register in [a, b, into] {
         let (query, began) = (Query::Register(register), worker.site.recorder.now());
         let QueryResult { version, rows, .. } = tx.query(&query.sparql()).await?;
