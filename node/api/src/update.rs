@@ -15,7 +15,8 @@ use crate::settings::{Settings, SettingsWrite};
 use crate::source::Sources;
 use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
 use crate::version::Versions;
-use beam_engine::{DefaultGraph, Large, Limits, QueryError, Text, Update, effect_of, plan_update};
+use crate::version::resolve::reason_by;
+use beam_engine::{Changes, DefaultGraph, Large, Limits, QueryError, Text, Update, effect_of, plan_update};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
@@ -171,15 +172,18 @@ impl Updates {
         exposure.set_evaluating(false);
         match planned {
             Planned::Nothing => Ok(Attempted::Unchanged(read)),
-            Planned::Entry(preconditions, body, mut effect) => {
+            Planned::Entry(preconditions, body, counts) => {
                 let (at, verdict) = self.transactions.commit(preconditions, body, writer, counted, deadline).await?;
                 let version = verdict.map_or(Ok(at), |verdict| judge(at, verdict))?;
-                // The look-ups for the counts are in no read set. A duplicate may have counted after its own first copy.
                 let is_duplicate = matches!(verdict, Some(Verdict::Duplicate { .. }));
                 let may_have_missed_writes = is_guess && read.index.next() < version.index;
-                if counted && (is_duplicate || may_have_missed_writes) {
-                    effect = Box::pin(self.effect_at(update, asked, version)).await;
-                }
+                let effect = match counts {
+                    // It may have read its own first copy.
+                    Some(_) if is_duplicate => Box::pin(self.effect_at(update, asked, version)).await,
+                    // The look-ups for the counts are in no read set.
+                    Some(counts) if may_have_missed_writes => Box::pin(self.recount(&counts, version, deadline)).await,
+                    counts => counts.map(|counts| counts.effect),
+                };
                 Ok(Attempted::Committed(version, effect))
             }
             Planned::Large(large, reads) => {
@@ -225,13 +229,21 @@ impl Updates {
         let planned = self.plan(update, asked, before).await;
         asked.exposure.set_evaluating(false);
         match planned {
-            Ok(Planned::Entry(_, _, effect)) => effect,
+            Ok(Planned::Entry(_, _, counts)) => counts.map(|counts| counts.effect),
             Ok(Planned::Nothing | Planned::Large(..)) => None,
             Err(error) => {
                 tracing::debug!("the changes of the update at {committed} are not counted: {error}");
                 None
             }
         }
+    }
+
+    /// The same for changes that are known to be the committed ones.
+    async fn recount(&self, counts: &Counts, committed: Version, deadline: Instant) -> Option<Effect> {
+        let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
+        let source = self.sources.at(before, reason_by(self.env.now(), deadline));
+        let effect = effect_of(&counts.changes, &source).await;
+        effect.inspect_err(|error| tracing::debug!("the changes at {committed} are not counted: {error}")).ok()
     }
 
     /// What makes the update's changes at a version. The update holds a slot only here, and not while it waits for the log.
@@ -262,7 +274,10 @@ impl Updates {
         if changes.deletes.is_empty() && changes.inserts.is_empty() && condition.is_none() {
             return Ok(Planned::Nothing);
         }
-        let effect = if *counted { Some(effect_of(&changes, &source).await?) } else { None };
+        let counts = match counted {
+            true => Some(Box::new(Counts { effect: effect_of(&changes, &source).await?, changes: changes.clone() })),
+            false => None,
+        };
         let mut builder = Builder::new();
         let refuse = |error: TermError| CallError::never(Code::Invalid, error.to_string());
         for Quad { fact, graph } in changes.deletes {
@@ -278,7 +293,7 @@ impl Updates {
         self.settings.check(SettingsWrite::of_transact(&transact)?, true).await?;
         let (preconditions, whole) = (Preconditions::of(&transact), may_be_large.then(|| transact.clone()));
         match (transact.into_body(), whole) {
-            (Ok(body), _) => Ok(Planned::Entry(preconditions, body, effect)),
+            (Ok(body), _) => Ok(Planned::Entry(preconditions, body, counts)),
             (Err(error), Some(whole)) if error.can_be_split() => {
                 Ok(Planned::Large(Box::new(Large::of(&whole)), whole.reads))
             }
@@ -321,7 +336,13 @@ enum Attempted {
 enum Planned {
     Nothing,
     /// One entry of the log; and how many facts it changes, if that is counted.
-    Entry(Preconditions, Bytes, Option<Effect>),
+    Entry(Preconditions, Bytes, Option<Box<Counts>>),
     /// Several entries; and the read set.
     Large(Box<Large>, Vec<u64>),
+}
+
+/// How many facts some changes affect at the version that was read.
+struct Counts {
+    effect: Effect,
+    changes: Changes,
 }
