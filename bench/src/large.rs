@@ -52,7 +52,7 @@ struct Seen {
 
 pub fn run(args: Args) -> Result<Figures> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
-    let (dataset, mut figures) = (Dataset::write(&args.file, args.copies)?, Figures::new("large"));
+    let (dataset, mut figures) = (Dataset::write(&args.file, args.copies)?, Figures::echoed("large"));
     runtime.block_on(async {
         let beam = Beam::empty(args.partitions, three_logs()).await?;
         let load = observe(&beam, beam.load(&dataset.file())).await?;

@@ -108,7 +108,9 @@ impl Archiver {
         if self.waiting.is_empty() {
             return Ok(None);
         }
-        let entries = std::mem::take(&mut self.waiting);
+        // The next chunk is about as large. A list that grows would touch twice the memory.
+        let room = Vec::with_capacity(self.waiting.len() * 5 / 4);
+        let entries = std::mem::replace(&mut self.waiting, room);
         let first = LogIndex(self.reader.position().0 - entries.len() as u64);
         if !self.is_recorded {
             self.write_record(first, &entries).await?;

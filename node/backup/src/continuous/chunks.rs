@@ -7,7 +7,8 @@ use crate::bucket::{Bucket, BucketError};
 use beam_wire::command::Stamp;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Entry, LogIdentity};
-use beam_wire::{Epoch, LogIndex, Timestamp};
+use beam_wire::{Epoch, LogIndex, Timestamp, codec};
+use bytes::BytesMut;
 use futures::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -53,7 +54,9 @@ pub async fn write(
     let last = LogIndex(first.0 + entries.len() as u64 - 1);
     let time = entries.iter().filter_map(time_of).max();
     let name = ChunkName { epoch, last, first, time, id: env.random_u64() };
-    Ok((name, bucket.put_value(env, &name.object(), &Chunk { log, entries }).await?))
+    let mut content = BytesMut::with_capacity(entries.iter().map(bytes_of).sum());
+    codec::append(&Chunk { log, entries }, &mut content);
+    Ok((name, bucket.put(env, &name.object(), content.into()).await?))
 }
 
 /// Reads the entries of a span.
