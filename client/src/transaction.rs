@@ -325,9 +325,11 @@ impl Transaction {
     async fn read_first(&self, sparql: &str, snapshot: &mut Snapshot) -> Result<(QueryResult, Reads), ClientError> {
         let position = snapshot.position(&self.inner.client);
         let read = self.read(sparql, position).await;
-        // A recovery may have lost the version that this client has seen last.
+        // A recovery may have lost the version that this client has seen last, and a write may have removed what is too large.
         let code = read.as_ref().err().and_then(ClientError::code);
-        if position == Position::Latest || !matches!(code, Some(Code::WrongEpoch | Code::Ahead | Code::TooOld)) {
+        let depends_on_version =
+            matches!(code, Some(Code::WrongEpoch | Code::Ahead | Code::TooOld | Code::QueryTooLarge | Code::TooLarge));
+        if position == Position::Latest || !depends_on_version {
             return read;
         }
         *snapshot = Snapshot::at(Position::Latest);
@@ -377,8 +379,7 @@ impl Transaction {
         if self.is_snapshot_lost() {
             return client.env().now() >= client.deadline();
         }
-        // While the first query holds the lock, nothing was read yet.
-        self.inner.snapshot.try_lock().map_or(true, |snapshot| snapshot.is_confirmed())
+        self.inner.snapshot.try_lock().is_ok_and(|snapshot| snapshot.is_confirmed())
     }
 
     fn is_snapshot_lost(&self) -> bool {

@@ -86,6 +86,15 @@ fn the_counts_of_an_update_have_missed_no_write() {
         or.update("INSERT DATA { <urn:job> <urn:is> 1 }").await?;
         let (_, effect) = ie.update_counted("DELETE DATA { <urn:job> <urn:is> 1 }").await?;
         assert_eq!(effect.map(|effect| effect.deleted), Some(1));
+
+        // A second evaluation would choose other values.
+        let values: String = (0..300).map(|value| format!("{value} ")).collect();
+        let draw =
+            format!("INSERT {{ <urn:lot> <urn:is> ?n }} WHERE {{ VALUES ?n {{ {values} }} FILTER(RAND() < 0.5) }}");
+        or.update("INSERT DATA { <urn:job> <urn:is> 2 }").await?;
+        let (_, effect) = ie.update_counted(&draw).await?;
+        let drawn = ie.query_all("SELECT * { <urn:lot> <urn:is> ?n }", Position::Latest).await?.rows.len();
+        assert_eq!(effect.map(|effect| effect.inserted), Some(drawn as u64));
         Ok(())
     });
 }
