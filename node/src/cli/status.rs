@@ -214,7 +214,11 @@ fn summary(health: &Health) -> Option<String> {
         .iter()
         .any(|finding| matches!(finding.cause, Cause::DatacenterDown { .. } | Cause::SinglePointOfFailure { .. }));
     let alone = "this is a single node without redundancy: if its disk is lost, so is the data";
+    let standby =
+        "this is a standby: it follows a backup, and refuses writes until it is restarted with --restore-from";
     match health.severity() {
+        None if health.is_standby => Some(format!("HEALTHY      {standby}")),
+        Some(_) if health.is_standby => Some(format!("\n{standby}")),
         None if health.is_single_node && !health.backups.is_empty() => Some(
             "HEALTHY      this is a single node without redundancy: if its disk is lost, restore the backup".to_owned(),
         ),

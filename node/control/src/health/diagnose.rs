@@ -4,7 +4,7 @@ use super::finding::{Cause, Finding, Remedy, Severity};
 use super::log::Log;
 use super::survival::{Loss, Nodes};
 use super::views::Views;
-use super::{backups, datacenters, survival};
+use super::{backups, datacenters, standby, survival};
 use crate::coverage::{Newest, RangeReplicas, Spare};
 use crate::expiry::Expiring;
 use crate::truncation::{self, TruncateOptions, Truncation};
@@ -67,6 +67,8 @@ pub struct Health {
     pub is_fully_replicated: bool,
     /// The topology has a single node, and no other was found. It is healthy without redundancy.
     pub is_single_node: bool,
+    /// It follows a backup, and refuses writes.
+    pub is_standby: bool,
     /// What the lag of views is measured against.
     pub newest: Newest,
     /// How far back the database can be read, if that is known.
@@ -141,6 +143,10 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     if let Some(error) = reports.backups.err().filter(|_| status.log.iter().any(|node| node.status.is_ok())) {
         findings.push(Finding::degraded(Cause::BackupsUnknown(error.to_string()), None));
     }
+    let standby = standby::log_node(reports);
+    if let Some(only) = standby.and_then(standby::not_begun) {
+        findings = vec![only];
+    }
     findings.sort_by_key(|finding| Reverse((finding.severity, finding.is_outage())));
 
     Health {
@@ -154,6 +160,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         replicas: views.replicas(),
         is_fully_replicated: views.is_fully_replicated(),
         is_single_node: single_node.is_some(),
+        is_standby: standby.is_some(),
         newest: views.newest,
         past,
         backups: known_backups.to_vec(),

@@ -17,6 +17,7 @@ mod excerpt;
 mod finding;
 mod json;
 mod log;
+mod standby;
 mod survival;
 #[cfg(test)]
 mod tests;

@@ -441,7 +441,7 @@ impl<'a> Draft<'a> {
             self.refused = Some(Refusal::Fatal(fatal));
         } else if !fatal.is_empty() {
             self.warnings.push(Warning::StillFatal(fatal));
-        } else {
+        } else if responding == of.voters {
             self.notes.push(Note::AnyDatacenterMayFail);
         }
         self.notes.push(Note::Quorum(of));

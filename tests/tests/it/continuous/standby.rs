@@ -86,6 +86,22 @@ fn a_standby_follows_the_bucket_refuses_writes_and_is_promoted() {
 }
 
 #[test]
+fn a_standby_whose_delay_exceeds_the_age_of_its_backup_reports_only_that() {
+    story(single, |mut site| async move {
+        site.after(5).await?;
+        ensure!(!site.health().await?.is_standby);
+        site.cluster.lose_everything(|_| {}).await?;
+        site.cluster.start_from(&site.store, BackupUse::Follow(Limit::Delay(seconds(600)))).await?;
+        site.env.sleep(seconds(10)).await;
+        let health = site.health().await?;
+        let findings: Vec<String> = health.findings.iter().map(ToString::to_string).collect();
+        ensure!(health.is_standby && findings.len() == 1, "{findings:?}");
+        ensure!(findings[0].starts_with("UNAVAILABLE") && findings[0].contains("does not advance"), "{findings:?}");
+        Ok(())
+    });
+}
+
+#[test]
 fn a_delayed_standby_has_the_data_from_before_a_mistake() {
     story(single, |mut site| async move {
         site.after(5).await?;
