@@ -93,7 +93,7 @@ async fn start_roles(start: &Start, FromBackup { bucket, usage }: &FromBackup) -
     std::future::pending().await
 }
 
-/// Repeats an attempt while it fails for a reason that may pass.
+/// Repeats an attempt while it fails for a reason that may pass. A failing disk is one, since it must not end the node's other roles.
 async fn patiently<T, F>(env: &Env, attempt: impl Fn() -> F) -> Result<T, ContinuousError>
 where
     F: Future<Output = Result<T, ContinuousError>>,
@@ -101,7 +101,7 @@ where
     let (mut pause, mut report_at) = (PAUSE, env.now() + REPORT_EVERY / 2);
     loop {
         match Box::pin(attempt()).await {
-            Err(error) if error.is_transient() => {
+            Err(error) if error.is_transient() || error.is_disk_failure() => {
                 if env.now() >= report_at {
                     tracing::warn!("the restore waits: {error}");
                     report_at = env.now() + REPORT_EVERY;

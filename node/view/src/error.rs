@@ -6,6 +6,7 @@ use beam_control::verify::compare::Finding;
 use beam_wire::{CallError, Code, Epoch, LogIndex};
 use futures::FutureExt;
 use std::any::Any;
+use std::io::ErrorKind;
 use std::ops::RangeInclusive;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -117,6 +118,18 @@ impl ViewError {
                 why.is_disk_full()
             }
             ViewError::Reported(why) => why.is_disk_full(),
+            _ => false,
+        }
+    }
+
+    /// Whether the disk has failed or is full, as opposed to damaged data or a wrong directory.
+    pub fn is_disk_failure(&self) -> bool {
+        match self {
+            ViewError::Open(OpenError::Storage { why, .. }) | ViewError::Apply(ApplyError::Storage(why)) => {
+                !why.is_damage()
+            }
+            ViewError::Open(OpenError::Io { why, .. }) => why.kind() != ErrorKind::PermissionDenied,
+            ViewError::Reported(why) => why.is_disk_failure(),
             _ => false,
         }
     }

@@ -72,6 +72,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 37833",
     // The only log that had survived a disaster had a rotten entry, and the status advised restarts and new voters in a loop.
     "--seeds 61087",
+    // The disk of a view failed during a restore from a bucket, and that ended its node.
+    "--seeds 70197",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -76,6 +76,15 @@ impl ContinuousError {
             _ => false,
         }
     }
+
+    /// Whether a disk of this node has failed, or is full.
+    pub fn is_disk_failure(&self) -> bool {
+        match self {
+            ContinuousError::Log(error) => error.is_disk_failure() || matches!(error, StoreError::Full { .. }),
+            ContinuousError::View(error) => error.is_disk_failure(),
+            _ => false,
+        }
+    }
 }
 
 impl From<StorageError> for ContinuousError {

@@ -58,7 +58,7 @@ impl StoreError {
     }
 
     /// Whether the disk is full or has failed, and not the node's setup or the contents of its files.
-    pub(crate) fn is_disk_failure(&self) -> bool {
+    pub fn is_disk_failure(&self) -> bool {
         match self {
             Self::Io(e) | Self::Database { source: redb::Error::Io(e), .. } => {
                 !matches!(e.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ResourceBusy)

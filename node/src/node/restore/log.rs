@@ -37,7 +37,7 @@ pub async fn restore(start: &Start, bucket: &Bucket, goal: Goal, may_lose_writes
         on_disk(start, disk, Stage::begin).await?;
         if let Some(node) = node_with_log(start, &members[1..]).await? {
             tracing::warn!("nothing is restored, because {node} has a log");
-            return Ok(on_disk(start, disk, Stage::end).await?);
+            return on_disk(start, disk, Stage::end).await;
         }
         let catalog = Catalog::of_backup(env, bucket, Some(&start.topology.cluster)).await?;
         let point = catalog.find(env, bucket, goal).await?;
@@ -46,13 +46,13 @@ pub async fn restore(start: &Start, bucket: &Bucket, goal: Goal, may_lose_writes
                 "nothing is restored, because the view of {node} has newer data than version {}",
                 point.version()
             );
-            return Ok(on_disk(start, disk, Stage::end).await?);
+            return on_disk(start, disk, Stage::end).await;
         }
         let (options, node) = (start.log_store.clone(), members[0].clone());
         let target = Target { disk: disk.clone(), options, node, body: begin_body };
         let restored = restore_log(env, bucket, &catalog, &point, target).await?;
         tracing::warn!("the log is restored to version {}, and continues in epoch {}", point.version(), restored.epoch);
-        Ok(on_disk(start, disk, |disk| Stage::AddingMembers.write(disk)).await?)
+        on_disk(start, disk, |disk| Stage::AddingMembers.write(disk)).await
     };
     Ok(patiently(env, attempt).await?)
 }
@@ -117,13 +117,17 @@ async fn view_beyond(start: &Start, point: &Point) -> Option<Name> {
     })
 }
 
+/// Reads or writes the stage of the restore, as soon as the disk works.
 async fn on_disk<T: Send + 'static>(
     start: &Start,
     disk: &Arc<dyn Disk>,
     act: fn(&dyn Disk) -> Result<T, StoreError>,
-) -> Result<T, StoreError> {
-    let files = disk.clone();
-    let outcome = start.env.blocking(move || act(&*files)).await?;
-    disk.settled().await?;
-    Ok(outcome)
+) -> Result<T, ContinuousError> {
+    let attempt = || async {
+        let files = disk.clone();
+        let outcome = start.env.blocking(move || act(&*files)).await?;
+        disk.settled().await.map_err(StoreError::from)?;
+        Ok(outcome)
+    };
+    patiently(&start.env, attempt).await
 }

@@ -134,6 +134,35 @@ fn nodes_that_lose_power_at_any_moment_of_a_restore_complete_it() {
 }
 
 #[test]
+fn a_restore_waits_for_a_disk_that_fails() {
+    story(single, |mut site| async move {
+        site.write(25).await?;
+        site.add_base().await?;
+        let node = name("log-va");
+        for role in [Role::View, Role::Log] {
+            site.cluster.lose_everything(|_| {}).await?;
+            // The restore goes on once the disk has begun to fail.
+            site.store.fail(100);
+            site.cluster.start_from(&site.store, BackupUse::Restore(Goal::Latest)).await?;
+            site.env.sleep(seconds(1)).await;
+            let disks = match role {
+                Role::View => site.cluster.segment_disks(&node),
+                _ => Vec::from_iter(site.cluster.disk(&node).as_deref().cloned()),
+            };
+            ensure!(!disks.is_empty());
+            disks.iter().for_each(|disk| disk.fail_syncs(true));
+            site.store.fail(0);
+            site.env.sleep(seconds(15)).await;
+            site.cluster.restart_requested().await?;
+            disks.iter().for_each(|disk| disk.fail_syncs(false));
+            site.reconnect().await?;
+            site.has(25).await?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
 fn nothing_is_restored_over_a_log_or_over_views_that_have_more() {
     story(small, |mut site| async move {
         site.write(5).await?;
