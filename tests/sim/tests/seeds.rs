@@ -74,6 +74,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 61087",
     // The disk of a view failed during a restore from a bucket, and that ended its node.
     "--seeds 70197",
+    // A writer without a log node in its datacenter archived one commit a second.
+    "--seeds 70551",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -128,10 +128,14 @@ impl Reader {
     }
 
     /// Closes the stream until the next call of [`Reader::next`]. The entries of the meantime then come in a few large frames, instead
-    /// of one for each commit. A stream from another datacenter stays open, because it looks for a way back meanwhile.
+    /// of one for each commit, and the first of them says where the log ends by then.
     pub fn suspend(&mut self) {
-        if let Some(open) = self.open.take_if(|open| open.try_home_at.is_none()) {
-            self.instead = Some(open.node);
+        let Some(open) = self.open.take() else { return };
+        self.returning = None;
+        match open.try_home_at {
+            None => self.instead = Some(open.node),
+            // The next stream tries the caller's datacenter first.
+            Some(_) => self.tried = Tried::default(),
         }
     }
 

@@ -71,6 +71,22 @@ fn writes_that_wait_for_a_dead_writer_hold_up_no_other_call() {
 }
 
 #[test]
+fn a_writer_keeps_up_through_a_log_node_of_another_datacenter() {
+    story(small, |mut site| async move {
+        site.cluster.kill_node(&name("log-ie"), Loss::Unsynced).await;
+        let source = site.cluster.backup_source(&name("ie"))?;
+        let _writer = site.cluster.start_writer(&source, &site.store, WriterOptions::default());
+        site.write(1).await?;
+        site.archived().await?;
+        for _ in 0..3 {
+            let version = site.write(30).await?;
+            site.client.within(seconds(2)).archived(version).await?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
 fn a_second_writer_stands_by_and_takes_over() {
     story(small, |mut site| async move {
         let (second_store, second_source) = (site.store.client(), site.cluster.backup_source(&name("or"))?);
