@@ -16,7 +16,7 @@ use beam_tests::backups::bucket;
 use beam_tests::{ms, seconds};
 use beam_wire::message::log::LogInfoReply;
 use beam_wire::{Code, Position, Role};
-use futures::future::{try_join, try_join_all};
+use futures::future::{join, join_all};
 
 #[test]
 fn a_write_is_archived_within_two_seconds_and_an_idle_log_writes_nothing() {
@@ -55,17 +55,22 @@ fn writes_that_wait_for_a_dead_writer_hold_up_no_other_call() {
         site.archived().await?;
         drop(writer);
         let version = site.write(1).await?;
-        // More than a connection has streams.
         let others = [connect(&mut site.cluster).await?, connect(&mut site.cluster).await?];
-        let waiting = try_join_all((0..1100).map(|number| others[number % 2].archived(version)));
+        let others = others.map(|client| client.within(seconds(10)));
+        // More than a connection has streams.
+        let waiting = join_all((0..1100).map(|number| others[number % 2].archived(version)));
         let working = async {
             site.env.sleep(ms(500)).await;
             let client = site.client.within(seconds(1));
             assert_eq!(client.version_of(Position::Latest).await?.version, version);
             assert_eq!(client.backups().await?.len(), 1);
-            Ok(site.follow())
+            anyhow::Ok(site.follow())
         };
-        try_join(waiting, working).await.map(drop)?;
+        let (outcomes, writer) = join(waiting, working).await;
+        drop(writer?);
+        let refusals: Vec<_> = outcomes.into_iter().filter_map(Result::err).collect();
+        ensure!(refusals.len() <= 1100 - 512, "{} waits have failed", refusals.len());
+        ensure!(refusals.iter().all(|refusal| refusal.code() == Some(Code::Overloaded)), "{:?}", refusals[0]);
         Ok(())
     });
 }

@@ -53,6 +53,7 @@ stories! {
     an_older_disk_is_half_of_what_is_left: Cause::VoterLostDisk { has_older_disk: true, .. } => None,
     the_voters_are_cut_from_one_another: Cause::NoLeader { .. } => Some(Remedy::AwaitElection),
     a_voter_is_down: Cause::LogNodeUnreachable { .. } => Some(Remedy::StartLogNodes { has_quorum: true, .. }),
+    the_voter_of_a_replaced_datacenter_stays: Cause::LogNodeUnreachable { .. } => Some(Remedy::RemoveVoters(_)),
     a_voter_loses_its_disk: Cause::VoterLostDisk { has_older_disk: false, .. } => Some(Remedy::ReplaceVoter(_)),
     a_voter_returns_with_an_older_disk: Cause::VoterLostDisk { .. } => Some(Remedy::RebuildLog(_)),
     a_log_disk_fails: Cause::LogNodeWarning { .. } => Some(Remedy::RepairLogDisk(_)),
@@ -101,5 +102,6 @@ stories! {
     the_writer_of_a_backup_has_stopped: Cause::Backup { .. } => Some(Remedy::ResumeBackup(_)),
     a_backup_has_no_base_yet: Cause::Backup { .. } => Some(Remedy::AwaitBase),
     a_drill_has_failed: Cause::Backup { .. } => Some(Remedy::DrillBackup(_)),
+    the_backups_cannot_be_listed_in_time: Cause::BackupsUnknown(_) => None,
     a_query_is_quarantined: Cause::QueryQuarantined(_) => Some(Remedy::AllowQuery(_)),
 }

@@ -13,7 +13,7 @@ use beam_quarantine::suspects::Suspects;
 use beam_testbed::{eventually, name, partition};
 use beam_tests::recover::recover;
 use beam_wire::message::contain::NodeSuspects;
-use beam_wire::message::log::Change;
+use beam_wire::message::log::{Change, MemberName};
 use beam_wire::topology::Node;
 use beam_wire::{Name, Role};
 use std::time::Duration;
@@ -93,6 +93,10 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             }
         }
         Remedy::ReplaceVoter(node) => site.change(Change::Replace { node: node.clone() }, false).await?,
+        Remedy::RemoveVoters(nodes) => {
+            let members = nodes.iter().map(|node| MemberName { node: node.clone(), raft_id: None }).collect();
+            site.change(Change::Remove { members }, false).await?;
+        }
         Remedy::RecoverLog => drop(recover(&mut site.cluster, &name("va"), PATIENCE).await?),
         Remedy::ReturnDatacenter(datacenter) => {
             site.change(Change::Return { datacenter: datacenter.clone() }, false).await?;

@@ -478,3 +478,27 @@ pub async fn a_query_is_quarantined(setup: Setup) -> Result<Site> {
     site.ask_all(&NodeSuspects { suspects: vec![suspect] }).await?;
     Ok(site)
 }
+
+pub async fn the_voter_of_a_replaced_datacenter_stays(setup: Setup) -> Result<Site> {
+    let mut site = setup.healthy().await?;
+    let old = site.cluster.topology.node(&name("log-ie")).context("it is in the topology")?.clone();
+    site.kill(&["log-ie"]).await;
+    site.cluster.remove_datacenter(&old.datacenter);
+    site.edit_topology(|topology| topology.datacenters.push(name("uk")));
+    site.cluster.join_node(Node { name: name("log-uk"), datacenter: name("uk"), ..old }, 0.0).await?;
+    site.cluster.reload_topology()?;
+    site.change(Change::Add { node: name("log-uk"), datacenter: name("uk") }, false).await?;
+    site.change(Change::Promote { nodes: vec![name("log-uk")] }, false).await?;
+    Ok(site)
+}
+
+pub async fn the_backups_cannot_be_listed_in_time(setup: Setup) -> Result<Site> {
+    let mut site = setup.healthy().await?;
+    let (net, api, log_nodes) =
+        (site.cluster.world.net().clone(), site.address("api-va"), LOG.map(|node| site.address(node)));
+    let set_links = |link| log_nodes.iter().for_each(|log_node| net.set_link(api, *log_node, link));
+    set_links(Link::of(Duration::from_millis(400)));
+    site.diagnosed().await?;
+    set_links(Link::default());
+    Ok(site)
+}
