@@ -95,7 +95,7 @@ fn assert_no_violation(runs: &[&str]) {
 /// A change of the product gives seeds other stories. If these then miss a counter, `--seeds 0..200` prints others.
 #[test]
 fn a_batch_reaches_every_counter_without_a_violation() {
-    let seeds = "132,145,150,153,176,237,239,244,245,253,261,263";
+    let seeds = "70672,70681,70753,70765,70788,70796,70821,70822,70846,70850,70851,70852,70855";
     let (code, text) = simulate(&format!("--seeds {seeds} --no-shrink"));
     assert_eq!(code, 0, "{text}");
     assert!(text.contains(&format!("enough to reach every counter: {seeds}\n")), "{text}");
@@ -124,10 +124,10 @@ fn long_seeds_that_have_found_faults_pass() {
 fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
     let (code, text) = simulate("--seeds 159 --plant JournalNotSynced --only 1,2,3,4");
     assert_eq!(code, 1, "{text}");
-    assert!(text.contains("VIOLATION of Leases") && text.contains("Timeline in seconds"), "{text}");
+    assert!(text.contains("VIOLATION of Errors") && text.contains("Timeline in seconds"), "{text}");
     let command = text.lines().last().unwrap();
     let needed = command.split_once("--seeds 159 --plant JournalNotSynced --only ").expect(command).1;
-    assert!(needed.starts_with("1,3 "), "{command}");
+    assert!(needed.starts_with("1,2 "), "{command}");
 }
 
 #[test]
