@@ -119,7 +119,7 @@ fn long_seeds_that_have_found_faults_pass() {
     assert_no_violation(LONG_REGRESSIONS);
 }
 
-/// Events 1 and 3 cut the power of log nodes.
+/// Event 1 cuts the power of all nodes, and event 2 shifts the timing.
 #[test]
 fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
     let (code, text) = simulate("--seeds 159 --plant JournalNotSynced --only 1,2,3,4");

@@ -55,7 +55,7 @@ enum Call {
     /// `INSERT DATA`, as the gateway sends it.
     Write,
     Latest,
-    /// An update that reads at `Latest`, appends, and gets its verdict from a view.
+    /// An update that reads, appends, and gets its verdict from a view.
     Conditional,
 }
 
@@ -63,9 +63,11 @@ use End::*;
 use Fault::*;
 
 impl Call {
-    /// The aim for the median. A conditional update needs the log twice, and a detour makes that 206 ms each time.
-    fn median_max(self) -> Duration {
-        Duration::from_millis(if self == Call::Conditional { 800 } else { 600 })
+    /// The bound for the median. Two kinds of calls may need the log twice, and a detour makes that 206 ms each time: a conditional
+    /// update, and a write beside a killed leader. That write is hedged, and its client then asks which copy took effect.
+    fn median_max(self, fault: Fault, from: &Name) -> Duration {
+        let is_hedged = self == Call::Write && fault == Killed("va") && from.as_str() == "va";
+        Duration::from_millis(if self == Call::Conditional || is_hedged { 800 } else { 600 })
     }
 
     async fn make(self, client: &Client, datacenter: &Name, number: u64) -> Result<()> {
@@ -243,7 +245,8 @@ fn calls_resume_quickly(seed: u64, lasts: Duration, faults: Vec<Fault>) {
             let (median, worst) = (times[times.len() / 2], times[times.len() - 1]);
             let line = format!("{fault:?}: {call:?} from {datacenter}: median {median:.0?}, worst {worst:.0?}");
             println!("{line}");
-            let median_max = if times.len() < SEEDS_MIN { call.median_max() * 5 / 4 } else { call.median_max() };
+            let bound = call.median_max(fault, &datacenter);
+            let median_max = if times.len() < SEEDS_MIN { bound * 5 / 4 } else { bound };
             if median > median_max || worst > WORST {
                 slow.push(line);
             }

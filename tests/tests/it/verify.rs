@@ -205,6 +205,8 @@ fn a_view_with_a_corrupt_disk_is_detected_and_rebuilt() {
             story.write(10).await?;
             story.all_agree(true).await.context("after the rebuild and further writes")?;
 
+            // A segment that is still being written has no durable bit to flip.
+            story.env.sleep(Duration::from_secs(5)).await;
             story.cluster.kill_node(&victim, Loss::Nothing).await;
             let disk = &story.cluster.segment_disks(&victim)[0];
             for segment in disk.list()?.iter().filter(|file| file.ends_with(".segment")) {
