@@ -76,6 +76,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 70197",
     // A writer without a log node in its datacenter archived one commit a second.
     "--seeds 70551",
+    // A new view waited for truncated entries that only a removed log node still had, and a repartitioning never ended.
+    "--seeds 70886",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

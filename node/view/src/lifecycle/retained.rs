@@ -46,6 +46,11 @@ impl RetainedLog {
     fn of(mut infos: Vec<LogInfoReply>, known: Option<Epoch>) -> RetainedLog {
         let epoch = infos.iter().map(|info| info.epoch).max().flatten().max(known);
         infos.retain(|info| info.epoch == epoch);
+        // A node that was removed from the members keeps its entries, but refuses readers.
+        if let Some(newest) = infos.iter().max_by_key(|info| info.committed).cloned() {
+            let is_member = |node: &Name| newest.members.iter().any(|member| member.node == *node);
+            infos.retain(|info| info.node == newest.node || is_member(&info.node));
+        }
         let retained = |info: &LogInfoReply| {
             let last = info.committed.filter(|last| *last >= info.first)?;
             Some(Retained { node: info.node.clone(), first: info.first, last })
@@ -108,7 +113,7 @@ mod tests {
     fn only_entries_up_to_the_end_of_the_log_count() {
         /// What the nodes have, where the log begins, and which node has entry 50.
         type Case = (&'static str, Vec<LogInfoReply>, Option<u64>, Option<u64>);
-        let cases: [Case; 9] = [
+        let cases: [Case; 10] = [
             ("all nodes have all entries", vec![info(1, 1, 0, Some(90)), info(2, 1, 0, Some(91))], Some(0), Some(1)),
             (
                 "each truncates in its own time",
@@ -131,6 +136,12 @@ mod tests {
                 Some(2),
             ),
             ("one is in an earlier epoch", vec![info(1, 7, 60, Some(90)), info(2, 1, 0, Some(95))], None, None),
+            (
+                "one is no longer a member",
+                vec![info(1, 1, 60, Some(90)), info(2, 1, 60, Some(90)), info(4, 1, 0, Some(70))],
+                Some(60),
+                None,
+            ),
             ("only one answers", vec![info(2, 1, 40, Some(60))], None, Some(2)),
             ("none answers", vec![], None, None),
         ];
