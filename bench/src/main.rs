@@ -93,6 +93,8 @@ enum Bench {
     Segments(segments::Args),
     /// Run a directory of queries at several sizes and numbers of partitions, compared with Virtuoso and oxigraph
     Query(query::Args),
+    /// Run a hundred kinds of queries and updates on generated facts over HTTP, compared with Virtuoso
+    Broad(query::broad::Args),
 }
 
 fn main() -> ExitCode {
@@ -133,6 +135,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Http(args) => http::run(args)?,
         Bench::Segments(args) => segments::run(args)?,
         Bench::Query(args) => query::run(args)?,
+        Bench::Broad(args) => query::broad::run(args)?,
         Bench::Wan(args) => return wan::run(args, arguments.json),
     };
     if figures.figures.is_empty() {

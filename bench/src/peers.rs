@@ -25,7 +25,7 @@ pub struct Programs {
 impl Programs {
     /// Starts and loads each program when it is its turn.
     pub fn start(&self, dataset: &Dataset) -> impl Iterator<Item = Result<Peer>> {
-        let virtuoso = self.virtuoso.iter().map(|binary| Peer::virtuoso(binary, dataset));
+        let virtuoso = self.virtuoso.iter().map(|binary| Peer::virtuoso(binary, &dataset.file()));
         virtuoso.chain(self.oxigraph.iter().map(|binary| Peer::oxigraph(binary, dataset)))
     }
 }
@@ -63,8 +63,9 @@ impl Peer {
         Ok(Peer { name: "oxigraph", server, path: "/query", load_seconds, disk_bytes, _home: home })
     }
 
-    fn virtuoso(binary: &Path, dataset: &Dataset) -> Result<Peer> {
-        let (home, sql, http, file) = (tempfile::tempdir()?, free_address()?, free_address()?, dataset.file());
+    /// Starts Virtuoso with a file of N-Triples or N-Quads, whose path is absolute. Its endpoint also accepts updates.
+    pub fn virtuoso(binary: &Path, file: &Path) -> Result<Peer> {
+        let (home, sql, http) = (tempfile::tempdir()?, free_address()?, free_address()?);
         let directory = file.parent().context("a file is in a directory")?.display();
         let cores = std::thread::available_parallelism()?;
         // The buffers are those that its manual recommends for 4 GB.
@@ -88,6 +89,7 @@ impl Peer {
                 &format!("exec={text}"),
             ]))
         };
+        execute("grant SPARQL_UPDATE to \"SPARQL\";")?;
         execute(&format!("ld_add('{}', '{GRAPH}');", file.display().to_string().replace('\'', "''")))?;
         let began = now();
         execute("rdf_loader_run(); checkpoint;")?;

@@ -1,7 +1,7 @@
 //! The ways in which a query gets to its server.
 
 use crate::http_client::HttpClient;
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use beam_client::{Client, Position};
 use beam_rdf::read::{Format, Quad, open};
 use beam_rdf::write::{RowFormat, Rows, Triples, boolean};
@@ -92,6 +92,12 @@ impl Way {
 }
 
 impl Connection {
+    /// Runs an update, which only a connection over HTTP does.
+    pub async fn update(&mut self, update: &str) -> Result<()> {
+        let Connection::Http(client) = self else { bail!("updates are measured over HTTP") };
+        client.update(update).await
+    }
+
     /// The result as JSON.
     pub async fn ask(&mut self, query: &str) -> Result<Bytes> {
         self.ask_as(query, RowFormat::Json).await

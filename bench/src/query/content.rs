@@ -1,10 +1,8 @@
 //! What two correct results of a query have in common.
 
+use super::document::{Document, Value};
 use anyhow::Result;
-use beam_rdf::read::open;
 use beam_wire::Term;
-use serde::Deserialize;
-use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 /// Without the order of rows and of GROUP_CONCAT, the labels of blank nodes, and the datatypes of selected literals.
@@ -14,38 +12,14 @@ pub struct Content {
     sum_of_hashes: u64,
 }
 
-#[derive(Deserialize)]
-struct Document {
-    boolean: Option<bool>,
-    results: Option<Results>,
-}
-
-#[derive(Deserialize)]
-struct Results {
-    bindings: Vec<BTreeMap<String, Value>>,
-}
-
-#[derive(Deserialize)]
-struct Value {
-    r#type: String,
-    value: String,
-    #[serde(rename = "xml:lang")]
-    language: Option<String>,
-}
-
 impl Content {
     /// Of JSON or N-Triples.
     pub fn of(query: &str, result: &[u8]) -> Result<Content> {
         let (mut content, concatenates) = (Content::default(), query.to_uppercase().contains("GROUP_CONCAT"));
-        if !result.trim_ascii_start().starts_with(b"{") {
-            let file = tempfile::NamedTempFile::with_suffix(".nt")?;
-            std::fs::write(&file, result)?;
-            for quad in open(file.path(), None, 1)? {
-                content.add(quad?.fact.map(|term| Some(term).filter(|term| !matches!(term, Term::Blank(_)))));
-            }
-            return Ok(content);
+        let document = Document::read(result)?;
+        for triple in document.triples {
+            content.add(triple.map(|term| Some(term).filter(|term| !matches!(term, Term::Blank(_)))));
         }
-        let document: Document = serde_json::from_slice(result)?;
         document.boolean.into_iter().for_each(|answer| content.add(answer));
         let comparable = |(name, term): (String, Value)| {
             let mut text = if term.r#type == "bnode" { Vec::new() } else { term.value.into_bytes() };

@@ -2,7 +2,9 @@
 //! The servers take turns, so that a busy second of the machine favours none. A time includes the text of the result: TSV, or
 //! N-Triples for a graph. Results are compared as JSON, which takes Virtuoso up to ten times as long.
 
+pub mod broad;
 mod content;
+mod document;
 mod sample;
 mod strained;
 mod union;
@@ -53,14 +55,21 @@ pub struct Args {
     /// Instead of other servers, measure an eighth of the cache, and the time after 200 small updates
     #[arg(long, conflicts_with = "union")]
     strained: bool,
+    #[command(flatten)]
+    memory: Memory,
+    #[command(flatten)]
+    programs: Programs,
+}
+
+/// The memory that a cluster gets.
+#[derive(clap::Args, Clone, Copy)]
+struct Memory {
     /// The cache of all views together. The default is what Virtuoso gets
     #[arg(long, default_value_t = 2656)]
     cache_mib: u32,
     /// The memory of one query
     #[arg(long, default_value_t = 2048)]
     memory_mib: u32,
-    #[command(flatten)]
-    programs: Programs,
 }
 
 struct Query {
@@ -101,7 +110,7 @@ pub fn run(args: Args) -> Result<Figures> {
         for partitions in args.partitions.iter().copied() {
             let (first, facts) = (figures.figures.len(), dataset.facts as f64);
             runtime.block_on(async {
-                let beam = start(&args, &dataset.file(), partitions).await?;
+                let beam = start(args.memory, &dataset.file(), partitions).await?;
                 eprintln!("Beam in {partitions}: loaded in {:.1} s", beam.load_seconds);
                 let way = Way::Sdk(beam.client.clone());
                 let mut own = ask_all(&way, &queries).await?;
@@ -123,14 +132,10 @@ pub fn run(args: Args) -> Result<Figures> {
     Ok(figures)
 }
 
-async fn start(args: &Args, file: &Path, partitions: u32) -> Result<Beam> {
-    start_with_cache(args, file, partitions, args.cache_mib).await
-}
-
-async fn start_with_cache(args: &Args, file: &Path, partitions: u32, cache_mib: u32) -> Result<Beam> {
+async fn start(memory: Memory, file: &Path, partitions: u32) -> Result<Beam> {
     let topology = three_logs().with(|topology| {
-        topology.query.memory_mib = Some(args.memory_mib);
-        topology.view.cache_mib = Some(cache_mib / partitions.max(1));
+        topology.query.memory_mib = Some(memory.memory_mib);
+        topology.view.cache_mib = Some(memory.cache_mib / partitions.max(1));
     });
     Beam::start(file, partitions, topology).await
 }
@@ -207,6 +212,10 @@ fn median_ms(mut times: Vec<Duration>) -> f64 {
     times[(times.len() - 1) / 2].as_secs_f64() * 1e3
 }
 
+fn geometric_mean(times: &[f64]) -> f64 {
+    (times.iter().map(|ms| ms.ln()).sum::<f64>() / times.len() as f64).exp()
+}
+
 fn of_each(baselines: &[Baseline], value: impl Fn(&Baseline) -> f64) -> [Option<(&'static str, f64)>; 2] {
     [0, 1].map(|i| baselines.get(i).map(|other| (other.peer.name, value(other))))
 }
@@ -216,9 +225,8 @@ fn compare(queries: &[Query], own: &Measured, baselines: &[Baseline], figures: &
         let [a, b] = of_each(baselines, |other| other.measured.ms[i]);
         figures.add_compared(&query.name, own.ms[i], "ms", a, b);
     }
-    let mean = |times: &[f64]| (times.iter().map(|ms| ms.ln()).sum::<f64>() / times.len() as f64).exp();
-    let [a, b] = of_each(baselines, |other| mean(&other.measured.ms));
-    figures.add_compared("geometric mean", mean(&own.ms), "ms", a, b);
+    let [a, b] = of_each(baselines, |other| geometric_mean(&other.measured.ms));
+    figures.add_compared("geometric mean", geometric_mean(&own.ms), "ms", a, b);
     for Baseline { peer, measured } in baselines {
         let differing: Vec<usize> = (0..queries.len()).filter(|i| own.contents[*i] != measured.contents[*i]).collect();
         figures.add(format!("results equal to {}'s", peer.name), (queries.len() - differing.len()) as f64, "queries");

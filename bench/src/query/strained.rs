@@ -1,7 +1,7 @@
 //! The same facts in three clusters that take turns: one at rest, one with an eighth of its cache, and one that has just applied small
 //! updates.
 
-use super::{Args, Query, ask_all, start_with_cache, time};
+use super::{Args, Memory, Query, ask_all, start, time};
 use crate::dataset::Dataset;
 use crate::figures::Figures;
 use crate::loaded::Beam;
@@ -16,8 +16,8 @@ const CASES: [&str; 2] = ["an eighth of the cache", "after small updates"];
 pub async fn compare(args: &Args, dataset: &Dataset, queries: &[Query], figures: &mut Figures) -> Result<()> {
     for partitions in args.partitions.iter().copied() {
         let mut clusters = Vec::new();
-        for cache_mib in [args.cache_mib, args.cache_mib / 8, args.cache_mib] {
-            clusters.push(start_with_cache(args, &dataset.file(), partitions, cache_mib).await?);
+        for cache_mib in [args.memory.cache_mib, args.memory.cache_mib / 8, args.memory.cache_mib] {
+            clusters.push(start(Memory { cache_mib, ..args.memory }, &dataset.file(), partitions).await?);
         }
         let ways: Vec<Way> = clusters.iter().map(|beam| Way::Sdk(beam.client.clone())).collect();
         let expected = ask_all(&ways[0], queries).await?;

@@ -26,7 +26,8 @@ pub async fn compare(
 ) -> Result<()> {
     let quads = spread(dataset, graphs.into())?;
     for partitions in args.partitions.iter().copied() {
-        let (plain, union) = (start(args, &dataset.file(), partitions).await?, start(args, &quads, partitions).await?);
+        let plain = start(args.memory, &dataset.file(), partitions).await?;
+        let union = start(args.memory, &quads, partitions).await?;
         union.client.set_union_default_graph(true).await?;
         ensure!(union.client.settings(Position::Latest).await?.union_default_graph, "the setting is off");
         let ways = [&plain, &union].map(|beam| Way::Sdk(beam.client.clone()));
