@@ -30,6 +30,7 @@ const OUTDATED_AFTER: Duration = Duration::from_secs(30);
 pub(super) struct KnownBackups {
     env: Env,
     disk: Arc<dyn Disk>,
+    opened: Instant,
     known: Watched<Table>,
     /// When the file was last written. It is locked while that is done.
     saved: Mutex<Instant>,
@@ -42,7 +43,26 @@ type Table = BTreeMap<String, Known>;
 struct Known {
     report: BackupReport,
     received: Timestamp,
+    /// The same by the monotonic clock; none if the report was read from the file.
+    #[serde(skip)]
+    uptime: Option<Duration>,
     drill: Option<DrillReport>,
+}
+
+/// A moment by both clocks.
+#[derive(Clone, Copy)]
+struct Now {
+    time: Timestamp,
+    /// Since the file was read.
+    uptime: Duration,
+}
+
+impl Known {
+    /// It grows also when the time of day is set back, or a dead writer would seem to be at work.
+    fn age(&self, now: Now) -> Duration {
+        self.uptime
+            .map_or_else(|| now.time.since(self.received).max(now.uptime), |then| now.uptime.saturating_sub(then))
+    }
 }
 
 impl KnownBackups {
@@ -54,7 +74,7 @@ impl KnownBackups {
             None
         });
         let known = Watched::new(known.unwrap_or_default());
-        KnownBackups { env: env.clone(), disk, known, saved: Mutex::new(env.now()) }
+        KnownBackups { env: env.clone(), disk, opened: env.now(), known, saved: Mutex::new(env.now()) }
     }
 
     /// Answers [`LogBackups`].
@@ -80,7 +100,7 @@ impl KnownBackups {
     /// Answers [`LogBackupNote`].
     pub async fn note(&self, readiness: &Readiness, note: LogBackupNote) -> Result<Backups, CallError> {
         let before = self.status(readiness);
-        let now = Timestamp::from_unix(self.env.unix_time());
+        let now = self.now();
         let must_save = self.known.update(|table| apply(table, note, now))?;
         let mut saved = self.saved.lock().await;
         if must_save || self.env.now() >= *saved + SAVE_EVERY {
@@ -92,11 +112,15 @@ impl KnownBackups {
         Ok(before)
     }
 
+    fn now(&self) -> Now {
+        Now { time: Timestamp::from_unix(self.env.unix_time()), uptime: self.env.now() - self.opened }
+    }
+
     fn status(&self, readiness: &Readiness) -> Backups {
-        let now = Timestamp::from_unix(self.env.unix_time());
+        let now = self.now();
         let status = |known: &Known| BackupStatus {
             report: known.report.clone(),
-            age: now.since(known.received),
+            age: known.age(now),
             drill: known.drill.clone(),
         };
         let committed = readiness.epoch().ok().zip(readiness.store.state().committed);
@@ -114,7 +138,7 @@ fn restores(report: &BackupReport, version: Version, epochs: &[EpochStart]) -> b
 }
 
 /// Returns whether the change must be saved at once.
-fn apply(table: &mut Table, note: LogBackupNote, now: Timestamp) -> Result<bool, CallError> {
+fn apply(table: &mut Table, note: LogBackupNote, now: Now) -> Result<bool, CallError> {
     let report = match note {
         LogBackupNote::Forget(url) => return Ok(table.remove(&url).is_some()),
         LogBackupNote::Drill(url, drill) => {
@@ -127,12 +151,14 @@ fn apply(table: &mut Table, note: LogBackupNote, now: Timestamp) -> Result<bool,
             let message = format!("the cluster has {BACKUPS_MAX} backups: end one with `beam backup forget URL`");
             return Err(CallError::never(Code::TooLarge, message));
         }
-        table.insert(report.url.clone(), Known { report, received: now, drill: None });
+        table.insert(report.url.clone(), Known { report, received: now.time, uptime: Some(now.uptime), drill: None });
         return Ok(true);
     };
-    let is_outdated = now.since(known.received) >= OUTDATED_AFTER;
+    let is_outdated = known.age(now) >= OUTDATED_AFTER;
     if report.archived >= known.report.archived || (is_outdated && report.archived.is_some()) {
-        (known.report, known.received) = (report, now);
+        known.report = report;
+        known.received = now.time;
+        known.uptime = Some(now.uptime);
     } else if is_outdated {
         // A writer that cannot read the bucket knows nothing of its content.
         known.report.problem = report.problem;
@@ -161,6 +187,20 @@ mod tests {
         }
     }
 
+    fn at(time_seconds: u64, uptime_seconds: u64) -> Now {
+        Now { time: Timestamp(time_seconds * 1000), uptime: Duration::from_secs(uptime_seconds) }
+    }
+
+    #[test]
+    fn a_report_ages_whatever_the_time_of_day_does() {
+        let mut table = Table::new();
+        apply(&mut table, LogBackupNote::Report(report(Some(1))), at(5000, 10)).unwrap();
+        let known = &table["s3://b"];
+        assert_eq!([at(100, 70), at(9000, 70)].map(|now| known.age(now).as_secs()), [60, 60]);
+        let from_file = Known { uptime: None, ..known.clone() };
+        assert_eq!([at(100, 70), at(9000, 70)].map(|now| from_file.age(now).as_secs()), [70, 4000]);
+    }
+
     #[test]
     fn progress_goes_back_only_when_the_last_report_is_outdated() {
         let mut table = Table::new();
@@ -168,7 +208,7 @@ mod tests {
         for (second, reported, known) in
             [(0, Some(5), 5), (1, Some(9), 9), (2, Some(7), 9), (3, None, 9), (40, None, 9), (41, Some(7), 7)]
         {
-            apply(&mut table, LogBackupNote::Report(report(reported)), Timestamp(second * 1000)).unwrap();
+            apply(&mut table, LogBackupNote::Report(report(reported)), at(second, second)).unwrap();
             assert_eq!(table["s3://b"].report.archived, Some(version(1, known)), "second {second}");
         }
     }
