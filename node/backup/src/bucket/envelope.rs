@@ -11,7 +11,9 @@
 
 use super::keys::{Key, KeyId, Keys};
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
+use std::cell::RefCell;
 use std::io::Read;
+use zstd::bulk::Compressor;
 
 const MAGIC: &[u8] = b"BEAM";
 const FORMAT: u8 = 1;
@@ -24,6 +26,11 @@ const LEVEL: i32 = 1;
 const CONTENT_BYTES_MAX: u64 = 1 << 30;
 
 const DAMAGED: &str = "is damaged: its checksum is wrong";
+
+thread_local! {
+    /// A new one would touch about as much fresh memory as a chunk has.
+    static COMPRESSOR: RefCell<Compressor<'static>> = RefCell::new(Compressor::new(LEVEL).expect("it is a level"));
+}
 
 /// Why an object cannot be opened. Each text is the rest of a sentence that begins with the object's name.
 #[derive(Debug, PartialEq, Eq)]
@@ -42,10 +49,12 @@ impl From<&str> for OpenError {
 
 /// The bytes of an object. `random` must never be used twice.
 pub fn seal(keys: &Keys, name: &str, content: &[u8], random: [u8; 64]) -> Vec<u8> {
-    let packed = zstd::bulk::compress(content, LEVEL).expect("compressing in memory does not fail");
+    let packed =
+        COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(content)).expect("compressing in memory does not fail");
     let mut header = [MAGIC, &[FORMAT, keys.0.len() as u8]].concat();
     if keys.0.is_empty() {
-        return [&header[..], checksum(name, &packed).as_bytes(), &packed].concat();
+        header.extend(checksum(name, &packed).as_bytes());
+        return prefixed(header, packed);
     }
     let (salt, data_key) = random.split_at(32);
     header.extend(salt);
@@ -54,7 +63,13 @@ pub fn seal(keys: &Keys, name: &str, content: &[u8], random: [u8; 64]) -> Vec<u8
         header.extend(encrypt(&wrapping_key(key, salt), &[], data_key.to_vec()));
     }
     let encrypted = encrypt(data_key, &[&header, name.as_bytes()].concat(), packed);
-    [header, encrypted].concat()
+    prefixed(header, encrypted)
+}
+
+/// The buffer of compressed bytes has room to spare, so this needs no second one.
+fn prefixed(header: Vec<u8>, mut body: Vec<u8>) -> Vec<u8> {
+    body.splice(..0, header);
+    body
 }
 
 /// The content of an object.
