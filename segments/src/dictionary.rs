@@ -15,7 +15,7 @@ use beam_wire::TermId;
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 
-const PAGE_IDS: usize = 128;
+pub(crate) const PAGE_IDS: usize = 128;
 /// Binary searches that take their steps in turn, so that the processor waits for their memory at once.
 const SEARCHES: usize = 32;
 const ID_BYTES: usize = size_of::<TermId>();

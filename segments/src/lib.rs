@@ -34,6 +34,7 @@ mod blocks;
 mod build;
 mod column;
 mod dictionary;
+mod digests;
 mod error;
 mod excerpt;
 mod filter;

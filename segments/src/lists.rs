@@ -82,6 +82,11 @@ impl Lists {
         Lists { starts, values: sorted }
     }
 
+    /// Whether each list has one value.
+    pub fn are_single(&self) -> bool {
+        self.starts.is_empty()
+    }
+
     /// One list; nothing for [`Ranks::ABSENT`].
     #[inline]
     pub fn get(&self, number: u32) -> &[u32] {

@@ -64,6 +64,8 @@ pub(crate) enum PageKind {
     Dictionary,
     Filter,
     Tombstones,
+    /// No page of the file, but the digests of the terms of a page of the dictionary.
+    Digests,
     /// Of a segment whose terms are cached singly. It is kept for the neighbours of a term, which often follow.
     Texts,
     /// No page of the file, but the number of dictionary pages that were read for a stretch.

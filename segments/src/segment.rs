@@ -9,6 +9,7 @@ use crate::memory::{Account, Memory};
 use crate::page::{ReadAt, Section, damaged, read_index};
 use crate::table::{Table, TableIndex};
 use crate::texts::TextIndex;
+use beam_wire::TermId;
 use serde::{Deserialize, Serialize};
 use std::sync::{Arc, OnceLock};
 
@@ -34,6 +35,7 @@ pub struct Segment {
     /// Resident pages.
     pub(crate) dictionary: Box<[OnceLock<DictionaryPage>]>,
     pub(crate) filter: Box<[OnceLock<FilterPage>]>,
+    pub(crate) digests: Box<[OnceLock<Box<[TermId]>>]>,
 }
 
 impl Segment {
@@ -49,11 +51,13 @@ impl Segment {
         }
         let dictionary: Box<[_]> = (0..index.dictionary.section.pages()).map(|_| OnceLock::new()).collect();
         let filter: Box<[_]> = (0..filter::pages(index.dictionary.ids)).map(|_| OnceLock::new()).collect();
+        let digests: Box<[_]> = dictionary.iter().map(|_| OnceLock::new()).collect();
         let tables: usize = index.tables.iter().map(TableIndex::bytes).sum();
         // An offset and a first key for each page.
         let listed = 25 * dictionary.len() + 12 * index.texts.section.pages() + tables;
-        let account = Account::open(memory, (listed + size_of_val(&*dictionary) + size_of_val(&*filter)) as u64);
-        Ok(Arc::new(Segment { file, index, account, inserted: OnceLock::new(), dictionary, filter }))
+        let slots = size_of_val(&*dictionary) + size_of_val(&*filter) + size_of_val(&*digests);
+        let account = Account::open(memory, (listed + slots) as u64);
+        Ok(Arc::new(Segment { file, index, account, inserted: OnceLock::new(), dictionary, filter, digests }))
     }
 
     /// The size of its file.

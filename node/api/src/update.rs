@@ -16,7 +16,7 @@ use crate::source::Sources;
 use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
-use beam_engine::{Changes, DefaultGraph, Large, Limits, QueryError, Text, Update, effect_of, plan_update};
+use beam_engine::{ChangedFacts, DefaultGraph, Large, Limits, QueryError, Text, Update, plan_update};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
@@ -242,7 +242,7 @@ impl Updates {
     async fn recount(&self, counts: &Counts, committed: Version, deadline: Instant) -> Option<Effect> {
         let before = Version { index: LogIndex(committed.index.0.checked_sub(1)?), ..committed };
         let source = self.sources.at(before, reason_by(self.env.now(), deadline));
-        let effect = effect_of(&counts.changes, &source).await;
+        let effect = counts.changed.effect(&source).await;
         effect.inspect_err(|error| tracing::debug!("the changes at {committed} are not counted: {error}")).ok()
     }
 
@@ -275,7 +275,10 @@ impl Updates {
             return Ok(Planned::Nothing);
         }
         let counts = match counted {
-            true => Some(Box::new(Counts { effect: effect_of(&changes, &source).await?, changes: changes.clone() })),
+            true => {
+                let changed = ChangedFacts::of(&changes, &limits)?;
+                Some(Box::new(Counts { effect: changed.effect(&source).await?, changed }))
+            }
             false => None,
         };
         let mut builder = Builder::new();
@@ -344,5 +347,5 @@ enum Planned {
 /// How many facts some changes affect at the version that was read.
 struct Counts {
     effect: Effect,
-    changes: Changes,
+    changed: ChangedFacts,
 }

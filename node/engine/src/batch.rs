@@ -18,6 +18,8 @@ pub type Var = usize;
 pub const WEIGHT: Var = 0;
 /// Not a term, but the number of the key of a fragment.
 pub const KEY: Var = 1;
+/// Not a term. It is bound in the rows of a fragment about which the view cannot decide, because it lacks a term.
+pub const UNDECIDED: Var = 2;
 
 /// A batch of very many columns has fewer rows, so that it stays within 16 MiB.
 const CELLS_MAX: usize = 256 * 16_384;
@@ -88,6 +90,48 @@ impl Batch {
     /// How often each row occurs.
     pub fn weights(&self) -> Vec<u32> {
         self.column(WEIGHT).iter().map(|weight| if *weight == UNBOUND { 1 } else { *weight }).collect()
+    }
+
+    /// Gives rows their counts as weights. A row comes again in further batches if its count is too large for one, and never if it is 0.
+    pub fn weighted(mut self, mut counts: Vec<u64>) -> impl Iterator<Item = Batch> + Send {
+        self.columns.retain(|(var, _)| *var != WEIGHT);
+        std::iter::from_fn(move || {
+            let rows = self.rows_where(|row| counts[row] > 0);
+            let take = |row: &u32| {
+                let weight = counts[*row as usize].min(u64::from(UNBOUND) - 1);
+                counts[*row as usize] -= weight;
+                weight as Id
+            };
+            (!rows.is_empty()).then(|| self.gather(&rows).with(WEIGHT, rows.iter().map(take).collect()))
+        })
+    }
+
+    /// Each row counts so many times as often.
+    pub fn times(self, factors: Vec<u32>) -> impl Iterator<Item = Batch> + Send {
+        let counts = self
+            .weights()
+            .into_iter()
+            .zip(factors)
+            .map(|(weight, factor)| u64::from(weight) * u64::from(factor))
+            .collect();
+        self.weighted(counts)
+    }
+
+    pub fn is_undecided(&self, row: usize) -> bool {
+        self.cell(UNDECIDED, row) != UNBOUND
+    }
+
+    /// Marks further rows as [`UNDECIDED`].
+    pub fn undecided(self, is_marked: impl Fn(usize) -> bool) -> Batch {
+        let marks = Vec::from_iter((0..self.len).map(|row| if is_marked(row) { 0 } else { UNBOUND }));
+        if marks.contains(&0) { self.bind(UNDECIDED, marks) } else { self }
+    }
+
+    /// The decided rows, and the undecided ones.
+    pub fn by_decision(self) -> [Batch; 2] {
+        let Some(marks) = self.get(UNDECIDED) else { return [self, Batch::default()] };
+        let decided = self.gather_only(&self.rows_where(|row| marks[row] == UNBOUND), &self.vars().without(UNDECIDED));
+        [decided, self.gather(&self.rows_where(|row| marks[row] != UNBOUND))]
     }
 
     /// Adds a column that it does not have.

@@ -1,8 +1,9 @@
 //! What all operators of a running query share.
 
 use super::Result;
-use super::batch::{Batch, Var};
-use super::cost::{Effort, Statistics};
+use super::batch::{Batch, Var, WEIGHT};
+use super::bits::Bits;
+use super::cost::Effort;
 use super::data::Data;
 use super::dataset::Dataset;
 use super::explain::Measurements;
@@ -10,8 +11,11 @@ use super::ids::{Id, Ids, UNBOUND};
 use super::kept::Kept;
 use super::memory::{Held, Memory};
 use super::site::Site;
+use super::statistics::Statistics;
 use super::traversal::Traversed;
 use crate::meter::Meter;
+use crate::operators::Cores;
+use crate::rewrite::Optimization;
 use crate::{Limits, Reads};
 use beam_disk::budget::Budget;
 use beam_wire::env::{Env, Size, Sizes};
@@ -56,7 +60,9 @@ pub struct Options {
     /// A join of more steps runs in parts, in the order of its text.
     pub join_steps_max: usize,
     /// The optimizations that are switched off, for tests and measurements.
-    pub disabled: Vec<crate::rewrite::Optimization>,
+    pub disabled: Vec<Optimization>,
+    /// The cores of which it may use the idle ones.
+    pub cores: Cores,
 }
 
 impl Options {
@@ -72,6 +78,7 @@ impl Options {
             spill: None,
             join_steps_max: JOIN_STEPS_MAX,
             disabled: Vec::new(),
+            cores: Cores::default(),
         }
     }
 }
@@ -87,6 +94,8 @@ pub struct Context<'a> {
     pub site: Site,
     /// No row is returned before all are found.
     pub reads_all: bool,
+    /// The query may end after its first rows.
+    pub has_limit: bool,
     /// All that the query reads is one whole named graph, from other nodes. The graph is then looked up before its size is known.
     pub reads_one_graph: bool,
     pub statistics: Statistics,
@@ -134,6 +143,7 @@ impl<'a> Context<'a> {
             memory,
             dataset,
             reads_all: false,
+            has_limit: false,
             reads_one_graph: false,
             statistics: Statistics::default(),
             kept: Kept::default(),
@@ -150,6 +160,15 @@ impl<'a> Context<'a> {
     /// Whether all views know the union of all graphs, and traverse several graphs at once.
     pub fn views_know_union(&self) -> bool {
         self.data.fragments().is_some_and(|views| views.know_union())
+    }
+
+    pub fn optimizes(&self, optimization: Optimization) -> bool {
+        !self.options.disabled.contains(&optimization)
+    }
+
+    /// Whether equal rows may become one row with a weight, if these variables are needed.
+    pub fn weighs(&self, needed: &Bits) -> bool {
+        needed.contains(WEIGHT) && self.optimizes(Optimization::Weights)
     }
 
     /// The sizes of its node.
@@ -239,7 +258,7 @@ impl Drop for HeldBatch<'_> {
     }
 }
 
-/// A query runs on one thread at a time, so its locks are never contended.
+/// No lock of a query is held across a pause.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("no holder panics")
 }

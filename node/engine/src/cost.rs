@@ -3,38 +3,28 @@
 //! The unit of work is one fact that is scanned into a hash table. The weights are in [`tuning`](crate::tuning). They only have
 //! to rank the steps, and observed rows soon replace the estimates.
 
-use super::Result;
 use super::access::TableCosts;
 use super::bits::Bits;
 use super::context::{Context, lock};
-use super::dataset::Graphs;
+use super::statistics::{Counts, FACTS_OF_SUBJECT};
+
 use super::plan::{Action, Join, Mode, Modifier, Node, Path, Role, Slot, Step, Subquery, Triple};
 use super::provider::RowProvider;
 use super::site::Site;
 use super::tuning::{
     BIND, CANDIDATES, DISTINCT_FRACTION, EXISTS_SELECTIVITY, EXPRESSION, FEW_ROWS, ID_SELECTIVITY, LATER_ROW,
-    LOCAL_KEY, LOOKAHEAD_STEPS, MAGNITUDE, OBSERVED_MIN, OPTIONAL_FANOUT_MIN, PATH_FACTOR, PATH_HOPS, PREDICATES,
-    REMOTE_CALL, REMOTE_KEY, SELECTIVITY,
+    LOCAL_KEY, LOOKAHEAD_STEPS, MAGNITUDE, OBSERVED_MIN, OPTIONAL_FANOUT_MIN, PATH_FACTOR, PATH_HOPS, REMOTE_CALL,
+    REMOTE_KEY, SELECTIVITY,
 };
-use beam_wire::TermId;
-use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::message::query::Estimate;
 use foldhash::HashMap;
-use std::collections::BTreeSet;
+
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// In a transaction, a scan conflicts with every write of its predicate.
 const CONFLICT: f64 = 1e6;
-/// The facts that a subject is assumed to have. Views keep no statistics of single subjects.
-const FACTS_OF_SUBJECT: u64 = 10;
 /// Products of estimates are cut off here, so that they stay finite.
 const ROWS_MAX: f64 = 1e15;
-/// The patterns of a query for which the statistics of pairs of predicates are used.
-const PAIRS_MAX: usize = 64;
-
-/// The patterns of a query that get statistics. Those of further ones are guessed.
-const ESTIMATED_MAX: usize = 1024;
 /// The estimates of steps for one decision, which take a few milliseconds. A join of the greatest size needs half of them.
 const ESTIMATES_MAX: usize = 50_000;
 
@@ -51,7 +41,7 @@ impl Effort {
         spent
     }
 
-    /// A query runs on one thread at a time, so this needs no atomic addition.
+    /// Threads that plan at once may lose some of these additions, which does no harm.
     fn spend(&self, estimates: usize) {
         self.0.store(self.0.load(Relaxed) + estimates, Relaxed);
     }
@@ -67,139 +57,6 @@ pub struct Cost {
     pub work: f64,
 }
 
-/// A triple pattern that needs statistics.
-pub struct Estimated {
-    slots: [Slot; 3],
-    /// The only graph that it reads, if that is a named one and its size matters.
-    graph: Option<TermId>,
-}
-
-impl Estimated {
-    pub fn new(slots: [Slot; 3], graphs: &Graphs) -> Estimated {
-        let graph = match graphs.listed() {
-            Some(&[only]) if only != TermId::DEFAULT_GRAPH && slots[0].var().is_some() => Some(only),
-            _ => None,
-        };
-        Estimated { slots, graph }
-    }
-
-    /// Whether it has only variables, and reads one named graph.
-    pub fn is_whole_graph(&self) -> bool {
-        self.graph.is_some() && self.slots.iter().all(|slot| slot.var().is_some())
-    }
-
-    /// It gets the statistics of all graphs.
-    pub fn ignore_graph(&mut self) {
-        self.graph = None;
-    }
-}
-
-/// The statistics of a query's patterns.
-#[derive(Default)]
-pub struct Statistics(Vec<Counts>);
-
-struct Counts {
-    facts: f64,
-    /// By how much a bound subject, predicate and object divide them.
-    divisors: [f64; 3],
-}
-
-impl Counts {
-    /// In a graph of so many facts. A subject or an object is taken to have all its facts there, so it leads to as many as before.
-    fn limit_to(&mut self, facts_of_graph: f64) {
-        if facts_of_graph < self.facts {
-            let share = facts_of_graph / self.facts;
-            *self = Counts { facts: facts_of_graph, divisors: self.divisors.map(|divisor| (divisor * share).max(1.0)) };
-        }
-    }
-}
-
-impl Statistics {
-    pub async fn of(cx: &Context<'_>, estimated: &[Estimated]) -> Result<Statistics> {
-        let (triples, graphs): (Vec<_>, Vec<_>) = estimated.iter().map(|triple| (triple.slots, triple.graph)).unzip();
-        let term = |slot: Slot| slot.term_id(&cx.ids);
-        let mut patterns = Vec::new();
-        for [s, p, o] in triples.iter().copied() {
-            if patterns.len() % ESTIMATED_MAX == ESTIMATED_MAX - 1 {
-                cx.work(4 * ESTIMATED_MAX).await;
-            }
-            patterns.push(Pattern {
-                subject: term(s)?,
-                predicate: term(p)?,
-                object: term(o)?,
-                graph: GraphPattern::Any,
-            });
-        }
-        let without_subject = patterns.iter().copied().filter(|pattern| pattern.subject.is_none());
-        let whole = |graph| Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Named(graph) };
-        let whole_graphs = graphs.iter().take(ESTIMATED_MAX).flatten().copied().map(whole);
-        let known = ask(cx, without_subject.take(ESTIMATED_MAX).chain(whole_graphs).collect()).await?;
-        let estimates: Vec<Estimate> =
-            patterns.iter().map(|pattern| known.get(pattern).copied().unwrap_or_else(|| guess(pattern))).collect();
-        let mut statistics = Statistics::new(&triples, &estimates);
-        // The subjects of a star most likely come from its smallest pattern.
-        let is_in_star = |i: &usize| patterns[*i].subject.is_none() && patterns[*i].predicate.is_some();
-        let in_stars: Vec<usize> = (0..triples.len()).filter(is_in_star).take(PAIRS_MAX).collect();
-        let pair = |i: usize| {
-            let others = in_stars.iter().copied().filter(|j| triples[*j][0] == triples[i][0]);
-            let first = others
-                .min_by_key(|j| estimates[*j].facts)
-                .filter(|j| *j != i && estimates[*j].facts >= OBSERVED_MIN as u64)?;
-            Some((i, first, Pattern { subject: patterns[first].predicate, ..patterns[i] }))
-        };
-        let pairs: Vec<_> = in_stars.iter().copied().filter_map(pair).collect();
-        let found = ask(cx, pairs.iter().map(|(.., pair)| *pair).collect()).await?;
-        for (i, first, pair) in pairs {
-            if let Some(joint) = found.get(&pair) {
-                let fanout = joint.facts.max(1) as f64 / estimates[first].subjects.max(1) as f64;
-                statistics.0[i].divisors[0] = (estimates[i].facts as f64 / fanout).max(1.0);
-            }
-        }
-        for (counts, graph) in statistics.0.iter_mut().zip(graphs) {
-            if let Some(of_graph) = graph.and_then(|graph| known.get(&whole(graph))) {
-                counts.limit_to(of_graph.facts.max(1) as f64);
-            }
-        }
-        Ok(statistics)
-    }
-
-    fn new(triples: &[[Slot; 3]], estimates: &[Estimate]) -> Statistics {
-        let distinct = |estimate: &Estimate| [estimate.subjects, PREDICATES, estimate.objects].map(|n| n.max(1) as f64);
-        let mut domains: HashMap<_, f64> = HashMap::default();
-        for (slots, estimate) in triples.iter().zip(estimates).filter(|(slots, _)| slots[1].var().is_none()) {
-            for (slot, distinct) in slots.iter().zip(distinct(estimate)) {
-                domains.entry(slot.var()).and_modify(|most| *most = most.max(distinct)).or_insert(distinct);
-            }
-        }
-        // The values of a variable may all be among the pattern's, or be spread over all that it has in any pattern.
-        let divisor = |slot: Slot, own: f64| (own * domains.get(&slot.var()).map_or(own, |all| all.max(own))).sqrt();
-        let counts = triples.iter().zip(estimates).map(|(slots, estimate)| Counts {
-            facts: estimate.facts as f64,
-            divisors: std::array::from_fn(|i| divisor(slots[i], distinct(estimate)[i])),
-        });
-        Statistics(counts.collect())
-    }
-}
-
-async fn ask(cx: &Context<'_>, asked: BTreeSet<Pattern>) -> Result<HashMap<Pattern, Estimate>> {
-    let asked = Vec::from_iter(asked);
-    let found = if asked.is_empty() { Vec::new() } else { cx.data.estimates(asked.clone()).await? };
-    Ok(asked.into_iter().zip(found).collect())
-}
-
-/// What is assumed of a pattern without statistics.
-fn guess(pattern: &Pattern) -> Estimate {
-    let (facts, subjects, objects) = match [pattern.subject, pattern.predicate, pattern.object].map(|t| t.is_some()) {
-        [true, _, true] => (1, 1, 1),
-        [true, true, false] => (2, 1, 2),
-        [true, false, false] => (FACTS_OF_SUBJECT, 1, FACTS_OF_SUBJECT),
-        [false, _, true] => (100, 100_000, 20_000),
-        [false, true, false] => (100_000, 100_000, 20_000),
-        [false, false, false] => (10_000_000, 1_000_000, 500_000),
-    };
-    Estimate { facts, subjects, objects }
-}
-
 /// The work of looking up a key.
 pub fn key_work(site: Site) -> f64 {
     if site.is_local() { LOCAL_KEY } else { REMOTE_KEY }
@@ -213,13 +70,21 @@ pub fn call_work(site: Site) -> f64 {
 impl Triple {
     /// The facts for one row that binds these variables.
     pub fn fanout(&self, cx: &Context<'_>, bound: &Bits) -> f64 {
-        let Counts { facts, divisors } = &cx.statistics.0[self.number];
+        let Counts { facts, divisors } = &cx.statistics.counts[self.number];
         let is_bound = |i: &usize| self.slots[*i].var().is_some_and(|var| bound.contains(var));
-        (0..3).filter(is_bound).fold(*facts, |facts, i| facts / divisors[i])
+        let found = (0..3).filter(is_bound).fold(*facts, |facts, i| facts / divisors[i]);
+        // Views do not count the graphs of a pattern. There are taken to be as many as each has facts.
+        let has_graph = self.graph.and_then(Slot::var).is_some_and(|graph| bound.contains(graph));
+        if has_graph && !self.slots[0].is_given(bound) { found / facts.sqrt().max(1.0) } else { found }
+    }
+
+    /// About how many distinct terms it has at a position.
+    pub fn distinct(&self, cx: &Context<'_>, position: usize) -> f64 {
+        cx.statistics.counts[self.number].divisors[position]
     }
 
     pub fn facts(&self, cx: &Context<'_>) -> f64 {
-        cx.statistics.0[self.number].facts
+        cx.statistics.counts[self.number].facts
     }
 
     fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
@@ -283,6 +148,7 @@ impl Step {
         let joined = |size: f64| if self.binds.meets(bound) { size.min(SELECTIVITY) } else { size };
         cx.effort.spend(1 + (bound.heap_bytes() + self.mentions.heap_bytes()) / 32);
         match &self.action {
+            _ if self.is_spent(bound) => each(1.0, 0.0),
             Action::Triple(triple) => triple.cost(cx, bound, rows),
             Action::Path(_) | Action::Union(_) | Action::Subquery(_) | Action::Correlated { .. }
                 if cx.effort.is_used_up() =>
@@ -311,6 +177,7 @@ impl Step {
                     Mode::BindExists(_) => Cost { rows, work },
                 }
             }
+            Action::Filter(condition) if condition.is_estimated => each(1.0, 0.0),
             Action::Filter(condition) if condition.uses.terms.is_empty() => each(ID_SELECTIVITY, 1.0),
             Action::Filter(_) => each(SELECTIVITY, EXPRESSION),
             Action::Bind(..) | Action::Unpack { .. } => each(1.0, BIND),
@@ -368,9 +235,8 @@ impl Join {
 
     /// The step to take next, of at least one.
     pub fn choose(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> usize {
-        // A filter on ids costs next to nothing.
-        let is_free =
-            |step: &Step| matches!(&step.action, Action::Filter(condition) if condition.uses.terms.is_empty());
+        // A filter on ids costs next to nothing, and one that the estimates include belongs to its pattern.
+        let is_free = |step: &Step| matches!(&step.action, Action::Filter(condition) if condition.uses.terms.is_empty() || condition.is_estimated);
         if let Some(step) = pending.iter().find(|i| is_free(&self.steps[*i]) && self.steps[*i].is_ready(bound, pending))
         {
             return step;
@@ -388,10 +254,13 @@ impl Join {
         }
         let mut observed = lock(&self.choices.observed);
         let seen = observed.entry((step, bound & &self.steps[step].mentions)).or_default();
-        if input as f64 >= seen[0] {
+        let is_news = input as f64 >= seen[0];
+        *seen = [seen[0] + input as f64, seen[1] + output as f64];
+        // Planning takes the two locks in the other order.
+        drop(observed);
+        if is_news {
             lock(&self.choices.best).clear();
         }
-        *seen = [seen[0] + input as f64, seen[1] + output as f64];
     }
 
     fn best(&self, cx: &Context<'_>, pending: &Bits, bound: &Bits, rows: f64) -> Choice {

@@ -5,11 +5,13 @@ use super::ids::{Id, Ids};
 use super::terms::EncodedTerms;
 use crate::dataset::Graphs;
 use crate::source::Fragments;
+use crate::values::{IdRange, IdRanges};
 use beam_wire::TermId;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
+use std::sync::Arc;
 
 /// Columns of subjects, predicates, objects and graphs.
 pub type Facts = [Vec<Id>; 4];
@@ -64,6 +66,21 @@ pub trait Data: Send + Sync {
     /// Adds the terms that it has, until `found` is full. `wanted` ascends.
     fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>>;
 
+    /// The distinct objects of about so many facts of a predicate at one end of a range, from that end on. It may add objects that no
+    /// fact of the version has, and leaves out none before the last. None if it has no such order.
+    fn outermost_objects(
+        &self,
+        _predicate: TermId,
+        _range: IdRange,
+        _descends: bool,
+        _facts: usize,
+    ) -> Result<Option<Vec<TermId>>> {
+        Ok(None)
+    }
+
+    /// For each predicate, or for none, objects that each stand for the same share of its facts.
+    fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>>;
+
     /// The statistics of each pattern, or of none. The subject of a pattern is a predicate, and stands for all subjects that have it.
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>>;
 }
@@ -80,6 +97,12 @@ pub trait Dictionary: Send + Sync {
 
     /// The term with an id.
     fn term_id(&self, id: Id) -> Result<TermId>;
+
+    /// The ids of the terms in a range. Ids ascend as their terms do.
+    fn ids_in(&self, range: IdRange) -> Result<std::ops::Range<Id>>;
+
+    /// What a function makes of each encoded term, if that is remembered or cheap to find out. It must always be the same function.
+    fn digests(&self, ids: &[Id], derive: fn(&[u8]) -> Option<TermId>) -> Result<Vec<Option<TermId>>>;
 }
 
 /// The triples of a predicate in some graphs, by their subjects or by their objects.
@@ -109,7 +132,7 @@ pub enum ListScan {
 /// The facts of a predicate, ready to be joined.
 pub struct Indexed {
     /// The lists, as of the oldest segment.
-    pub adjacency: std::sync::Arc<beam_segments::Adjacency>,
+    pub adjacency: Arc<beam_segments::Adjacency>,
     /// Keys whose lists are not up to date. Their facts must be read.
     pub changed: Vec<TermId>,
     /// Only facts with these subjects count; none for all.
@@ -133,6 +156,8 @@ pub struct Read {
     pub keys: Vec<[Id; 3]>,
     /// Keys have an object, and its facts are read from the object space, in whatever partition their subjects are.
     pub by_object: bool,
+    /// Facts with other objects may be left out.
+    pub objects: Option<IdRanges>,
     /// The graphs whose facts count.
     pub graphs: Graphs,
     /// A triple in several of the graphs counts once. Data with a dictionary returns only one of its facts.

@@ -7,7 +7,8 @@ use super::bits::Bits;
 use super::compile::Compiled;
 use super::context::{Context, Cx, lock};
 use super::fragment::{Printer, Star};
-use super::plan::{Action, Join, Mode, Modifier, Node, Step};
+use super::operators::{EquiJoin, is_ordered_scan};
+use super::plan::{Action, Join, Mode, Modifier, Node, Place, Step};
 use super::provider::RowProvider;
 use super::traversal::expected_steps;
 use crate::QueryError;
@@ -28,6 +29,7 @@ const ESTIMATE_STEPS: usize = 64;
 /// A plan is sent in one frame.
 const PLAN_BYTES_MAX: usize = 16 << 20;
 
+const HASH_JOIN: &str = "hash join";
 const TRAVERSED: &str = "traversed: ";
 
 /// What the operators of an analysed query have done, by their numbers.
@@ -47,7 +49,7 @@ struct Measured {
     /// The step in whose fragment it ran.
     fragment: Option<usize>,
     /// In the order of their first use.
-    accesses: Vec<Access>,
+    accesses: Vec<&'static str>,
     operator: Operator,
 }
 
@@ -90,6 +92,11 @@ impl<'a> Context<'a> {
 
     /// Notes how the operator that is at work reads a pattern.
     pub fn note_access(&self, access: Access) {
+        self.note(access.name())
+    }
+
+    /// The same for any words.
+    pub fn note(&self, access: &'static str) {
         if self.options.wanted == Wanted::Analysis {
             self.measurements.update(*lock(&self.measurements.current), |Measured { accesses, .. }| {
                 accesses.extend((!accesses.contains(&access)).then_some(access));
@@ -147,7 +154,7 @@ struct List<'a> {
 struct Next {
     first: usize,
     others: Bits,
-    accesses: Vec<Access>,
+    accesses: Vec<&'static str>,
 }
 
 impl List<'_> {
@@ -183,6 +190,8 @@ impl List<'_> {
             Modifier::Construct { .. } => "construct".into(),
             Modifier::Describe { .. } => "describe".into(),
         };
+        let is_scanned = bound.is_empty() && is_ordered_scan(self.cx, input, modifier);
+        let label = if is_scanned { label + " # ordered scan" } else { label };
         self.add(number, depth, label, node.cost(self.cx, bound, rows).rows)?;
         self.node(input, depth + 1, bound, rows, &modifier.needs(needed))
     }
@@ -197,7 +206,13 @@ impl List<'_> {
         while !pending.is_empty() {
             let next = match self.measured_next(join, &pending) {
                 Some(next) => next,
-                None => self.expected_next(join, &pending, &bound, rows, &needed)?,
+                None => {
+                    pending = join.unspent(&pending, &bound);
+                    if pending.is_empty() {
+                        break;
+                    }
+                    self.expected_next(join, &pending, &bound, rows, &needed)?
+                }
             };
             let line = self.operators.len();
             let was_in_fragment = self.is_in_fragment;
@@ -216,8 +231,7 @@ impl List<'_> {
                 self.add(join.steps[next.first].number, depth, label, rows)?;
             }
             if !next.accesses.is_empty() && !self.is_in_fragment {
-                let names = Vec::from_iter(next.accesses.into_iter().map(Access::name));
-                self.operators[line].label += &format!(" # {}", names.join(", "));
+                self.operators[line].label += &format!(" # {}", next.accesses.join(", "));
             }
         }
         Ok(())
@@ -244,7 +258,11 @@ impl List<'_> {
             self.traversed |= &expected_steps(cx, join, first, pending, bound, rows)?;
         }
         let is_prefetched = self.traversed.contains(step.number);
-        let star = Star::around(cx, join, first, pending, bound)?.filter(|_| !is_prefetched);
+        let place = Place { join, chosen: first, pending, bound, rows, needed, consumer: &join.consumer };
+        if EquiJoin::at(cx, place).is_some() {
+            return Ok(Next { first, others: Bits::default(), accesses: vec![HASH_JOIN] });
+        }
+        let star = Star::at(cx, place)?.filter(|_| !is_prefetched);
         let keys = rows.ceil() as usize;
         let situation = match (&star, &step.action) {
             (Some(star), _) => Some(star.situation(cx, bound, keys)),
@@ -256,14 +274,17 @@ impl List<'_> {
         };
         let access =
             situation.map(|rest| choose_access(&Situation { is_prefetched, table: TableState::Spent(0.0), ..rest }));
-        let others = star.map(|star| star.steps.without(first)).unwrap_or_default();
-        Ok(Next { first, others, accesses: Vec::from_iter(access) })
+        let accesses = access.map(Access::name).into_iter().chain(star.iter().flat_map(Star::notes)).collect();
+        let others =
+            star.iter().flat_map(|star| star.steps.iter()).filter(|i| *i != first && !join.steps[*i].is_hint).collect();
+        Ok(Next { first, others, accesses })
     }
 
     /// Returns the rows that are expected of it.
     fn step(&mut self, step: &Step, depth: u32, bound: &Bits, rows: f64, needed: &Bits) -> Result<f64> {
         let printer = &self.printer;
         let label = match &step.action {
+            Action::Triple(triple) if triple.objects.is_some() => printer.pattern(triple)? + " in ranges",
             Action::Triple(triple) => printer.pattern(triple)?,
             Action::Path(path) => path.label(printer)?,
             Action::Provider(provider) => match provider.recheck() {
@@ -271,12 +292,21 @@ impl List<'_> {
                 None => provider.label(printer)?,
             },
             Action::Union(_) => "union".into(),
+            Action::Subquery(_) if step.is_hint => "matches of exists".into(),
             Action::Subquery(_) => "sub-select".into(),
             Action::Correlated { mode: Mode::Optional, .. } => "optional".into(),
             Action::Correlated { mode: Mode::Exists(false), .. } => "not exists".into(),
             Action::Correlated { .. } => "exists".into(),
             Action::Part { .. } => "part".into(),
-            Action::Filter(condition) => format!("filter {}", condition.label),
+            Action::Filter(condition) => {
+                let mut sides = condition.equality.iter().flat_map(|equality| &equality.sides);
+                let was_joined = sides.any(|side| self.measured.contains_key(&side.number));
+                if was_joined {
+                    format!("filter {} # {HASH_JOIN}", condition.label)
+                } else {
+                    format!("filter {}", condition.label)
+                }
+            }
             Action::Bind(var, _) => format!("bind {}", printer.var(*var)),
             Action::Copy { from, to } => format!("copy {} to {}", printer.var(*from), printer.var(*to)),
             Action::Unpack { term, parts } => format!("{} is <<( {} )>>", printer.var(*term), printer.slots(*parts)?),

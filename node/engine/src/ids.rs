@@ -3,6 +3,7 @@
 use super::Result;
 use super::data::Dictionary;
 use super::memory::Held;
+use super::values::IdRange;
 use beam_rdf::convert::from_oxrdf;
 use beam_segments::numbering::Numbering;
 use beam_wire::{TermId, codec};
@@ -88,17 +89,36 @@ impl<'a> Ids<'a> {
         own.terms.reserve(more);
     }
 
-    /// The terms with some ids.
+    /// The terms with some ids; anything for unbound ones.
     pub fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>> {
-        let own = self.own();
+        let of = |own: &Own, id: &Id| *own.terms.get((id - self.first_own) as usize).unwrap_or(&TermId::DEFAULT_GRAPH);
         let Some(dictionary) = self.dictionary else {
-            return Ok(ids.iter().map(|id| own.terms[*id as usize]).collect());
+            let own = self.own();
+            return Ok(ids.iter().map(|id| of(&own, id)).collect());
         };
         let mut terms = dictionary.term_ids(ids)?;
-        for (term, id) in terms.iter_mut().zip(ids).filter(|(_, id)| **id >= self.first_own) {
-            *term = own.terms[(id - self.first_own) as usize];
+        if self.has_own(ids) {
+            let own = self.own();
+            terms
+                .iter_mut()
+                .zip(ids)
+                .filter(|(_, id)| **id >= self.first_own)
+                .for_each(|(term, id)| *term = of(&own, id));
         }
         Ok(terms)
+    }
+
+    /// Whether each term is in a range; anything for unbound ones. The ids of a dictionary show that by themselves.
+    pub(super) fn are_in(&self, ids: &[Id], range: IdRange) -> Result<Vec<bool>> {
+        let Some(dictionary) = self.dictionary.filter(|_| !self.has_own(ids)) else {
+            return Ok(self.term_ids(ids)?.iter().map(|term| range.contains(term)).collect());
+        };
+        let range = dictionary.ids_in(range)?;
+        Ok(ids.iter().map(|id| range.contains(id)).collect())
+    }
+
+    fn has_own(&self, ids: &[Id]) -> bool {
+        ids.iter().fold(false, |any, id| any | (self.first_own..UNBOUND).contains(id))
     }
 
     /// Facts as columns of ids.

@@ -1,13 +1,16 @@
 //! What the joins of a query keep from one batch to the next: hash tables, adjacency lists, and the counts that decide about both.
 
 use crate::access::{KeyCount, TableCosts, TableState};
+use crate::batch::Var;
 use crate::bits::Bits;
 use crate::context::lock;
 use crate::data::Indexed;
 use crate::dataset::Graphs;
+use crate::expression::Memo;
 use crate::memory::Held;
 use crate::operators::{ChangedKeys, Gathering};
 use crate::table::Table;
+use bytes::Bytes;
 use foldhash::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -19,6 +22,10 @@ type Entries<Key, State, Built> = Mutex<HashMap<Key, (State, Option<Arc<Built>>)
 pub struct Kept {
     pub tables: Entries<TableKey, TableState, HashTable>,
     pub indexes: Entries<IndexKey, KeyCount, Index>,
+    /// By the numbers of expressions. Each thread that evaluates one takes a memo of its own.
+    pub memos: Mutex<HashMap<usize, Vec<Memo>>>,
+    /// Semi-join filters, by the number of a step and a variable. None if one was given up.
+    pub filters: Mutex<HashMap<(usize, Var), Option<Bytes>>>,
     pub gathering: Gathering,
     largest_scan: AtomicUsize,
 }
@@ -31,12 +38,14 @@ pub struct TableKey {
     pub vars: Bits,
 }
 
-/// What a table has the rows of: a pattern or a step with this number, or a star with this text and default graph.
+/// What a table has the rows of: a pattern or a step with this number, or a star with this text, default graph and semi-join filters.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub enum Origin {
     Triple(usize),
     Subquery(usize),
-    Star(String, Option<Graphs>),
+    /// Some steps of a join, with the hashes of the expression with this number.
+    Equality(usize, Bits),
+    Star(String, Option<Graphs>, Bits),
 }
 
 /// One table for each set of the joined variables that some rows bind.
@@ -63,6 +72,7 @@ impl Kept {
     pub fn clear(&self) {
         lock(&self.tables).clear();
         lock(&self.indexes).clear();
+        lock(&self.memos).clear();
     }
 
     pub fn table_state(&self, key: &TableKey) -> TableState {
@@ -71,8 +81,11 @@ impl Kept {
 
     /// Notes that a batch is read by its keys, although a table would be possible.
     pub fn spend(&self, key: TableKey, costs: Option<TableCosts>) {
-        if let (Some(costs), TableState::Spent(spent)) = (costs, self.table_state(&key)) {
-            lock(&self.tables).insert(key, (TableState::Spent(spent + costs.by_keys), None));
+        if let Some(costs) = costs
+            && let (TableState::Spent(spent), _) =
+                lock(&self.tables).entry(key).or_insert((TableState::Spent(0.0), None))
+        {
+            *spent += costs.by_keys;
         }
     }
 

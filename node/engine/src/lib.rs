@@ -51,6 +51,7 @@ mod rights;
 mod site;
 mod source;
 mod spill;
+mod statistics;
 mod table;
 mod terms;
 #[cfg(any(test, feature = "testing"))]
@@ -60,6 +61,7 @@ mod tests;
 mod traversal;
 mod tuning;
 mod update;
+mod values;
 
 pub use beam_sparql::words;
 pub use context::Options;
@@ -69,6 +71,7 @@ pub use error::QueryError;
 pub use fragment::{ALL_ID_PREFIXES, execute_fragment, id_prefix};
 pub use ids::{Id, Ids};
 pub use memory::{Held, Memory, Pool};
+pub use operators::Cores;
 pub use output::{CHUNK_BYTES, Event, Summary, execute};
 pub use parse::{Emptied, Query, Request, Text, Update, Written, decode};
 pub use remote::Remote;
@@ -77,7 +80,8 @@ pub use rights::{Rights, graph_name};
 pub use source::{BATCH_MAX, FactPages, Found, Fragments, Source, Subjects};
 pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
-pub use update::{Changes, FactMap, Large, Reads, effect_of, plan_update};
+pub use update::{ChangedFacts, Changes, FactMap, Large, Reads, plan_update};
+pub use values::{IdRange, IdRanges};
 
 use beam_wire::env::Control;
 use tokio::time::Instant;

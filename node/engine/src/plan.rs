@@ -5,12 +5,14 @@ use super::batch::{Batch, Var, WEIGHT};
 use super::bits::Bits;
 use super::cost::Choices;
 use super::dataset::Graphs;
-use super::expression::Expression;
+use super::expression::{Expression, FilterText};
 use super::ids::{Id, Ids};
 use super::kept::IndexKey;
 use super::provider::RowProvider;
+use super::values::IdRanges;
 use beam_functions::Aggregate;
 use beam_wire::TermId;
+use std::cmp::Ordering;
 
 /// Turns input bindings into rows.
 pub enum Node {
@@ -51,7 +53,9 @@ pub struct Group {
 pub struct Aggregation {
     pub function: Function,
     /// None for `*`.
-    pub argument: Option<Var>,
+    pub argument: Option<Expression>,
+    /// Where this variable is bound, it replaces the argument: a view has [aggregated](crate::fragment) several rows.
+    pub partial: Option<Var>,
     /// Rows that agree in these variables count once.
     pub distinct: Option<Bits>,
     pub result: Var,
@@ -69,8 +73,6 @@ pub struct Sort {
     pub keys: Vec<(Var, bool)>,
     /// No more rows are needed.
     pub limit: usize,
-    /// Rows whose keys have a term that this node lacks are returned unsorted, and beyond the limit.
-    pub passes_unknown: bool,
 }
 
 /// Steps that may run in any order in which each is [ready](Step::is_ready).
@@ -80,11 +82,51 @@ pub struct Join {
     pub mentions: Bits,
     /// Nothing above it holds ids from one batch to the next.
     pub releases: bool,
-    /// Only the first rows in this order are needed.
-    pub top: Option<Sort>,
+    pub consumer: Consumer,
     /// It is one of very many [parts](Action::Part), so it takes the most promising step without planning ahead.
     pub is_part: bool,
     pub choices: Choices,
+}
+
+/// What reads the rows of a join, as far as its steps can do some of that work early.
+pub enum Consumer {
+    Any,
+    /// Only the first rows in this order are needed.
+    Top(Sort),
+    /// Any rows will do.
+    Slice {
+        skip: usize,
+        take: usize,
+    },
+    Group {
+        partials: Vec<Partial>,
+        /// The variables that its keys and its other aggregates read.
+        others: Bits,
+        /// It has other aggregates than MIN and MAX.
+        counts_rows: bool,
+    },
+}
+
+/// An aggregate of which views can compute parts.
+pub struct Partial {
+    /// See [`Aggregation::partial`].
+    pub var: Var,
+    pub call: FilterText,
+    pub reads: Bits,
+}
+
+/// Where a batch is in a join, when its next step has been chosen.
+#[derive(Clone, Copy)]
+pub struct Place<'p, 'a> {
+    pub join: &'a Join,
+    pub chosen: usize,
+    /// The chosen step is among them.
+    pub pending: &'p Bits,
+    pub bound: &'p Bits,
+    pub rows: f64,
+    /// What is needed after all pending steps, and by what.
+    pub needed: &'p Bits,
+    pub consumer: &'a Consumer,
 }
 
 /// Extends, multiplies or drops each row by itself.
@@ -99,6 +141,8 @@ pub struct Step {
     pub needs: Bits,
     /// The positions of the steps that must run before.
     pub after: Bits,
+    /// It only binds early what other steps bind anyway, and is left out once they have.
+    pub is_hint: bool,
 }
 
 pub enum Action {
@@ -157,6 +201,8 @@ pub struct Triple {
     pub graphs: Graphs,
     /// GRAPH names the union, the default graph or the settings.
     pub has_reserved_name: bool,
+    /// A filter drops the rows with other objects.
+    pub objects: Option<IdRanges>,
 }
 
 /// A property path as an automaton. State 0 is at its subject, state 1 at its object.
@@ -207,7 +253,8 @@ impl Modifier {
         let above = above.without(WEIGHT);
         match self {
             Modifier::Group(group) => group.aggregates.iter().fold(group.keys.with(WEIGHT), |mut vars, aggregate| {
-                vars |= &aggregate.distinct.clone().unwrap_or_else(|| aggregate.argument.into_iter().collect());
+                vars |= &aggregate.reads();
+                aggregate.partial.into_iter().for_each(|var| vars.insert(var));
                 vars
             }),
             Modifier::Distinct { vars, .. } => vars.with(WEIGHT),
@@ -215,6 +262,27 @@ impl Modifier {
             Modifier::Slice { .. } => above,
             Modifier::Construct { templates, .. } => templates.iter().flatten().filter_map(|slot| slot.var()).collect(),
             Modifier::Describe { vars, .. } => vars.clone(),
+        }
+    }
+}
+
+impl Aggregation {
+    pub fn reads(&self) -> Bits {
+        self.distinct
+            .as_ref()
+            .or(self.argument.as_ref().map(|argument| &argument.uses.vars))
+            .cloned()
+            .unwrap_or_default()
+    }
+}
+
+impl Function {
+    /// For MIN and MAX, how a better value compares with the best so far.
+    pub fn extreme(&self) -> Option<Ordering> {
+        match self {
+            Function::Other(Aggregate::Min) => Some(Ordering::Less),
+            Function::Other(Aggregate::Max) => Some(Ordering::Greater),
+            _ => None,
         }
     }
 }
@@ -302,6 +370,15 @@ impl Triple {
 }
 
 impl Step {
+    pub fn triple(&self) -> Option<&Triple> {
+        if let Action::Triple(triple) = &self.action { Some(triple) } else { None }
+    }
+
+    /// Whether it is a hint that comes too late.
+    pub fn is_spent(&self, bound: &Bits) -> bool {
+        self.is_hint && self.binds.meets(bound)
+    }
+
     pub fn is_expression(&self) -> bool {
         match &self.action {
             Action::Part { join, .. } => join.steps.iter().all(Step::is_expression),
@@ -333,6 +410,31 @@ impl Join {
     /// What it provides of the variables that are needed. Equal rows cannot share a weight if a step treats each differently.
     pub fn provides(&self, needed: &Bits) -> Bits {
         if self.steps.iter().any(Step::is_volatile) { needed.without(WEIGHT) } else { needed.clone() }
+    }
+
+    /// Those of some steps that are still of use when these variables are bound.
+    pub fn unspent(&self, steps: &Bits, bound: &Bits) -> Bits {
+        steps.iter().filter(|i| !self.steps[*i].is_spent(bound)).collect()
+    }
+
+    /// Whether some steps return each row that binds these variables at least once, and leave those variables as they are.
+    pub fn keeps_rows(&self, steps: &Bits, bound: &Bits) -> bool {
+        let mut bound = bound.clone();
+        steps.iter().map(|i| &self.steps[i]).all(|step| {
+            let keeps = match step.action {
+                Action::Bind(var, _) => !bound.contains(var),
+                Action::Correlated { mode, .. } => !matches!(mode, Mode::Exists(_)),
+                _ => false,
+            };
+            bound |= &step.binds;
+            keeps
+        })
+    }
+
+    /// Its sub-select, if it only computes expressions besides.
+    pub fn only_subquery(&self) -> Option<&Node> {
+        let (Step { action: Action::Subquery(subquery), .. }, rest) = self.steps.split_first()? else { return None };
+        rest.iter().all(Step::is_expression).then_some(&subquery.node)
     }
 
     pub fn all(&self) -> Bits {

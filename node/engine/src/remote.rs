@@ -15,6 +15,7 @@ use bytes::BytesMut;
 use foldhash::{HashMap, HashSet};
 use futures::future::BoxFuture;
 use futures::stream::{BoxStream, TryStreamExt};
+use std::sync::Arc;
 
 /// The data of a source.
 pub struct Remote<'a> {
@@ -123,6 +124,13 @@ impl Data for Remote<'_> {
                 }
             }
             Ok(())
+        })
+    }
+
+    fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>> {
+        Box::pin(async move {
+            let Some(views) = self.fragments().filter(|views| views.take_options()) else { return Ok(Vec::new()) };
+            Ok(views.samples(predicates).await?)
         })
     }
 

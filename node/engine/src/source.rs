@@ -3,11 +3,13 @@
 use crate::dataset::Graphs;
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, Pattern};
-use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal};
+use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
+use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, Traffic, Traversal};
 use beam_wire::message::view::KEYS_MAX;
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
+use std::sync::Arc;
 
 /// Patterns in one look-up of facts, and ids in one look-up of terms: what a view accepts in one call.
 pub const BATCH_MAX: usize = KEYS_MAX;
@@ -43,12 +45,20 @@ pub trait Source: Send + Sync {
 /// Views that run fragments of a query, and traversals.
 pub trait Fragments: Send + Sync {
     /// The rows from all partitions of its subjects; none if they fill more than `chunks_max` replies. Its keys are numbered from 0.
+    /// Without options, all rows are undecided.
     fn run<'a>(
         &'a self,
         fragment: &'a Piece,
+        options: Option<&'a FragmentOptions>,
         subjects: Subjects,
         chunks_max: usize,
-    ) -> BoxFuture<'a, Result<Option<Vec<PieceRows>>, CallError>>;
+    ) -> BoxFuture<'a, Result<Option<Vec<FragmentRows>>, CallError>>;
+
+    /// Whether each view runs fragments with options, and has samples.
+    fn take_options(&self) -> bool;
+
+    /// See [`Data::samples`](crate::Data::samples).
+    fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>, CallError>>;
 
     /// Whether each view holds the same points as subjects and as objects.
     fn can_traverse(&self) -> bool;
@@ -70,7 +80,7 @@ pub trait Fragments: Send + Sync {
     fn take_traffic(&self) -> Vec<Traffic>;
 }
 
-/// The subjects of a fragment.
+/// The subjects of a fragment, or its objects if it runs in the object space.
 #[derive(Clone, Copy)]
 pub enum Subjects {
     /// Any subject.

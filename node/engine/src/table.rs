@@ -1,6 +1,6 @@
 //! Hash tables over columns.
 
-use super::batch::{Batch, rows_for};
+use super::batch::{Batch, WEIGHT, rows_for};
 use super::bits::Bits;
 use super::context::Cx;
 use super::ids::{Id, UNBOUND};
@@ -30,6 +30,9 @@ impl KeySet {
 
     /// Returns the number of each row's key, and the rows that have added a key.
     pub fn insert(&mut self, batch: &Batch) -> (Vec<u32>, Vec<u32>) {
+        if self.vars.is_empty() && self.numbering.len() == 1 {
+            return (vec![0; batch.len], Vec::new());
+        }
         let (mut numbers, columns) = self.hash(batch);
         let mut added = Vec::with_capacity(batch.len);
         if self.numbering.len() == 0 {
@@ -123,7 +126,7 @@ impl Table {
         cx: Cx<'_>,
         other: &'a Batch,
         needed: &Bits,
-    ) -> impl Iterator<Item = Batch> + Send + use<'a> {
+    ) -> Box<dyn Iterator<Item = Batch> + Send + 'a> {
         let ranked = self.ranks.as_ref().zip(only_column(other, self.on())).map(|(ranks, ids)| ranks.find(ids));
         self.expand(cx, other, &ranked.unwrap_or_else(|| self.keys.find(other)), needed)
     }
@@ -135,15 +138,26 @@ impl Table {
         other: &'a Batch,
         keys: &[u32],
         needed: &Bits,
-    ) -> impl Iterator<Item = Batch> + Send + use<'a> {
+    ) -> Box<dyn Iterator<Item = Batch> + Send + 'a> {
         debug_assert_eq!(keys.len(), other.len);
         let own_needed = needed - &other.vars();
+        if cx.weighs(needed) && !self.lists.are_single() && !self.rows.vars().meets(&own_needed.with(WEIGHT)) {
+            return Box::new(
+                other.clone().keep(needed).times(keys.iter().map(|key| self.lists.get(*key).len() as u32).collect()),
+            );
+        }
+        let both_have_weights = needed.contains(WEIGHT) && self.rows.get(WEIGHT).and(other.get(WEIGHT)).is_some();
         let needed = needed.clone();
         let rows = rows_for(cx, self.rows.columns.len() + other.columns.len());
-        let joined = move |[theirs, own]: [Vec<u32>; 2]| {
-            other.gather_only(&theirs, &needed).beside(self.rows.gather_only(&own, &own_needed))
+        let joined = move |[theirs, own]: &[Vec<u32>; 2]| {
+            other.gather_only(theirs, &needed).beside(self.rows.gather_only(own, &own_needed))
         };
-        self.lists.expand(keys, rows).map(joined)
+        let pairs = self.lists.expand(keys, rows);
+        if !both_have_weights {
+            return Box::new(pairs.map(move |pairs| joined(&pairs)));
+        }
+        let own_weights = |rows: &[u32]| self.rows.gather_only(rows, &Bits::from_iter([WEIGHT])).weights();
+        Box::new(pairs.flat_map(move |pairs| joined(&pairs).times(own_weights(&pairs[1]))))
     }
 }
 

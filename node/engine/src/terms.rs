@@ -161,19 +161,16 @@ async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<Encode
     terms.spans.reserve(ids.len());
     terms.bytes.reserve(64 * ids.len());
     let term_ids = cx.ids.term_ids(&ids)?;
-    cx.ids.with_encoded(|own| {
-        for (id, term) in ids.iter().copied().zip(term_ids) {
-            let start = terms.bytes.len() as u32;
-            if terms.is_full() {
-                break;
-            } else if term.is_inline() && term.encode_inline(&mut terms.bytes) {
-                terms.spans.insert(id, start..terms.bytes.len() as u32);
-            } else if let Some(text) = own.get(&id) {
-                terms.add(id, text);
-            } else {
-                wanted.push((id, term));
-            }
+    for (id, term) in ids.iter().copied().zip(term_ids) {
+        let start = terms.bytes.len() as u32;
+        if term.is_inline() && term.encode_inline(&mut terms.bytes) {
+            terms.spans.insert(id, start..terms.bytes.len() as u32);
+        } else {
+            wanted.push((id, term));
         }
+    }
+    cx.ids.with_encoded(|own| {
+        wanted.retain(|(id, _)| own.get(id).filter(|_| !terms.is_full()).map(|text| terms.add(*id, text)).is_none());
     });
     if !wanted.is_empty() && !terms.is_full() {
         cx.data.terms(wanted, &mut terms).await?;

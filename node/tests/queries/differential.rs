@@ -3,9 +3,10 @@
 use crate::cluster::Cluster;
 use beam_client::{Scope, Statement};
 use beam_engine::testing::differential::{compare, difference, iri};
-use beam_engine::testing::{Database, Memory};
+use beam_engine::testing::{Database, Memory, values};
 use beam_wire::env::Size;
 use oxrdf::{Dataset, GraphName, Quad};
+use std::collections::HashSet;
 
 #[test]
 fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
@@ -18,6 +19,35 @@ fn clusters_give_the_results_of_the_oracle_also_at_old_versions() {
                 cluster.position = old;
             }
         });
+    }
+}
+
+#[test]
+fn views_with_all_optimizations_give_the_answers_of_the_engine_without_any() {
+    let [old, new] = [0..70, 8..80].map(values::dataset);
+    for partitions in 1..=3 {
+        let mut cluster = Cluster::start(partitions);
+        let seed = 1000 * partitions as u64;
+        cluster.replace(&old);
+        let before = cluster.version();
+        values::compare(&cluster, &old, seed..seed + 150);
+        cluster.replace(&new);
+        values::compare(&cluster, &new, seed + 150..seed + 300);
+        cluster.position = before;
+        values::compare(&cluster, &old, seed + 300..seed + 340);
+    }
+}
+
+#[test]
+fn the_pages_of_a_result_without_an_order_have_each_row_once() {
+    let facts = values::dataset(0..150);
+    for partitions in [1, 2] {
+        let mut cluster = Cluster::start(partitions);
+        cluster.replace(&facts);
+        let page =
+            |offset| cluster.query(&format!("SELECT * {{ ?s ?p ?o }} OFFSET {offset} LIMIT 70"), None).unwrap().1;
+        let rows = Vec::from_iter((0..facts.len()).step_by(70).flat_map(page));
+        assert_eq!([rows.len(), rows.iter().collect::<HashSet<_>>().len()], [facts.len(); 2]);
     }
 }
 

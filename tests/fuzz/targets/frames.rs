@@ -108,6 +108,8 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ApiRetry => call::<beam_wire::message::contain::ApiRetry>,
         Kind::ApiProgress => call::<beam_wire::message::contain::ApiProgress>,
         Kind::ApiQuarantine => call::<beam_wire::message::contain::ApiQuarantine>,
+        Kind::ViewFragment => call::<beam_wire::message::fragment::ViewFragment>,
+        Kind::ViewSample => call::<beam_wire::message::fragment::ViewSample>,
         Kind::ViewPieceOf => call::<beam_wire::message::contain::ViewPieceOf>,
         Kind::ClientClaim => call::<beam_wire::message::contain::ClientClaim>,
         Kind::ViewQuery => call::<query::ViewQuery>,

@@ -251,6 +251,18 @@ impl Env {
         if self.is_simulated() { self.simulate(|work| work.aside, f).await } else { tasks::blocking_aside(f).await }
     }
 
+    /// Runs `own` here, and `help` on up to so many further threads, and waits for all. `own` must not depend on any of them: a
+    /// simulation starts none. A panic propagates to the caller.
+    pub fn fork_join<T>(
+        &self,
+        threads: usize,
+        stack_bytes: usize,
+        help: &(dyn Fn() + Sync),
+        own: impl FnOnce() -> T,
+    ) -> T {
+        if self.is_simulated() { own() } else { tasks::fork_join(threads, stack_bytes, help, own) }
+    }
+
     /// Like a thread, the work goes on if its caller stops waiting.
     async fn simulate<T: Send + 'static>(
         &self,

@@ -294,6 +294,19 @@ pub(super) async fn blocking<T: Send + 'static>(f: impl FnOnce() -> T + Send + '
     ended(tokio::task::spawn_blocking(f)).await
 }
 
+/// See [`Env::fork_join`](super::Env::fork_join).
+pub(super) fn fork_join<T>(threads: usize, stack_bytes: usize, help: &(dyn Fn() + Sync), own: impl FnOnce() -> T) -> T {
+    std::thread::scope(|scope| {
+        for _ in 0..threads {
+            let thread = std::thread::Builder::new().name("beam-fork".into()).stack_size(stack_bytes);
+            if let Err(error) = thread.spawn_scoped(scope, help) {
+                tracing::debug!("work goes on with fewer threads: {error}");
+            }
+        }
+        own()
+    })
+}
+
 /// Runs `work` in a task of a simulated host, between two waits.
 pub(super) async fn simulate_blocking(env: &Env, [before, after]: [Duration; 2], work: Box<dyn FnOnce() + Send>) {
     let clock = env.clone();

@@ -51,7 +51,9 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // For backups.
         ViewSave => (&[], Some(ClientRole::Admin)),
         // For the change feed, the history and reverts.
-        ViewDifference | ViewEffects | ViewMarks | LogStamps => (&[Api], Some(ClientRole::Admin)),
+        ViewDifference | ViewEffects | ViewMarks | LogStamps | ViewFragment | ViewSample => {
+            (&[Api], Some(ClientRole::Admin))
+        }
         LogClock => (&[Log], None),
         LogBackups => (&[Api], Some(ClientRole::Admin)),
         // A false report would let the log be truncated, and acknowledge writes that no bucket has.
@@ -189,6 +191,8 @@ mod tests {
         LogBackups     - - A  - - a
         LogBackupNote  - - -  - - a
         ApiBackups     - - -  r w a
+        ViewFragment   - - A  - - a
+        ViewSample     - - A  - - a
     ";
 
     fn identity(uri: &str) -> Identity {

@@ -23,6 +23,7 @@ pub mod api;
 pub mod backup;
 pub mod condition;
 pub mod contain;
+pub mod fragment;
 pub mod health;
 pub mod hello;
 pub mod history;
@@ -151,6 +152,8 @@ kinds! {
     LogBackups = 151,
     LogBackupNote = 152,
     ApiBackups = 153,
+    ViewFragment = 154,
+    ViewSample = 155,
 }
 
 impl Kind {

@@ -27,17 +27,17 @@ impl PartialOrd for TermId {
     }
 }
 
-const IRI: u8 = 0x01;
-const BLANK: u8 = 0x02;
-const TRIPLE: u8 = 0x03;
+pub(super) const IRI: u8 = 0x01;
+pub(super) const BLANK: u8 = 0x02;
+pub(super) const TRIPLE: u8 = 0x03;
 /// A literal of a datatype that has no type byte of its own.
-const OTHER: u8 = 0x04;
-const LTR: u8 = 0x05;
-const RTL: u8 = 0x06;
+pub(super) const OTHER: u8 = 0x04;
+pub(super) const LTR: u8 = 0x05;
+pub(super) const RTL: u8 = 0x06;
 /// From here on, type bytes come in pairs: the even one for inline values, and the odd one after it for hashes of values that do
 /// not fit or are not in canonical form.
-const STRING: u8 = 0x10;
-const LANG: u8 = 0x12;
+pub(super) const STRING: u8 = 0x10;
+pub(super) const LANG: u8 = 0x12;
 pub(super) const BOOLEAN: u8 = 0x14;
 pub(super) const INTEGER: u8 = 0x16;
 pub(super) const DECIMAL: u8 = 0x18;
@@ -60,10 +60,10 @@ pub(super) const UNSIGNED_SHORT: u8 = 0x42;
 pub(super) const UNSIGNED_BYTE: u8 = 0x44;
 pub(super) const POSITIVE_INTEGER: u8 = 0x46;
 /// All type bytes are below this.
-const END: u8 = 0x48;
+pub(super) const END: u8 = 0x48;
 
 /// Datatypes with a type byte, by their name in the XML Schema namespace.
-const DATATYPES: [(u8, &str); 22] = [
+pub(super) const DATATYPES: [(u8, &str); 22] = [
     (STRING, "string"),
     (BOOLEAN, "boolean"),
     (INTEGER, "integer"),
@@ -154,7 +154,21 @@ impl TermId {
             (STRING, value) => put(2, [inline::unpadded(value), XSD_STRING.as_bytes()], &[]),
             (LANG, value) => inline::read_language(value)
                 .is_some_and(|letters| put(3, [inline::unpadded(&value[..14]), inline::unpadded(&letters)], &[0])),
-            _ => self.inline().map(|term| out.extend(crate::codec::encode(&term))).is_some(),
+            (kind, value) => {
+                let Some(name) = self.datatype_name().filter(|_| self.is_inline()) else { return false };
+                let Some(lexical) = inline::read(kind, value) else { return false };
+                out.push(2);
+                // The length is a varint. A double without an exponent has up to 330 digits.
+                match lexical.len() {
+                    short @ ..128 => out.push(short as u8),
+                    long => out.extend([long as u8 | 0x80, (long >> 7) as u8]),
+                }
+                out.extend_from_slice(lexical.as_bytes());
+                out.push((XSD.len() + name.len()) as u8);
+                out.extend_from_slice(XSD.as_bytes());
+                out.extend_from_slice(name.as_bytes());
+                true
+            }
         }
     }
 
@@ -166,26 +180,31 @@ impl TermId {
     }
 
     /// Whether the id contains the whole value, so that no look-up in the term dictionary is needed.
+    #[inline]
     pub fn is_inline(&self) -> bool {
         (STRING..END).contains(&self.0[0]) && self.0[0].is_multiple_of(2)
     }
 
     /// Whether this is the id of an IRI.
+    #[inline]
     pub fn is_iri(&self) -> bool {
         self.0[0] == IRI
     }
 
     /// Whether this is the id of a blank node.
+    #[inline]
     pub fn is_blank(&self) -> bool {
         self.0[0] == BLANK
     }
 
     /// Whether this is the id of a triple term.
+    #[inline]
     pub fn is_triple(&self) -> bool {
         self.0[0] == TRIPLE
     }
 
     /// Whether this is the id of a literal.
+    #[inline]
     pub fn is_literal(&self) -> bool {
         (OTHER..END).contains(&self.0[0])
     }
@@ -195,7 +214,8 @@ impl TermId {
         if self.is_inline() { self.inline().is_some() } else { (IRI..=RTL).contains(&self.0[0]) || self.is_literal() }
     }
 
-    fn parts(&self) -> (u8, &[u8; 16]) {
+    #[inline]
+    pub(super) fn parts(&self) -> (u8, &[u8; 16]) {
         let (kind, value) = self.0.split_first().expect("17 bytes");
         (*kind, value.try_into().expect("16 bytes follow the type byte"))
     }
@@ -224,7 +244,8 @@ fn literal(lexical: &str, datatype: &str) -> TermId {
     }
 }
 
-fn whole(kind: u8, value: [u8; 16]) -> TermId {
+#[inline]
+pub(super) fn whole(kind: u8, value: [u8; 16]) -> TermId {
     let mut id = [kind; 17];
     id[1..].copy_from_slice(&value);
     TermId(id)

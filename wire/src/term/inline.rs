@@ -2,13 +2,14 @@
 //! not in canonical form are not stored inline.
 
 use super::id::*;
+use super::value::*;
 
 /// The maximum number of fraction digits of an inline decimal.
-const DECIMAL_DIGITS: u32 = 18;
+pub(super) const DECIMAL_DIGITS: u32 = 18;
 const DECIMAL_ONE: i128 = 10i128.pow(DECIMAL_DIGITS);
 /// Decimals, multiplied by [`DECIMAL_ONE`], are between minus this and this: 15 bytes.
-const DECIMAL_LIMIT: i128 = 1 << 119;
-const DAY_SECONDS: i64 = 86_400;
+pub(super) const DECIMAL_LIMIT: i128 = 1 << 119;
+pub(super) const DAY_SECONDS: i64 = 86_400;
 
 /// Encodes a literal of the datatype `kind`, if it is in canonical form and fits.
 pub(super) fn write(kind: u8, lexical: &str) -> Option<[u8; 16]> {
@@ -25,7 +26,7 @@ pub(super) fn write(kind: u8, lexical: &str) -> Option<[u8; 16]> {
         _ => {
             let value = integer(lexical)?;
             let (min, max) = integer_bounds(kind)?;
-            (min..=max).contains(&value).then(|| ((value as u128) ^ (1 << 127)).to_be_bytes())
+            (min..=max).contains(&value).then(|| integer_bytes(value))
         }
     }
 }
@@ -38,7 +39,7 @@ pub(super) fn read(kind: u8, value: &[u8; 16]) -> Option<String> {
         FLOAT => read_float(value),
         DOUBLE => read_double(value),
         DATE_TIME | DATE | YEAR_MONTH | YEAR => read_instant(kind, value),
-        _ => Some(((u128::from_be_bytes(*value) ^ (1 << 127)) as i128).to_string()),
+        _ => Some(integer_of(value).to_string()),
     }
 }
 
@@ -81,7 +82,8 @@ pub(super) fn read_language(value: &[u8; 16]) -> Option<[u8; 3]> {
     Some([letter(digits[0])?, letter(digits[1])?, if digits[2] == 0 { 0 } else { letter(digits[2])? }])
 }
 
-fn padded(bytes: &[u8]) -> [u8; 16] {
+#[inline]
+pub(super) fn padded(bytes: &[u8]) -> [u8; 16] {
     let mut value = [0; 16];
     value[..bytes.len()].copy_from_slice(bytes);
     value
@@ -133,16 +135,11 @@ fn decimal(text: &str) -> Option<[u8; 16]> {
     if !(-DECIMAL_LIMIT..DECIMAL_LIMIT).contains(&number) || (negative && number == 0) {
         return None;
     }
-    let mut value = [0; 16];
-    value[..15].copy_from_slice(&((number + DECIMAL_LIMIT) as u128).to_be_bytes()[1..]);
-    value[15] = digits;
-    Some(value)
+    Some(decimal_bytes(number, digits))
 }
 
 fn read_decimal(value: &[u8; 16]) -> Option<String> {
-    let mut wide = [0; 16];
-    wide[1..].copy_from_slice(&value[..15]);
-    let number = u128::from_be_bytes(wide) as i128 - DECIMAL_LIMIT;
+    let number = decimal_of(value);
     let digits = usize::from(value[15]);
     let sign = if number < 0 { "-" } else { "" };
     let (whole, part) = (number.unsigned_abs() / DECIMAL_ONE as u128, number.unsigned_abs() % DECIMAL_ONE as u128);
@@ -155,12 +152,11 @@ fn read_decimal(value: &[u8; 16]) -> Option<String> {
 
 /// Two lexical forms count as canonical: that of XML Schema ("1.5E0"), and the shortest one without an exponent ("1.5"), which
 /// SPARQL engines compute. This byte after the number distinguishes them.
-const SCIENTIFIC: u8 = 0;
-const PLAIN: u8 = 1;
+pub(super) const SCIENTIFIC: u8 = 0;
+pub(super) const PLAIN: u8 = 1;
 
 fn double(text: &str) -> Option<[u8; 16]> {
-    let number = special(text, [f64::INFINITY, f64::NEG_INFINITY, f64::from_bits(0x7ff8 << 48)])
-        .or_else(|| text.parse().ok())?;
+    let number = special(text, [f64::INFINITY, f64::NEG_INFINITY, f64::NAN]).or_else(|| text.parse().ok())?;
     let form = if text == scientific(&format!("{number:E}")) {
         SCIENTIFIC
     } else if number.is_finite() && text == number.to_string() {
@@ -168,23 +164,16 @@ fn double(text: &str) -> Option<[u8; 16]> {
     } else {
         return None;
     };
-    let bits = number.to_bits();
-    let ordered = if bits >> 63 == 1 { !bits } else { bits | 1 << 63 };
-    let mut value = padded(&ordered.to_be_bytes());
-    value[8] = form;
-    Some(value)
+    Some(double_bytes(number, form))
 }
 
 fn read_double(value: &[u8; 16]) -> Option<String> {
-    let (ordered, rest) = value.split_first_chunk()?;
-    let ordered = u64::from_be_bytes(*ordered);
-    let number = f64::from_bits(if ordered >> 63 == 1 { ordered ^ 1 << 63 } else { !ordered });
-    Some(if rest[0] == PLAIN { number.to_string() } else { scientific(&format!("{number:E}")) })
+    let number = double_of(value);
+    Some(if value[8] == PLAIN { number.to_string() } else { scientific(&format!("{number:E}")) })
 }
 
 fn float(text: &str) -> Option<[u8; 16]> {
-    let number = special(text, [f32::INFINITY, f32::NEG_INFINITY, f32::from_bits(0x7fc0 << 16)])
-        .or_else(|| text.parse().ok())?;
+    let number = special(text, [f32::INFINITY, f32::NEG_INFINITY, f32::NAN]).or_else(|| text.parse().ok())?;
     let form = if text == scientific(&format!("{number:E}")) {
         SCIENTIFIC
     } else if number.is_finite() && text == number.to_string() {
@@ -192,18 +181,12 @@ fn float(text: &str) -> Option<[u8; 16]> {
     } else {
         return None;
     };
-    let bits = number.to_bits();
-    let ordered = if bits >> 31 == 1 { !bits } else { bits | 1 << 31 };
-    let mut value = padded(&ordered.to_be_bytes());
-    value[4] = form;
-    Some(value)
+    Some(float_bytes(number, form))
 }
 
 fn read_float(value: &[u8; 16]) -> Option<String> {
-    let (ordered, rest) = value.split_first_chunk()?;
-    let ordered = u32::from_be_bytes(*ordered);
-    let number = f32::from_bits(if ordered >> 31 == 1 { ordered ^ 1 << 31 } else { !ordered });
-    Some(if rest[0] == PLAIN { number.to_string() } else { scientific(&format!("{number:E}")) })
+    let number = float_of(value);
+    Some(if value[4] == PLAIN { number.to_string() } else { scientific(&format!("{number:E}")) })
 }
 
 /// The names of infinity and NaN in XML Schema.
@@ -260,29 +243,27 @@ fn instant(kind: u8, text: &str) -> Option<[u8; 16]> {
     };
     let local = days_since_1970(year, month, day) * DAY_SECONDS + hour * 3600 + minute * 60 + second;
     let seconds = local - zone.unwrap_or(0) * 60;
-    let mut value = padded(&((seconds as u64) ^ (1 << 63)).to_be_bytes());
-    value[8..12].copy_from_slice(&(nanos as u32).to_be_bytes());
-    value[12..14].copy_from_slice(&zone.map_or(0, |minutes| (minutes + 841) as u16).to_be_bytes());
-    Some(value)
+    Some(Timestamp { seconds, nanos: nanos as u32, zone: zone.map(|minutes| minutes as i16) }.bytes())
 }
 
 fn read_instant(kind: u8, value: &[u8; 16]) -> Option<String> {
-    let seconds = (u64::from_be_bytes(value[..8].try_into().ok()?) ^ (1 << 63)) as i64;
-    let nanos = u32::from_be_bytes(value[8..12].try_into().ok()?);
-    let zone = match u16::from_be_bytes([value[12], value[13]]) {
-        0 => None,
-        code => Some(i64::from(code) - 841),
+    let time @ Timestamp { nanos, zone, .. } = Timestamp::of(value);
+    let [year, month, day] = time.date()?;
+    let mut text = String::with_capacity(32);
+    let mut put = |before: &str, number: i64| {
+        text.push_str(before);
+        text.extend([number / 10, number % 10].map(|digit| char::from(b'0' + digit as u8)));
     };
-    let local = seconds.checked_add(zone.unwrap_or(0) * 60)?;
-    let (year, month, day) = date_of(local.div_euclid(DAY_SECONDS))?;
-    let mut text = match kind {
-        YEAR => format!("{year:04}"),
-        YEAR_MONTH => format!("{year:04}-{month:02}"),
-        _ => format!("{year:04}-{month:02}-{day:02}"),
-    };
+    put("", year / 100);
+    put("", year % 100);
+    if kind != YEAR {
+        put("-", month);
+    }
+    if kind == DATE || kind == DATE_TIME {
+        put("-", day);
+    }
     if kind == DATE_TIME {
-        let second = local.rem_euclid(DAY_SECONDS);
-        text += &format!("T{:02}:{:02}:{:02}", second / 3600, second / 60 % 60, second % 60);
+        ["T", ":", ":"].into_iter().zip(time.clock()).for_each(|(before, number)| put(before, number));
         if nanos != 0 {
             text += format!(".{nanos:09}").trim_end_matches('0');
         }
@@ -332,29 +313,27 @@ fn month_days(year: i64, month: i64) -> i64 {
 }
 
 /// Days since 1970-01-01 in the Gregorian calendar. Years start in March here, so that the leap day is the last day of its year.
-fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
+#[inline]
+pub(super) fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
     let (year, month) = if month <= 2 { (year - 1, month + 9) } else { (year, month - 3) };
     let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
     365 * year + leap_days + (153 * month + 2) / 5 + day - 1 - 719_468
 }
 
 /// The inverse of [`days_since_1970`], for years 1 to 9999.
-fn date_of(days: i64) -> Option<(i64, i64, i64)> {
+#[inline]
+pub(super) fn date_of(days: i64) -> Option<(i64, i64, i64)> {
     let (first, last) = (days_since_1970(1, 1, 1), days_since_1970(9999, 12, 31));
     if !(first..=last).contains(&days) {
         return None;
     }
-    // The mean year is 365.2425 days: the estimate is at most one year off.
-    let mut year = 1970 + days * 400 / 146_097;
-    while days < days_since_1970(year, 1, 1) {
-        year -= 1;
-    }
-    while days >= days_since_1970(year + 1, 1, 1) {
-        year += 1;
-    }
-    let mut month = 1;
-    while month < 12 && days >= days_since_1970(year, month + 1, 1) {
-        month += 1;
-    }
-    Some((year, month, days - days_since_1970(year, month, 1) + 1))
+    // Counted from March of the year 0, the calendar repeats after 400 years. Within these, the leap days are taken out.
+    let days = (days + 719_468) as u32;
+    let (era, of_era) = (days / 146_097, days % 146_097);
+    let year = (of_era - of_era / 1460 + of_era / 36_524 - of_era / 146_096) / 365;
+    let of_year = of_era - (365 * year + year / 4 - year / 100);
+    let month = (5 * of_year + 2) / 153;
+    let day = of_year - (153 * month + 2) / 5 + 1;
+    let (year, month) = if month < 10 { (year, month + 3) } else { (year + 1, month - 9) };
+    Some(((400 * era + year).into(), month.into(), day.into()))
 }

@@ -5,11 +5,15 @@
 //! entries by it, so its result must never change: it does not depend on the definition of an IRI or language tag in another
 //! library.
 
+mod family;
 mod id;
 mod inline;
 mod serial;
+mod value;
 
+pub use family::Family;
 pub use id::TermId;
+pub use value::{InlineValue, Timestamp};
 
 use serde::{Deserialize, Serialize};
 

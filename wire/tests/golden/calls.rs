@@ -7,6 +7,7 @@ use beam_wire::message::api::*;
 use beam_wire::message::backup;
 use beam_wire::message::condition::*;
 use beam_wire::message::contain::*;
+use beam_wire::message::fragment::{FragmentOptions, FragmentRows, ObjectSample, ViewFragment, ViewSample};
 use beam_wire::message::health::*;
 use beam_wire::message::hello::*;
 use beam_wire::message::history;
@@ -445,6 +446,22 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples
                 .add("one", QueryRecord { id: 300, client: name("reader"), sparql, time, outcome: Some("ok".into()) });
             names::<ApiQueries>(kind)
+        }
+        Kind::ViewFragment => {
+            let piece = ViewPieceOf { piece: piece(), query: query_text(), memory_bytes: 300 };
+            let filters = vec![("o".into(), vec![1; 8].into())];
+            let options =
+                FragmentOptions { space: Space::Object, rechecked: vec!["p".into()], filters, limit: Some(300) };
+            samples.add("one", ViewFragment { piece, options });
+            let rows = PieceRows { keys: vec![7], columns: vec![vec![u32::MAX]], ..PieceRows::default() };
+            samples.add("one", FragmentRows { rows, are_undecided: true });
+            names::<ViewFragment>(kind)
+        }
+        Kind::ViewSample => {
+            let ViewPiece { at, range, .. } = piece();
+            samples.add("one", ViewSample { at, range, predicates: vec![TermId([1; 17])] });
+            samples.add("one", ObjectSample { objects: vec![TermId([2; 17])] });
+            names::<ViewSample>(kind)
         }
         Kind::ViewPieceOf => {
             samples.add("one", ViewPieceOf { piece: piece(), query: query_text(), memory_bytes: 300 });

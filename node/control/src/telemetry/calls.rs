@@ -41,6 +41,8 @@ fn name(kind: Kind) -> Option<&'static str> {
         | Kind::ViewNext
         | Kind::ViewPiece
         | Kind::ViewPieceOf
+        | Kind::ViewFragment
+        | Kind::ViewSample
         | Kind::ViewScan
         | Kind::ViewDifference
         | Kind::ViewTraverse

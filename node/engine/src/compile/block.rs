@@ -8,7 +8,7 @@ use super::Compiler;
 use crate::Result;
 use crate::batch::Var;
 use crate::bits::Bits;
-use crate::plan::{Action, Join, Node, Role, Step, Subquery};
+use crate::plan::{Action, Consumer, Join, Node, Role, Step, Subquery};
 use std::ops::Range;
 
 /// The left side of a join becomes a subquery at most once for so many steps that a join may have: 32 times in a query.
@@ -73,7 +73,15 @@ impl Compiler<'_> {
     pub(super) fn step(&mut self, action: Action, mentions: Bits, binds: Bits) -> Step {
         // The factor pays for `needs` and `after`, which are set later and are no larger.
         self.owe(size_of::<Step>() + 2 * (mentions.heap_bytes() + binds.heap_bytes()));
-        Step { number: self.number(), action, mentions, binds, needs: Bits::default(), after: Bits::default() }
+        Step {
+            number: self.number(),
+            action,
+            mentions,
+            binds,
+            needs: Bits::default(),
+            after: Bits::default(),
+            is_hint: false,
+        }
     }
 
     /// Adds a step that binds these variables in every row.
@@ -206,7 +214,7 @@ impl Compiler<'_> {
             mentions,
             steps,
             releases: false,
-            top: None,
+            consumer: Consumer::Any,
             is_part: false,
             choices: Default::default(),
         }

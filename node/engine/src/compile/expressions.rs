@@ -2,12 +2,13 @@
 
 use super::Compiler;
 use super::block::Block;
+use super::formulas::Wanted;
 use super::hints::equated;
 use crate::QueryError;
 use crate::Result;
 use crate::batch::Var;
 use crate::bits::Bits;
-use crate::expression::{Code, Evaluation, Expression, Uses};
+use crate::expression::{Code, Equality, Evaluation, Expression, Uses};
 use crate::fragment::filter_text;
 use crate::plan::{Action, Mode};
 use crate::rewrite::Optimization;
@@ -27,6 +28,9 @@ impl Compiler<'_> {
             && self.optimizes(Optimization::SemiJoin)
         {
             let inner = self.exists(block, pattern)?;
+            if exists {
+                self.add_leading_exists(block, &inner)?;
+            }
             return self.correlate(block, inner, Mode::Exists(exists));
         }
         if let E::And(parts) = condition
@@ -34,13 +38,41 @@ impl Compiler<'_> {
         {
             return parts.iter().try_for_each(|part| self.filter(block, part));
         }
-        self.add_hints(block, condition)?;
-        let mut expression = self.expression(block, condition)?;
+        let is_estimated = self.add_hints(block, condition)?;
+        let mut expression = self.expression(block, condition, Wanted::Value)?;
         expression.label = self.label(condition);
-        if self.cx.site.sends_fragments() && !expression.uses.is_local {
-            expression.for_views = filter_text(condition, |variable| self.scope[variable]);
+        expression.is_estimated = is_estimated && expression.formula.is_some();
+        if let Some(sides) =
+            equated(condition).filter(|_| !expression.uses.is_local && expression.uses.vars.iter().count() > 1)
+        {
+            expression.equality = self.equality(sides)?;
         }
         self.add_expression(block, expression, Bits::default(), Action::Filter)
+    }
+
+    /// None unless the sides can come from different rows.
+    fn equality(&mut self, [a, b]: [&E; 2]) -> Result<Option<Box<Equality>>> {
+        if !self.optimizes(Optimization::EquiJoin) || self.cx.site.lacks_terms() {
+            return Ok(None);
+        }
+        self.meter.take(size_of::<Equality>())?;
+        let mut side = |source| self.expression(&mut Block::default(), source, Wanted::Term);
+        let sides = [side(a)?, side(b)?];
+        let [a, b] = sides.each_ref().map(|side| &side.uses.vars);
+        let are_apart = !a.is_empty() && !b.is_empty() && !a.meets(b);
+        Ok(are_apart.then(|| Box::new(Equality { sides, keys: [self.fresh(), self.fresh()] })))
+    }
+
+    /// The argument of an aggregate. Unless `is_bound` asks for a variable, the aggregate may evaluate it without giving ids to numbers.
+    pub(super) fn argument(&mut self, block: &mut Block, source: &E, is_bound: bool) -> Result<Expression> {
+        let expression = self.expression(block, source, Wanted::Term)?;
+        if matches!(source, E::Variable(_)) || !is_bound && !expression.uses.is_local {
+            return Ok(expression);
+        }
+        let var = self.fresh();
+        let vars = Bits::from_iter([var]);
+        self.add_expression(block, expression, vars.clone(), |expression| Action::Bind(var, expression))?;
+        Ok(self.interpreted(Code::Variable(var), Uses { vars, ..Uses::default() }))
     }
 
     /// Compiles the pattern of EXISTS, in which the variables of the outer row count as constants.
@@ -56,7 +88,7 @@ impl Compiler<'_> {
     }
 
     pub(super) fn bind(&mut self, block: &mut Block, var: Var, source: &E) -> Result<()> {
-        let expression = self.expression(block, source)?;
+        let expression = self.expression(block, source, Wanted::Term)?;
         self.add_expression(block, expression, Bits::from_iter([var]), |expression| Action::Bind(var, expression))
     }
 
@@ -77,8 +109,7 @@ impl Compiler<'_> {
         binds: Bits,
         action: impl FnOnce(Expression) -> Action,
     ) -> Result<()> {
-        let text_bytes = expression.label.len() + expression.for_views.as_ref().map_or(0, |filter| filter.text.len());
-        self.meter.take(text_bytes)?;
+        self.meter.take(expression.label.len())?;
         let reads = expression.uses.vars.clone();
         let is_volatile = expression.uses.volatile;
         self.add_dependent(block, action(expression), &reads, binds);
@@ -91,7 +122,7 @@ impl Compiler<'_> {
         self.settle()
     }
 
-    fn expression(&mut self, block: &mut Block, source: &E) -> Result<Expression> {
+    fn expression(&mut self, block: &mut Block, source: &E, wanted: Wanted) -> Result<Expression> {
         let mut uses = Uses::default();
         let code = match self.code(block, &mut uses, source)? {
             Code::Call(call, operands) => match kernel_input(source).filter(|_| call.kernel().is_some()) {
@@ -100,10 +131,27 @@ impl Compiler<'_> {
             },
             code => code,
         };
-        Ok(Expression { code, uses, label: String::new(), for_views: None })
+        let formula = if self.optimizes(Optimization::Kernels) { self.formula(source, wanted)? } else { None };
+        let can_travel = self.cx.site.combines_patterns() && !uses.is_local;
+        let for_views = can_travel.then(|| filter_text(source, |variable| self.scope[variable])).flatten();
+        self.meter.take(for_views.as_ref().map_or(0, |expression| expression.text.len()))?;
+        Ok(Expression { formula, for_views, ..self.interpreted(code, uses) })
     }
 
-    fn code(&mut self, block: &mut Block, uses: &mut Uses, expression: &E) -> Result<Code> {
+    fn interpreted(&mut self, code: Code, uses: Uses) -> Expression {
+        Expression {
+            number: self.number(),
+            code,
+            formula: None,
+            uses,
+            label: String::new(),
+            for_views: None,
+            is_estimated: false,
+            equality: None,
+        }
+    }
+
+    pub(super) fn code(&mut self, block: &mut Block, uses: &mut Uses, expression: &E) -> Result<Code> {
         self.meter.take(size_of::<(Operator, Code)>())?;
         self.meter.spend(OPERAND_STEPS)?;
         if let Some(("BOUND", [E::Variable(variable)])) = expression.as_call() {

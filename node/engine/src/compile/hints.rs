@@ -3,24 +3,27 @@
 use super::Compiler;
 use super::block::Block;
 use crate::Result;
+use crate::batch::Var;
 use crate::bits::Bits;
-use crate::plan::Action;
+use crate::plan::{Action, Modifier, Role, Slot, Step, Subquery, Triple};
 use crate::rewrite::Optimization;
+use crate::values::{IdRange, IdRanges};
 use beam_sparql::algebra::{Expression as E, Operator};
-use oxrdf::vocab::xsd;
-use oxrdf::{NamedNodeRef, Variable};
-use std::collections::BTreeMap;
 
-/// The work of an operand, and of an IRI in a list.
-const OPERAND_STEPS: usize = 50;
-
-/// For some variables, the IRIs that a filter allows.
-type Demands<'e> = BTreeMap<&'e Variable, Vec<NamedNodeRef<'e>>>;
+/// A view searches its dictionary for each range of a pattern, without a pause.
+const RANGES_MAX: usize = 4096;
+/// Each way to begin makes planning longer, so EXISTS adds none to a join of more steps, and none with more patterns.
+const LEADING_STEPS_MAX: usize = 16;
+/// The work of looking at a step, or at a range.
+const VISIT_STEPS: usize = 10;
 
 impl Compiler<'_> {
-    pub(super) fn add_hints(&mut self, block: &mut Block, condition: &E) -> Result<()> {
-        if self.optimizes(Optimization::ConstantIris) {
-            self.add_constant_iris(block, condition)?;
+    /// Returns whether the estimates of the block now include the filter.
+    pub(super) fn add_hints(&mut self, block: &mut Block, condition: &E) -> Result<bool> {
+        let mut is_estimated = false;
+        for (variable, ranges) in self.demands(condition)? {
+            let var = self.var(variable);
+            is_estimated |= self.add_demand(block, var, ranges.into_iter().collect())?;
         }
         if let E::Compare(Operator::Less | Operator::Greater, operands) = condition {
             if self.optimizes(Optimization::StrictOrder) {
@@ -35,16 +38,80 @@ impl Compiler<'_> {
         if self.optimizes(Optimization::EqualVariables) {
             self.add_copies(block, condition);
         }
-        Ok(())
+        Ok(is_estimated)
     }
 
-    fn add_constant_iris(&mut self, block: &mut Block, condition: &E) -> Result<()> {
-        for (variable, iris) in self.demands(condition)? {
-            let var = self.var(variable);
-            if block.may_bind_early(var) {
-                let ids = iris.into_iter().map(|iri| self.id(iri.into_owned())).collect::<Result<_>>()?;
-                block.append(self.one_of(var, ids));
+    fn add_demand(&mut self, block: &mut Block, var: Var, mut ranges: IdRanges) -> Result<bool> {
+        let recent = self.recent(block.steps.len());
+        if triples(&block.steps[recent.clone()])
+            .any(|triple| triple.slots[..2].iter().chain(&triple.graph).any(|slot| *slot == Slot::Var(var)))
+        {
+            ranges = ranges.intersection(&["isIRI", "isBLANK"].into_iter().filter_map(IdRange::of_test).collect());
+        }
+        let are_single = ranges.iter().all(|range| range.first == range.last);
+        if are_single && block.may_bind_early(var) && self.optimizes(Optimization::Constants) {
+            let ids = self.cx.ids.number(ranges.iter().map(|range| range.first))?;
+            add_hint(block, self.one_of(var, ids).steps);
+            return Ok(false);
+        }
+        Ok(self.optimizes(Optimization::ObjectRanges)
+            && self.restrict(&mut block.steps[recent], var, &ranges.coarsened(RANGES_MAX))?)
+    }
+
+    /// Tells the patterns with a variable as their object which objects are wanted. Returns whether there are any.
+    fn restrict(&mut self, steps: &mut [Step], var: Var, ranges: &IdRanges) -> Result<bool> {
+        self.meter.spend(VISIT_STEPS * steps.len())?;
+        let mut is_estimated = false;
+        for step in steps {
+            match &mut step.action {
+                Action::Triple(triple) if triple.slots[2] == Slot::Var(var) => {
+                    let before = triple.objects.as_ref().map_or(0, |known| known.iter().len());
+                    self.meter.spend(VISIT_STEPS * (before + ranges.iter().len()))?;
+                    let objects =
+                        triple.objects.as_ref().map_or_else(|| ranges.clone(), |known| known.intersection(ranges));
+                    self.meter.take(objects.iter().len().saturating_sub(before) * size_of::<IdRange>())?;
+                    triple.objects = Some(objects);
+                    self.triples[triple.number].objects = triple.objects.clone();
+                    is_estimated = true;
+                }
+                Action::Union(branches) => {
+                    let recent = self.recent(branches.len());
+                    for branch in &mut branches[recent] {
+                        self.restrict(&mut branch.steps, var, ranges)?;
+                    }
+                }
+                _ => {}
             }
+        }
+        Ok(is_estimated)
+    }
+
+    /// Adds the distinct values that the patterns of an EXISTS have for the variables around it, so that the join can begin there.
+    pub(super) fn add_leading_exists(&mut self, block: &mut Block, inner: &Block) -> Result<()> {
+        let is_small = block.steps.len().max(inner.steps.len()) <= LEADING_STEPS_MAX;
+        if !is_small
+            || !self.optimizes(Optimization::LeadingExists)
+            || self.cx.site.has_read_set()
+            || !self.each_graph.is_empty()
+        {
+            return Ok(());
+        }
+        // The views decide how to begin a fragment.
+        let is_in_star = |own: &Triple| triples(&block.steps).any(|outer| outer.slots[0] == own.slots[0]);
+        if self.cx.site.combines_patterns() && triples(&inner.steps).all(is_in_star) {
+            return Ok(());
+        }
+        let mut patterns = Block::default();
+        for triple in triples(&inner.steps) {
+            self.pay_for_graphs(&triple.graphs)?;
+            self.add(&mut patterns, Action::Triple(triple.clone()), triple.vars());
+        }
+        let vars: Bits = patterns.certain.iter().filter(|var| block.may_bind_early(*var)).collect();
+        if !vars.is_empty() {
+            let input = self.node(patterns);
+            let node = Box::new(self.modified(input, Modifier::Distinct { vars: vars.clone(), ordered: false }));
+            let values = Subquery { node, pushable: vars.clone(), forced: Bits::default(), role: Role::Plain };
+            add_hint(block, [self.step(Action::Subquery(values), vars.clone(), vars)]);
         }
         Ok(())
     }
@@ -60,50 +127,18 @@ impl Compiler<'_> {
         for (from, to) in [(a, b), (b, a)] {
             if block.may_bind_early(to) {
                 let mentions = Bits::from_iter([a, b]);
-                block.steps.push(self.step(Action::Copy { from, to }, mentions, Bits::from_iter([to])));
+                add_hint(block, [self.step(Action::Copy { from, to }, mentions, Bits::from_iter([to]))]);
             }
         }
     }
+}
 
-    /// In every row for which the expression is true, each of these variables is bound to one of its IRIs. If the variable is unbound, the
-    /// comparison is an error, so the expression is not true.
-    ///
-    /// Literals are not included, because `=` compares values, and a value can have many lexical forms.
-    fn demands<'e>(&self, expression: &'e E) -> Result<Demands<'e>> {
-        let mut all = Demands::new();
-        match (expression, equated(expression)) {
-            (E::And(operands), _) => {
-                for operand in operands {
-                    for (variable, iris) in self.demands(operand)? {
-                        if all.get(variable).is_none_or(|known| iris.len() < known.len()) {
-                            all.insert(variable, iris);
-                        }
-                    }
-                }
-            }
-            (E::Or(operands), _) => {
-                all = self.demands(&operands[0])?;
-                for operand in &operands[1..] {
-                    if all.is_empty() {
-                        break;
-                    }
-                    let mut own = self.demands(operand)?;
-                    all.retain(|variable, iris| own.remove(variable).map(|more| iris.extend(more)).is_some());
-                }
-            }
-            (E::In(operand, list), _) => {
-                if let (E::Variable(variable), Some(iris)) = (&**operand, list.iter().map(constant_iri).collect()) {
-                    all.insert(variable, iris);
-                }
-            }
-            (_, Some([E::Variable(variable), other] | [other, E::Variable(variable)])) => {
-                all.extend(constant_iri(other).map(|iri| (variable, vec![iri])));
-            }
-            _ => {}
-        }
-        self.meter.spend(OPERAND_STEPS * (1 + all.values().map(Vec::len).sum::<usize>()))?;
-        Ok(all)
-    }
+fn add_hint(block: &mut Block, steps: impl IntoIterator<Item = Step>) {
+    block.steps.extend(steps.into_iter().map(|step| Step { is_hint: true, ..step }));
+}
+
+fn triples(steps: &[Step]) -> impl Iterator<Item = &Triple> {
+    steps.iter().filter_map(Step::triple)
 }
 
 /// The operands of `=` and of sameTerm.
@@ -111,18 +146,6 @@ pub fn equated(expression: &E) -> Option<[&E; 2]> {
     match (expression, expression.as_call()) {
         (E::Compare(Operator::Equal, operands), _) => Some(operands.each_ref()),
         (_, Some(("sameTerm", [a, b]))) => Some([a, b]),
-        _ => None,
-    }
-}
-
-/// The IRI that an expression always has as its value: a written one, or `IRI("…")`.
-fn constant_iri(expression: &E) -> Option<NamedNodeRef<'_>> {
-    match (expression, expression.as_call()) {
-        (E::Iri(iri), _) | (_, Some(("IRI", [E::Iri(iri)]))) => Some(iri.as_ref()),
-        // Relative IRIs, and those that change when they are resolved, are left to the function.
-        (_, Some(("IRI", [E::Literal(text)]))) if text.datatype() == xsd::STRING && !text.value().contains("/.") => {
-            NamedNodeRef::new(text.value()).ok()
-        }
         _ => None,
     }
 }

@@ -4,7 +4,9 @@
 //! makes no difference.
 
 mod block;
+mod demands;
 mod expressions;
+mod formulas;
 mod hints;
 mod modifiers;
 mod parts;
@@ -12,17 +14,17 @@ mod paths;
 mod patterns;
 
 use super::Result;
-use super::batch::{KEY, Var, rows_for};
+use super::batch::{UNDECIDED, Var, rows_for};
 use super::bits::Bits;
 use super::context::{Context, Cx};
-use super::cost::{Estimated, Statistics};
 use super::ids::Id;
 use super::memory::Held;
 use super::plan::{Action, Modifier, Node, Slot, Sort, Step};
 use super::site::Site;
+use super::statistics::{Estimated, Statistics};
 use crate::meter::Meter;
 use crate::rewrite::Optimization;
-use beam_sparql::algebra::{Expression, Form, Pattern, Query, TermPattern, TriplePattern};
+use beam_sparql::algebra::{Element, Expression, Form, Pattern, Query, TermPattern, TriplePattern};
 use beam_wire::message::api::Shape;
 use beam_wire::message::query::Wanted;
 use block::{Block, Outer};
@@ -58,7 +60,9 @@ pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
     cx.work_steps(meter.take_steps()).await;
     compiled._held = Some(meter.into_held());
     cx.batch_rows = rows_for(cx, compiled.names.len());
-    cx.reads_all = cx.site == Site::Fragment || is_ordered(&compiled.root);
+    cx.reads_all = waits_for_all(&compiled.root);
+    cx.has_limit = matches!(compiled.root, Node::Modified { modifier: Modifier::Slice { .. }, .. })
+        || matches!(compiled.shape, Shape::Boolean(_));
     if let [only] = &mut triples[..] {
         cx.reads_one_graph = cx.site.sends_fragments() && only.is_whole_graph() && has_lone_pattern(&compiled.root);
         // Only EXPLAIN has a use for the size, which takes a round trip.
@@ -100,7 +104,7 @@ impl<'a> Compiler<'a> {
         Compiler {
             cx,
             query,
-            names: vec![String::new(); KEY + 1],
+            names: vec![String::new(); UNDECIDED + 1],
             scope: HashMap::default(),
             graph: None,
             each_graph: Bits::default(),
@@ -119,6 +123,11 @@ impl<'a> Compiler<'a> {
     fn compile(mut self) -> Result<(Compiled, Vec<Estimated>)> {
         let pattern = &self.query.pattern;
         let (mut root, shape, columns) = match &self.query.form {
+            // The results of a fragment's aggregates are partial, so nothing is computed from them.
+            Form::Select if self.cx.site == Site::Fragment => {
+                let block = self.pattern(aggregated(pattern).unwrap_or(pattern))?;
+                (self.node(block), Shape::Solutions { variables: Vec::new() }, Vec::new())
+            }
             Form::Select => {
                 let block = self.pattern(pattern)?;
                 let variables = pattern.projected();
@@ -220,15 +229,13 @@ impl<'a> Compiler<'a> {
     /// Gives the rows an order if the result must be repeatable, and they have none.
     fn repeatable(&mut self, node: Node) -> Node {
         match self.cx.options.repeatable && !is_ordered(&node) {
-            true => {
-                self.modified(node, Modifier::Sort(Sort { keys: Vec::new(), limit: usize::MAX, passes_unknown: false }))
-            }
+            true => self.modified(node, Modifier::Sort(Sort { keys: Vec::new(), limit: usize::MAX })),
             false => node,
         }
     }
 
     fn optimizes(&self, optimization: Optimization) -> bool {
-        !self.cx.options.disabled.contains(&optimization)
+        self.cx.optimizes(optimization)
     }
 
     fn modified(&mut self, input: Node, modifier: Modifier) -> Node {
@@ -315,9 +322,31 @@ fn is_ordered(node: &Node) -> bool {
         Node::Modified { modifier: Modifier::Slice { .. } | Modifier::Distinct { .. }, input, .. } => is_ordered(input),
         Node::Modified { .. } => false,
         // A join keeps the order of a sub-select if it only computes expressions, such as the arguments of aggregates.
-        Node::Join(join) => join.steps.split_first().is_some_and(|(first, rest)| {
-            matches!(&first.action, Action::Subquery(subquery) if is_ordered(&subquery.node))
-                && rest.iter().all(Step::is_expression)
-        }),
+        Node::Join(join) => join.only_subquery().is_some_and(is_ordered),
+    }
+}
+
+/// The aggregation of a SELECT.
+fn aggregated(pattern: &Pattern) -> Option<&Pattern> {
+    match pattern {
+        Pattern::Group(..) => Some(pattern),
+        Pattern::Project(inner, _) => aggregated(inner),
+        Pattern::Sequence(elements) => {
+            if let Element::Join(first) = elements.first()? {
+                aggregated(first)
+            } else {
+                None
+            }
+        }
+        _ => None,
+    }
+}
+
+/// Whether no row is returned before all are found.
+fn waits_for_all(node: &Node) -> bool {
+    match node {
+        Node::Modified { modifier: Modifier::Sort(_) | Modifier::Group(_), .. } => true,
+        Node::Modified { input, .. } => waits_for_all(input),
+        Node::Join(join) => join.only_subquery().is_some_and(waits_for_all),
     }
 }

@@ -5,12 +5,16 @@ use super::{Compiler, is_ordered};
 use crate::QueryError;
 use crate::Result;
 use crate::bits::Bits;
-use crate::plan::{Aggregation, Function, Group, Modifier, Node, Sort};
+use crate::expression::{Code, FilterText};
+use crate::plan::{Aggregation, Consumer, Function, Group, Modifier, Node, Partial, Sort};
 use crate::rewrite::Optimization;
 use beam_functions::Aggregate;
 use beam_sparql::algebra::{self, AggregateFunction, Expression, OrderKey, Pattern};
 use oxrdf::Variable;
 use std::collections::HashSet;
+
+/// The most aggregates of a fragment.
+const PARTIALS_MAX: usize = 16;
 
 impl Compiler<'_> {
     /// A projection is no operator: the variables that it hides get numbers of their own.
@@ -61,7 +65,7 @@ impl Compiler<'_> {
         for key in order {
             keys.push((self.computed(&mut block, &key.expression)?, key.descends));
         }
-        let sort = Modifier::Sort(Sort { keys, limit: usize::MAX, passes_unknown: self.cx.site.lacks_terms() });
+        let sort = Modifier::Sort(Sort { keys, limit: usize::MAX });
         Ok(self.sealed(block, &pushable, |this, input| this.modified(input, sort)))
     }
 
@@ -77,8 +81,11 @@ impl Compiler<'_> {
                     && sort.limit <= this.cx.full_rows()
                     && !this.cx.options.repeatable
                 {
-                    join.top = Some(sort.clone());
+                    join.consumer = Consumer::Top(sort.clone());
                 }
+            }
+            if let Node::Join(join) = &mut input {
+                join.consumer = Consumer::Slice { skip, take };
             }
             // A fragment has no limit, because it also returns the rows whose terms its view lacks for sorting.
             if this.cx.site.lacks_terms() { input } else { this.modified(input, Modifier::Slice { skip, take }) }
@@ -99,16 +106,22 @@ impl Compiler<'_> {
             let solution = block.maybe.clone();
             for ((_, aggregate), result) in aggregates.iter().zip(results.iter().copied()) {
                 let function = function(&aggregate.function)?;
-                let argument =
-                    aggregate.argument.as_ref().map(|argument| this.computed(&mut block, argument)).transpose()?;
-                let distinct =
-                    aggregate.distinct.then(|| argument.map_or_else(|| solution.clone(), |var| Bits::from_iter([var])));
+                let argument = aggregate
+                    .argument
+                    .as_ref()
+                    .map(|source| this.argument(&mut block, source, aggregate.distinct))
+                    .transpose()?;
+                let distinct = aggregate
+                    .distinct
+                    .then(|| argument.as_ref().map_or(&solution, |argument| &argument.uses.vars).clone());
                 this.owe(size_of::<Aggregation>() + distinct.as_ref().map_or(0, Bits::heap_bytes));
                 this.settle()?;
                 // A variable that is always bound need not be fetched to be counted.
-                let counts_rows = matches!(function, Function::Count) && distinct.is_none();
-                let argument = argument.filter(|var| !counts_rows || !block.certain.contains(*var));
-                group.aggregates.push(Aggregation { function, argument, distinct, result });
+                let counts_rows =
+                    matches!(function, Function::Count) && distinct.is_none() && !this.cx.site.lacks_terms();
+                let is_certain = |code: &Code| matches!(code, Code::Variable(var) if block.certain.contains(*var));
+                let argument = argument.filter(|argument| !counts_rows || !is_certain(&argument.code));
+                group.aggregates.push(Aggregation { function, argument, distinct, result, partial: None });
             }
             Ok(block)
         })?;
@@ -117,10 +130,48 @@ impl Compiler<'_> {
         Ok(self.sealed(block, &group.keys.clone(), |this, input| {
             // Even a sum depends on the order of its rows, if they have floating-point numbers.
             let only_counts = group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
-            let input = if only_counts { input } else { this.repeatable(input) };
+            let mut input = if only_counts { input } else { this.repeatable(input) };
+            if let Node::Join(join) = &mut input
+                && this.cx.site.combines_patterns()
+            {
+                join.consumer = this.partials(&mut group);
+            }
             this.modified(input, Modifier::Group(group))
         }))
     }
+
+    /// Gives a variable to each aggregate of which views can compute parts.
+    fn partials(&mut self, group: &mut Group) -> Consumer {
+        let mut partials: Vec<Partial> = Vec::new();
+        let mut others = group.keys.clone();
+        for aggregation in &mut group.aggregates {
+            let Some(call) = partial_call(aggregation).filter(|_| partials.len() < PARTIALS_MAX) else {
+                others |= &aggregation.reads();
+                continue;
+            };
+            let known = partials.iter().find(|partial| partial.call.text == call.text).map(|partial| partial.var);
+            let var = known.unwrap_or_else(|| self.fresh());
+            aggregation.partial = Some(var);
+            partials.extend(known.is_none().then(|| Partial { var, call, reads: aggregation.reads() }));
+        }
+        Consumer::Group {
+            partials,
+            others,
+            counts_rows: group.aggregates.iter().any(|aggregation| aggregation.function.extreme().is_none()),
+        }
+    }
+}
+
+fn partial_call(aggregation: &Aggregation) -> Option<FilterText> {
+    let argument = aggregation.argument.as_ref().filter(|_| aggregation.distinct.is_none())?.for_views.as_ref()?;
+    let keyword = match aggregation.function {
+        Function::Count => "COUNT",
+        Function::Other(Aggregate::Sum | Aggregate::Avg) => "SUM",
+        Function::Other(Aggregate::Min) => "MIN",
+        Function::Other(Aggregate::Max) => "MAX",
+        _ => return None,
+    };
+    Some(FilterText { text: format!("{keyword}({})", argument.text), weight: argument.weight })
 }
 
 fn are_selected(keys: &[OrderKey], variables: &[Variable]) -> bool {

@@ -6,12 +6,12 @@ use crate::QueryError;
 use crate::Result;
 use crate::batch::{Batch, Var};
 use crate::bits::Bits;
-use crate::cost::Estimated;
 use crate::dataset::{Graphs, is_alias};
 use crate::ids::{Id, UNBOUND};
 use crate::plan::{Action, Mode, Modifier, Role, Slot, Triple};
 use crate::provider;
 use crate::rewrite::needs_each_graph;
+use crate::statistics::Estimated;
 use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePattern, Values};
 use beam_wire::TermId;
@@ -146,7 +146,14 @@ impl Compiler<'_> {
         self.pay_for_graphs(&graphs)?;
         self.triples.push(Estimated::new(slots, &graphs));
         let has_reserved_name = name.is_some_and(|name| is_alias(&name) || name == RESERVED.settings);
-        Ok(Triple { number: self.triples.len() - 1, slots, graph: self.graph, graphs, has_reserved_name })
+        Ok(Triple {
+            number: self.triples.len() - 1,
+            slots,
+            graph: self.graph,
+            graphs,
+            has_reserved_name,
+            objects: None,
+        })
     }
 
     /// Each triple pattern has a copy of the graphs of FROM.

@@ -1,36 +1,58 @@
 //! Evaluates expressions for the rows of a batch. Operators and functions come from the table in `beam-functions`.
 
+mod formula;
+mod interpret;
 mod row;
 
+pub use formula::{Condition, Formula};
+pub use interpret::Memo;
 pub use row::Evaluation;
 
 use super::Result;
-use super::batch::{Batch, Var};
+use super::batch::{Batch, UNDECIDED, Var};
 use super::bits::Bits;
-use super::context::Context;
+use super::context::{Context, Cx};
 use super::ids::{Id, UNBOUND};
-use super::table::KeySet;
-use super::terms::{EncodedTerms, Slices, lexical};
+use super::terms::EncodedTerms;
 use crate::meter::Meter;
+use crate::values::{Scalar, Truth};
 use beam_functions::{Call, Cell, List, Operator, Value};
 use beam_wire::TermId;
-use foldhash::HashMap;
 use oxrdf::Term;
 use row::Row;
 
-/// The work of keeping a computed term, for each of its bytes: it is copied, hashed and encoded.
-const KEPT_BYTE_STEPS: usize = 2;
+/// In a fragment, the result of an expression that needs a term of another view, or makes one that the api node could not look up.
+pub const LACKING: Id = UNBOUND - 1;
+/// The values of so many rows stay in the processor's first cache.
+const KERNEL_ROWS: usize = 512;
+/// So many operators of a formula count as the work of one row.
+const OPERATORS_PER_ROW: usize = 4;
 
 pub struct Expression {
+    pub number: usize,
     pub code: Code,
+    /// The same as a formula, with the number of its operators.
+    pub formula: Option<Box<(Formula, usize)>>,
     pub uses: Uses,
     /// For a plan that is shown; otherwise empty.
     pub label: String,
-    /// The same condition for a fragment, if views can evaluate it.
+    /// The same for a fragment, if views can evaluate it.
     pub for_views: Option<FilterText>,
+    /// For a filter: the estimates of the patterns include it.
+    pub is_estimated: bool,
+    /// For a filter that can be a [hash join](crate::operators::EquiJoin).
+    pub equality: Option<Box<Equality>>,
 }
 
-/// A filter in SPARQL.
+/// The two sides of `=` or sameTerm, which have no variable in common.
+pub struct Equality {
+    pub sides: [Expression; 2],
+    /// The variables for the hashes of their values.
+    pub keys: [Var; 2],
+}
+
+/// An expression in SPARQL.
+#[derive(Clone)]
 pub struct FilterText {
     pub text: String,
     /// Its operators, calls and typed literals.
@@ -95,110 +117,84 @@ impl Code {
 }
 
 impl Expression {
-    /// The rows for which it is true. In a fragment, also those whose terms are on other views.
+    /// The rows for which it is true. In a fragment, also those whose terms are on other views, as undecided ones.
     pub async fn filter(&self, cx: &Context<'_>, batch: Batch) -> Result<Batch> {
-        if let Code::Differ(vars) = self.code {
-            let [a, b] = vars.map(|var| batch.column(var).into_owned());
-            return Ok(batch.filter(|row| a[row] != b[row] && a[row].max(b[row]) != UNBOUND));
+        let mut truths = self.by_kernels(cx, &batch, Truth::Unknown, Formula::truths).await?;
+        let unknown = batch.rows_where(|row| truths[row] == Truth::Unknown);
+        let is_true = |cell: Cell<'_>, _: &Meter<'_>| Ok(if cell.truth() == Some(true) { 0 } else { UNBOUND });
+        for (row, result) in unknown.iter().zip(self.interpret(cx, &batch, &unknown, is_true).await?) {
+            truths[*row as usize] = if result == LACKING { Truth::Unknown } else { (result != UNBOUND).into() };
         }
-        let is_kept = |cell: Option<Cell<'_>>, lacks_term: bool, _: &Meter<'_>| {
-            Ok(lacks_term || cell.and_then(Cell::truth) == Some(true))
-        };
-        let kept = self.map(cx, &batch, is_kept).await?;
-        Ok(batch.filter(|row| kept[row]))
+        if !cx.site.lacks_terms() || unknown.is_empty() && batch.get(UNDECIDED).is_none() {
+            return Ok(batch.filter(|row| truths[row] == Truth::True));
+        }
+        // BIND leaves its variable unbound in an undecided row.
+        let lacks_input =
+            |row| batch.is_undecided(row) && self.uses.vars.iter().any(|var| batch.cell(var, row) == UNBOUND);
+        batch.rows_where(lacks_input).into_iter().for_each(|row| truths[row as usize] = Truth::Unknown);
+        let marked = batch.undecided(|row| truths[row] == Truth::Unknown);
+        Ok(marked.filter(|row| matches!(truths[row], Truth::True | Truth::Unknown)))
     }
 
-    /// Its value in each row; unbound where it fails.
-    pub async fn values(&self, cx: &Context<'_>, batch: &Batch) -> Result<Vec<Id>> {
+    /// Binds a variable to its result.
+    pub async fn bind(&self, cx: &Context<'_>, mut batch: Batch, var: Var) -> Result<Batch> {
+        let mut ids = self.ids(cx, &batch).await?;
+        if cx.site.lacks_terms() {
+            batch = batch.undecided(|row| ids[row] == LACKING);
+            batch.rows_where(|row| batch.is_undecided(row)).into_iter().for_each(|row| ids[row as usize] = UNBOUND);
+        }
+        Ok(batch.bind(var, ids))
+    }
+
+    /// Its result in each row. That is unbound where it fails, and may be [`LACKING`] in a fragment.
+    pub async fn ids(&self, cx: &Context<'_>, batch: &Batch) -> Result<Vec<Id>> {
         if let Code::Variable(var) = self.code {
             return Ok(batch.column(var).into_owned());
         }
-        let mut integers = Integers::default();
-        self.map(cx, batch, |cell, _, meter| match cell {
-            None => Ok(UNBOUND),
-            Some(Cell::Integer(number)) => integers.id(cx, number),
-            Some(cell) => {
-                meter.spend(KEPT_BYTE_STEPS * cell.steps())?;
-                cx.ids.add(cell.into_term())
-            }
-        })
-        .await
-    }
-
-    /// Evaluates it once for each distinct input. `convert` gets the value, and whether a term was missing.
-    async fn map<T: Copy>(
-        &self,
-        cx: &Context<'_>,
-        batch: &Batch,
-        convert: impl FnMut(Option<Cell<'_>>, bool, &Meter<'_>) -> Result<T>,
-    ) -> Result<Vec<T>> {
-        if self.uses.volatile {
-            return self.map_each(cx, batch, convert).await;
+        let values = self.by_kernels(cx, batch, Scalar::Unknown, Formula::evaluate).await?;
+        let mut ids = cx.number(values.iter().map(|value| value.id()))?;
+        let unknown = batch.rows_where(|row| ids[row] == UNBOUND && !matches!(values[row], Scalar::Error));
+        for (row, id) in unknown.iter().zip(self.interpret_terms(cx, batch, &unknown).await?) {
+            ids[*row as usize] = id;
         }
-        let (numbers, firsts) = KeySet::new(&self.uses.vars).insert(batch);
-        let results = self.map_each(cx, &batch.gather_only(&firsts, &self.uses.vars), convert).await?;
-        Ok(numbers.iter().map(|number| results[*number as usize]).collect())
+        Ok(ids)
     }
 
-    async fn map_each<T>(
+    /// Its value in each row. Computed numbers get no ids.
+    pub async fn values(&self, cx: &Context<'_>, batch: &Batch) -> Result<Vec<Scalar>> {
+        if let Code::Variable(var) = self.code {
+            return cx.values(&batch.column(var)).await;
+        }
+        let mut values = self.by_kernels(cx, batch, Scalar::Unknown, Formula::evaluate).await?;
+        for value in &mut values {
+            if let Scalar::Term(written) = *value {
+                *value = Scalar::of_id(written);
+            }
+        }
+        let unknown = batch.rows_where(|row| matches!(values[row], Scalar::Unknown));
+        let ids = self.interpret_terms(cx, batch, &unknown).await?;
+        let (rows, ids): (Vec<u32>, Vec<Id>) = unknown.into_iter().zip(ids).filter(|(_, id)| *id != LACKING).unzip();
+        for (row, value) in rows.into_iter().zip(cx.values(&ids).await?) {
+            values[row as usize] = value;
+        }
+        Ok(values)
+    }
+
+    async fn by_kernels<T: Copy>(
         &self,
         cx: &Context<'_>,
         batch: &Batch,
-        mut convert: impl FnMut(Option<Cell<'_>>, bool, &Meter<'_>) -> Result<T>,
+        unknown: T,
+        evaluate: fn(&Formula, Cx<'_>, &Batch) -> Result<Vec<T>>,
     ) -> Result<Vec<T>> {
-        let mut slices = Slices::new(batch, self.uses.terms.clone()).and_values(&self.uses.values);
+        let Some((formula, operators)) = self.formula.as_deref() else { return Ok(vec![unknown; batch.len]) };
+        let columns = self.uses.vars.iter().filter_map(|var| Some((var, batch.get(var)?.to_vec())));
+        let input = Batch { len: batch.len, columns: columns.collect() };
         let mut results = Vec::with_capacity(batch.len);
-        let mut meter = cx.meter("the terms that its functions compute");
-        while let Some((rows, terms)) = slices.next(cx).await? {
-            while results.len() < rows.end {
-                // After a move to another thread, this goes on with the row that was too long.
-                let some_rows = |meter: &Meter<'_>| {
-                    while results.len() < rows.end && !meter.is_pause_due() {
-                        let (cell, lacks_term) =
-                            self.evaluate(Evaluation { cx, meter }, batch, results.len(), &terms)?;
-                        results.push(convert(cell, lacks_term, meter)?);
-                        meter.set_reserved(0);
-                    }
-                    Ok(())
-                };
-                meter.run(some_rows).await?;
-                cx.work_steps(meter.take_steps()).await;
-            }
+        for rows in input.chunks(KERNEL_ROWS) {
+            results.extend(evaluate(formula, cx, &rows)?);
+            cx.work(rows.len * operators / OPERATORS_PER_ROW).await;
         }
         Ok(results)
-    }
-
-    /// The value in one row, and whether a term was missing.
-    #[inline]
-    fn evaluate<'a>(
-        &'a self,
-        on: Evaluation<'a>,
-        batch: &'a Batch,
-        number: usize,
-        terms: &'a EncodedTerms,
-    ) -> Result<(Option<Cell<'a>>, bool)> {
-        let Code::Kernel { call, var, is_str } = &self.code else {
-            return Row::new(on, batch, number, terms).value(&self.code);
-        };
-        let id = batch.cell(*var, number);
-        let Some(encoded) = terms.get(id) else { return Ok((None, id != UNBOUND)) };
-        let kernel = call.kernel().expect("it was compiled as one");
-        match lexical(encoded, *is_str).map(|bytes| kernel.evaluate(bytes, on.meter)).transpose() {
-            Ok(cell) => Ok((cell, false)),
-            Err(error) => on.meter.failure(error).map_or(Ok((None, false)), Err),
-        }
-    }
-}
-
-/// The ids of computed integers, most of which are small and occur often.
-#[derive(Default)]
-pub struct Integers(HashMap<i64, Id>);
-
-impl Integers {
-    pub fn id(&mut self, cx: &Context<'_>, number: i64) -> Result<Id> {
-        match self.0.get(&number) {
-            Some(id) => Ok(*id),
-            None => Ok(*self.0.entry(number).or_insert(cx.ids.add(oxrdf::Literal::from(number))?)),
-        }
     }
 }

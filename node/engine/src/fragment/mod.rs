@@ -1,12 +1,18 @@
 //! Plan fragments: the parts of a query that run inside the views of several partitions. On the wire, a fragment is a `Piece`.
 //!
-//! All facts of a subject are in one partition. So a *star* of patterns with the same subject is joined there, with the EXISTS and MINUS of
-//! that subject. Filters and top-k drop rows early, as far as the view has their terms. For aggregates and DISTINCT, equal rows are
-//! sent once, with their count.
+//! All facts of a subject are in one partition, and so are all facts of an object. So a [star] of patterns around one of them is joined
+//! there, with its UNION, OPTIONAL, EXISTS and MINUS. Filters, limits and [semi-join filters](bloom) drop rows before they are sent, and
+//! aggregates are [computed in parts](reduce).
+//!
+//! A view holds the texts of only some terms. It sends the rows that need others as *undecided*, and the api node evaluates the
+//! expressions for these.
 //!
 //! A fragment has no state on a view. A large one is asked for in *id ranges* of its subjects, each of which is hedged and
 //! retried like a look-up, whatever the partitions are by then.
 
+mod bloom;
+mod reduce;
+mod request;
 mod run;
 mod sparql;
 mod star;

@@ -1,36 +1,38 @@
 //! Runs a fragment on the data of a view.
 
+use super::bloom;
+use super::reduce::reduce;
 use crate::Result;
-use crate::batch::{Batch, KEY, Rows, Var, WEIGHT, coalesce};
+use crate::batch::{Batch, KEY, Rows, UNDECIDED, Var, WEIGHT, coalesce};
 use crate::bits::Bits;
 use crate::compile::compile;
 use crate::context::{Context, Cx, Options};
 use crate::data::Data;
 use crate::dataset::Dataset;
 use crate::ids::UNBOUND;
-use crate::operators::weights;
+use crate::plan::{Aggregation, Modifier, Node};
 use crate::site::Site;
 use crate::table::KeySet;
 use crate::{QueryError, Text};
 use async_fn_stream::try_fn_stream;
+use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::{Piece, PieceRows};
 use beam_wire::{CallError, Code, TermId};
-use futures::stream::{BoxStream, TryStreamExt};
-
-/// Rows are counted until there are this many batches of distinct ones. The api node adds up the counts.
-const COUNTED_BATCHES_MAX: usize = 8;
+use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 
 /// Runs a fragment. `data` has only the subjects of its id range and partition.
 pub fn execute_fragment<'a>(
     fragment: &'a Piece,
+    wanted: &'a FragmentOptions,
     data: &'a dyn Data,
     options: Options,
-) -> BoxStream<'a, Result<PieceRows>> {
+) -> BoxStream<'a, Result<FragmentRows>> {
     Box::pin(try_fn_stream(move |out| async move {
         let query = Text::new(&fragment.sparql).fragment(&options.limits, &options.env).await?;
         let mut cx = Context::new(data, options, Dataset::of_fragment(fragment));
         cx.site = Site::Fragment;
         let compiled = compile(&mut cx, &query.algebra).await?;
+        cx.reads_all = wanted.limit.is_none();
         let var = |name: &String| compiled.names.iter().position(|own| own == name).ok_or_else(invalid);
         let returned: Vec<Var> = fragment.returned.iter().map(var).collect::<Result<_>>()?;
         let mut bindings = Batch::of(fragment.numbers.len());
@@ -46,66 +48,99 @@ pub fn execute_fragment<'a>(
         if width > 0 {
             bindings = bindings.with(KEY, fragment.numbers.clone());
         }
-        let vars: Bits = returned.iter().copied().chain([KEY]).collect();
-        let mut rows = match fragment.counted {
-            true => count(&cx, compiled.root.run(&cx, bindings, &vars.with(WEIGHT)), vars),
-            false => coalesce(&cx, compiled.root.run(&cx, bindings, &vars), cx.full_rows()),
+        let rechecked: Vec<Var> = wanted.rechecked.iter().map(var).collect::<Result<_>>()?;
+        let filters =
+            wanted.filters.iter().map(|(name, filter)| Ok((var(name)?, &filter[..]))).collect::<Result<_>>()?;
+        let aggregates = match &compiled.root {
+            Node::Modified { modifier: Modifier::Group(group), .. } => {
+                group.aggregates.iter().filter(|aggregation| aggregation.argument.is_some()).collect()
+            }
+            _ => Vec::new(),
         };
-        while let Some(batch) = rows.try_next().await? {
-            out.emit(encode(&cx, &batch, &returned)?).await;
+        let output = Output { returned, rechecked, filters, aggregates, is_counted: fragment.counted };
+        let mut rows = output.rows(&cx, &compiled.root, bindings);
+        let mut missing = wanted.limit.map_or(usize::MAX, |limit| limit as usize);
+        while missing > 0
+            && let Some(batch) = rows.try_next().await?
+        {
+            let [mut decided, undecided] = batch.by_decision();
+            if decided.len > missing {
+                decided = decided.slice(0..missing);
+            }
+            missing -= decided.len;
+            for (batch, are_undecided) in [(decided, false), (undecided, true)] {
+                if batch.len > 0 {
+                    out.emit(FragmentRows {
+                        rows: encode(&cx, &batch, &output.columns(are_undecided))?,
+                        are_undecided,
+                    })
+                    .await;
+                }
+            }
         }
         Ok(())
     }))
+}
+
+/// What is sent of the rows of a fragment.
+struct Output<'a> {
+    returned: Vec<Var>,
+    rechecked: Vec<Var>,
+    filters: Vec<(Var, &'a [u8])>,
+    aggregates: Vec<&'a Aggregation>,
+    is_counted: bool,
+}
+
+impl<'a> Output<'a> {
+    fn rows(&'a self, cx: Cx<'a>, root: &'a Node, bindings: Batch) -> Rows<'a> {
+        let decided: Bits = self.returned.iter().copied().chain([KEY]).collect();
+        let undecided: Bits = self.columns(true).into_iter().chain([KEY, UNDECIDED]).collect();
+        let mut needed = if self.is_counted { undecided.with(WEIGHT) } else { undecided.clone() };
+        self.aggregates.iter().for_each(|aggregation| needed |= &aggregation.reads());
+        let consume = |rows: Rows<'a>| {
+            let rows = rows.map(move |batch| without_filtered(cx, batch?, &self.filters)).boxed();
+            let rows = if self.is_counted { reduce(cx, rows, [decided, undecided], &self.aggregates) } else { rows };
+            coalesce(cx, rows, if cx.reads_all { cx.full_rows() } else { 1 })
+        };
+        match root {
+            Node::Modified { input, modifier: modifier @ Modifier::Group(_), .. } if self.returned.is_empty() => {
+                input.run_for(cx, modifier, bindings, &needed, consume)
+            }
+            Node::Modified { input, modifier: Modifier::Group(_), .. } => {
+                input.run_into(cx, bindings, &needed, consume)
+            }
+            _ => root.run_into(cx, bindings, &needed, consume),
+        }
+    }
+
+    fn columns(&self, are_undecided: bool) -> Vec<Var> {
+        let parts = Vec::from_iter(self.aggregates.iter().map(|aggregation| aggregation.result));
+        [&self.returned[..], if are_undecided { &self.rechecked } else { &parts }].concat()
+    }
 }
 
 fn invalid() -> QueryError {
     CallError::never(Code::Invalid, "the variables of a fragment are not those of its patterns").into()
 }
 
-/// Partial aggregation: returns equal rows once, with their count as the weight.
-fn count<'a>(cx: Cx<'a>, mut rows: Rows<'a>, vars: Bits) -> Rows<'a> {
-    let counted_max = COUNTED_BATCHES_MAX * cx.full_rows();
-    Box::pin(try_fn_stream(move |out| async move {
-        loop {
-            let (mut keys, mut distinct, mut counts) = (KeySet::new(&vars), Batch::default(), Vec::new());
-            let mut read = 0;
-            // Where no row has come twice yet, few will.
-            let is_useless = |read: usize, distinct: &Batch| read >= cx.full_rows() && read == distinct.len;
-            while distinct.len < counted_max
-                && !is_useless(read, &distinct)
-                && let Some(batch) = rows.try_next().await?
-            {
-                let (numbers, added) = keys.insert(&batch);
-                read += batch.len;
-                distinct.append(batch.gather_only(&added, &vars));
-                counts.resize(distinct.len, 0);
-                numbers.iter().zip(batch.weights()).for_each(|(i, weight)| counts[*i as usize] += u64::from(weight));
-            }
-            let is_useless = is_useless(read, &distinct);
-            let mut counted = weights(distinct, &counts).into_rows(cx);
-            while let Some(batch) = counted.try_next().await? {
-                out.emit(batch).await;
-            }
-            if is_useless {
-                let mut rows = coalesce(cx, rows, cx.full_rows());
-                while let Some(batch) = rows.try_next().await? {
-                    let weights = batch.weights();
-                    out.emit(batch.keep(&vars).with(WEIGHT, weights)).await;
-                }
-                return Ok(());
-            }
-            if counts.len() < counted_max {
-                return Ok(());
-            }
-        }
-    }))
+fn without_filtered(cx: Cx<'_>, mut batch: Batch, filters: &[(Var, &[u8])]) -> Result<Batch> {
+    for (var, filter) in filters {
+        let terms = cx.ids.term_ids(&batch.column(*var))?;
+        batch = batch.filter(|row| bloom::may_contain(filter, &terms[row]));
+    }
+    Ok(batch)
 }
 
 fn encode(cx: Cx<'_>, batch: &Batch, returned: &[Var]) -> Result<PieceRows> {
     let (mut seen, mut ids, mut columns) = (KeySet::new(&Bits::from_iter([KEY])), Vec::new(), Vec::new());
     for var in returned {
-        let column = batch.get(*var).filter(|column| !column.contains(&UNBOUND)).ok_or_else(invalid)?;
-        let (positions, added) = seen.insert(&Batch::of(batch.len).with(KEY, column.to_vec()));
+        let column = batch.column(*var);
+        let (mut positions, added) = seen.insert(&Batch::of(batch.len).with(KEY, column.to_vec()));
+        positions
+            .iter_mut()
+            .zip(column.iter())
+            .filter(|(_, id)| **id == UNBOUND)
+            .for_each(|(position, _)| *position = u32::MAX);
         let new: Vec<_> = added.iter().map(|row| column[*row as usize]).collect();
         ids.extend(cx.ids.term_ids(&new)?.into_iter().map(|term| term.0));
         columns.push(positions);

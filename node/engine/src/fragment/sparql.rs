@@ -4,7 +4,7 @@ use crate::Result;
 use crate::batch::Var;
 use crate::expression::FilterText;
 use crate::ids::Ids;
-use crate::plan::{Slot, Sort, Triple};
+use crate::plan::{Partial, Slot, Sort, Triple};
 use crate::terms::decode;
 use beam_sparql::Child;
 use beam_sparql::algebra::Expression;
@@ -81,6 +81,8 @@ pub struct FragmentText {
     filter_weight: usize,
     /// ORDER BY and LIMIT.
     top: String,
+    /// The selected aggregates.
+    aggregates: String,
 }
 
 impl FragmentText {
@@ -88,15 +90,33 @@ impl FragmentText {
         Ok(self.add(Printer { ids, names: None }.pattern(triple)?))
     }
 
-    pub fn add_exists(&mut self, ids: &Ids<'_>, triple: &Triple, exists: bool) -> Result<bool> {
-        let keyword = if exists { "EXISTS" } else { "NOT EXISTS" };
-        Ok(self.add(format!("FILTER {keyword} {{ {} }}", Printer { ids, names: None }.pattern(triple)?)))
+    /// Adds a group of patterns after a keyword, or the union of several groups.
+    pub fn add_groups(&mut self, ids: &Ids<'_>, keyword: &str, groups: &[Vec<&Triple>]) -> Result<bool> {
+        let printer = Printer { ids, names: None };
+        let group = |triples: &Vec<&Triple>| {
+            let patterns = triples.iter().map(|triple| printer.pattern(triple)).collect::<Result<Vec<_>>>()?;
+            Ok(format!("{{ {} }}", patterns.join(" . ")))
+        };
+        Ok(self.add(format!("{keyword}{}", groups.iter().map(group).collect::<Result<Vec<_>>>()?.join(" UNION "))))
     }
 
-    pub fn add_filter(&mut self, filter: &FilterText) {
-        if self.filter_weight + filter.weight <= FRAGMENT_WEIGHT_MAX && self.add(filter.text.clone()) {
-            self.filter_weight += filter.weight;
+    /// Adds BIND, or a filter if there is no variable.
+    pub fn add_expression(&mut self, FilterText { text, weight }: &FilterText, var: Option<Var>) -> bool {
+        let line = var.map_or_else(|| format!("FILTER({text})"), |var| format!("BIND({text} AS ?{})", name(var)));
+        let fits = self.filter_weight + weight <= FRAGMENT_WEIGHT_MAX && self.add(line);
+        self.filter_weight += if fits { *weight } else { 0 };
+        fits
+    }
+
+    /// Unless the caller `counts_rows`, a view may leave out rows that change no minimum or maximum.
+    pub fn set_aggregates(&mut self, partials: &[&Partial], counts_rows: bool) -> bool {
+        let selected = partials.iter().map(|partial| format!("({} AS ?{}) ", partial.call.text, name(partial.var)));
+        let text: String = selected.chain(counts_rows.then(|| "(COUNT(*) AS ?rows) ".into())).collect();
+        let fits = text.len() <= BYTES_MAX;
+        if fits {
+            self.aggregates = text;
         }
+        fits
     }
 
     fn add(&mut self, line: String) -> bool {
@@ -113,15 +133,16 @@ impl FragmentText {
     }
 
     pub fn is_single_pattern(&self) -> bool {
-        self.lines.len() == 1 && self.top.is_empty()
+        self.lines.len() == 1 && self.top.is_empty() && self.aggregates.is_empty()
     }
 
     pub fn sparql(&self) -> String {
-        format!("SELECT * {{ {} }}{}", self.lines.join(SEPARATOR), self.top)
+        let selected = if self.aggregates.is_empty() { "* " } else { &self.aggregates };
+        format!("SELECT {selected}{{ {} }}{}", self.lines.join(SEPARATOR), self.top)
     }
 }
 
-/// None if the filter is too large to be sent with each request.
+/// None if the expression is too large to be sent with each request.
 pub fn filter_text(condition: &Expression, var: impl Fn(&Variable) -> Var) -> Option<FilterText> {
     let mut size = Size::default();
     size.add(condition);
@@ -130,7 +151,7 @@ pub fn filter_text(condition: &Expression, var: impl Fn(&Variable) -> Var) -> Op
     }
     let mut renamed = condition.clone();
     renamed.variables_mut(&mut |variable| *variable = Variable::new_unchecked(name(var(variable))));
-    Some(FilterText { text: format!("FILTER({renamed})"), weight: size.weight })
+    Some(FilterText { text: renamed.to_string(), weight: size.weight })
 }
 
 #[derive(Default)]
@@ -169,7 +190,7 @@ impl Size {
 mod tests {
     use crate::bits::Bits;
     use crate::fragment::Star;
-    use crate::plan::Node;
+    use crate::plan::{Node, Place};
     use crate::site::Site;
     use crate::testing::{Memory, parse_query, run, with_plan};
 
@@ -182,7 +203,17 @@ mod tests {
                 match node {
                     Node::Modified { input, .. } => node = input,
                     Node::Join(join) => {
-                        return Ok(Star::around(cx, join, 0, &join.all(), &Bits::default())?.unwrap().text.sparql());
+                        let (pending, bound) = (&join.all(), &Bits::default());
+                        let place = Place {
+                            join,
+                            chosen: 0,
+                            pending,
+                            bound,
+                            rows: 1.0,
+                            needed: &join.mentions,
+                            consumer: &join.consumer,
+                        };
+                        return Ok(Star::at(cx, place)?.unwrap().text.sparql());
                     }
                 }
             }
@@ -198,13 +229,13 @@ mod tests {
             fragment(
                 "SELECT * { ?s <x:p> 'a\\n\"'@en FILTER NOT EXISTS { ?s <x:q> <x:o> } } ORDER BY DESC(?s) LIMIT 3"
             ),
-            "SELECT * { ?v2 <x:p> \"a\\n\\\"\"@en .\nFILTER NOT EXISTS { ?v2 <x:q> <x:o> } } ORDER BY DESC(?v2) LIMIT 3"
+            "SELECT * { ?v3 <x:p> \"a\\n\\\"\"@en .\nFILTER NOT EXISTS { ?v3 <x:q> <x:o> } } ORDER BY DESC(?v3) LIMIT 3"
         );
         assert_eq!(
             fragment(
                 "SELECT * FROM NAMED <x:g> { GRAPH ?g { ?s <x:p> ?a } ?s <x:q> ?b . ?b <x:r> ?c FILTER(isIRI(?b)) FILTER(isIRI(?c)) }"
             ),
-            "SELECT * { GRAPH ?v2 { ?v3 <x:p> ?v4 } .\n?v3 <x:q> ?v5 .\nFILTER(isIRI(?v5)) }"
+            "SELECT * { GRAPH ?v3 { ?v4 <x:p> ?v5 } .\n?v4 <x:q> ?v6 .\nFILTER(isIRI(?v6)) }"
         );
         let long = format!("SELECT * {{ {} }}", (0..40).map(|i| format!("?s <x:p> ?o{i} . ")).collect::<String>());
         assert_eq!(fragment(&long).lines().count(), super::STEPS_MAX);

@@ -1,52 +1,64 @@
-//! Star join, pushed down: patterns with the same subject are joined inside the views, which send only the finished rows.
+//! Star join, pushed down: decides which steps of a join run inside the views, which send only the finished rows.
 //!
-//! For `?s :name ?n ; :age ?a FILTER(?a > 60)`, each partition gets one request instead of one for each pattern. The keys of the batch go
-//! with it, as in a bind join. It is chosen at an api node outside of transactions, whenever a second step can travel with a pattern. The
-//! api node holds the batch as a hash table, and the rows of one id range. It sizes each range by the rows of the one before.
+//! For `?s :name ?n ; :age ?a FILTER(?a > 60)`, each partition gets one [request](super::request) instead of one for each pattern. It is
+//! chosen at an api node outside of transactions, whenever more than a pattern can travel.
+//!
+//! The *centre* of a star is its subject. An *arm* is a pattern with that centre. An arm that multiplies the rows waits while a step
+//! outside the star may still drop them. If only the number of subjects matters, the centre may be an object instead.
 
-use super::ALL_ID_PREFIXES;
-use super::sparql::{FragmentText, STEPS_MAX, name};
+use super::sparql::{FragmentText, STEPS_MAX};
 use crate::Result;
-use crate::access::{Access, Situation, can_begin_star, choose_access};
-use crate::batch::{Batch, Rows, Var, WEIGHT, later};
+use crate::access::can_begin_star;
+use crate::batch::{Var, WEIGHT};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::dataset::Graphs;
-use crate::kept::{HashTable, Origin, TableKey};
-use crate::operators::join_with;
-use crate::plan::{Action, Join, Mode, Slot, Step, Triple};
-use crate::source::Subjects;
-use crate::table::Table;
-use crate::tuning::{
-    FANOUT_MIN, FIRST_BATCHES, FIRST_BATCHES_OF_MANY, RANGE_BATCHES, ROWS_GROWTH, WIDTH_DIVISOR, WIDTH_GROWTH_MAX,
-};
-use async_fn_stream::try_fn_stream;
-use beam_wire::TermId;
-use beam_wire::message::query::{Piece, PieceRows};
-use std::sync::atomic::Ordering::Relaxed;
+use crate::expression::Expression;
+use crate::plan::{Action, Consumer, Join, Mode, Partial, Place, Slot, Sort, Step, Triple};
+use crate::rewrite::Optimization;
+use crate::tuning::{BATCH_ROWS_PER_LOOKUP_KEY, FANOUT_MIN};
 
-/// The most full replies for one range: six times what is wanted.
-const CHUNKS_MAX: usize = 96;
-/// A range of this width is unlikely to have two subjects.
-const ONE_SUBJECT: f64 = 1e10;
-/// The term ids of the keys in one request. They fill about half of its 1 MiB.
-const IDS_MAX: usize = 32_768;
+/// The positions of the centre.
+pub const SUBJECT: usize = 0;
+const OBJECT: usize = 2;
+/// A step that returns more rows than this for each one multiplies them.
+const FANOUT_MAX: f64 = 1.5;
+/// A view scans so many facts in the time that it takes to send a row. The object space has no order by predicate.
+const SCANNED_PER_SENT: f64 = 16.0;
+/// A semi-join filter is made of a pattern that keeps less than this share of the rows, and has less than this share of their number.
+const FILTERED_SHARE_MAX: f64 = 0.5;
+const FILTERS_MAX: usize = 2;
 
-/// Patterns with the same subject.
+/// Steps with the same centre.
 #[derive(Clone)]
 pub struct Star<'a> {
     /// The steps of its join that it replaces.
     pub steps: Bits,
-    first: &'a Triple,
+    pub(super) first: &'a Triple,
+    pub(super) centre: usize,
     pub(super) text: FragmentText,
+    /// Whether the views take more than patterns, filters and EXISTS, and say which rows they have decided.
+    pub(super) has_options: bool,
     /// The graphs of its patterns outside of GRAPH, which must all have the same. None if it has no such pattern.
-    default_graphs: Option<&'a Graphs>,
-    has_graph_variable: bool,
-    vars: Bits,
+    pub(super) default_graphs: Option<&'a Graphs>,
+    pub(super) has_graph_variable: bool,
+    /// The variables that some of its rows bind, and those that all do.
+    pub(super) vars: Bits,
+    pub(super) certain: Bits,
+    /// Its filters and BINDs, in an order in which they can run.
+    pub(super) expressions: Vec<&'a Step>,
+    pub(super) partials: Vec<&'a Partial>,
+    /// Other stars, each with its first step's number and a variable. Rows whose term for that they lack will be dropped.
+    pub(super) filters: Vec<(usize, Var, Star<'a>)>,
+    /// No more rows are needed, or only the first in the order of its text.
+    pub(super) limit: Option<usize>,
+    pub(super) is_sorted: bool,
+    /// Of so many first rows, only the number is needed.
+    pub(super) skipped: usize,
     /// The rows that are expected for a key.
-    fanout: f64,
+    pub(super) fanout: f64,
     /// The facts that are read without keys.
-    facts: f64,
+    pub(super) facts: f64,
 }
 
 impl<'a> Star<'a> {
@@ -54,203 +66,372 @@ impl<'a> Star<'a> {
     pub fn of(cx: Cx<'_>, first: &'a Triple, bound: &Bits) -> Result<Option<Self>> {
         let mut text = FragmentText::default();
         let fits = can_send(cx, first) && text.add_pattern(&cx.ids, first)?;
-        let (fanout, facts) = (first.fanout(cx, bound), first.facts(cx));
-        let (steps, vars) = (Bits::default(), first.vars());
-        let mut star =
-            Star { steps, first, text, default_graphs: None, has_graph_variable: false, vars, fanout, facts };
-        star.add_graphs(first);
-        Ok(fits.then_some(star))
+        Ok(fits.then(|| Star {
+            steps: Bits::default(),
+            first,
+            centre: SUBJECT,
+            text,
+            has_options: cx.optimizes(Optimization::FragmentOptions)
+                && cx.data.fragments().is_some_and(|views| views.take_options()),
+            default_graphs: first.travels_without_name().then_some(&first.graphs),
+            has_graph_variable: first.has_graph_variable(),
+            vars: first.vars(),
+            certain: first.vars(),
+            expressions: Vec::new(),
+            partials: Vec::new(),
+            filters: Vec::new(),
+            limit: None,
+            is_sorted: false,
+            skipped: 0,
+            fanout: first.fanout(cx, bound),
+            facts: first.facts(cx),
+        }))
     }
 
-    /// A step with the pending ones that can run in the same fragment; none if there are none.
-    pub fn around(cx: Cx<'_>, join: &'a Join, first: usize, pending: &Bits, bound: &Bits) -> Result<Option<Self>> {
-        let Action::Triple(triple) = &join.steps[first].action else { return Ok(None) };
-        if !can_begin_star(cx.site, triple.slots.map(|slot| slot.is_given(bound))) {
+    /// The chosen step with all that can run in the same fragment; none if that is only a pattern.
+    pub fn at(cx: Cx<'_>, place: Place<'_, 'a>) -> Result<Option<Self>> {
+        if !cx.site.combines_patterns() {
             return Ok(None);
         }
-        let Some(mut star) = Star::of(cx, triple, bound)? else { return Ok(None) };
-        star.steps.insert(first);
-        for i in pending.without(first).iter() {
-            if star.steps.iter().count() == STEPS_MAX {
-                break;
+        let Some(mut builder) = Builder::begin(cx, place)? else { return Ok(None) };
+        if let Some(star) = builder.around_object()? {
+            return Ok(Some(star));
+        }
+        if !can_begin_star(cx.site, builder.star.first.slots.map(|slot| slot.is_given(place.bound))) {
+            return Ok(None);
+        }
+        builder.add_steps()?;
+        builder.serve_consumer();
+        builder.add_filters()?;
+        let star = builder.star;
+        let does_more = !star.text.is_single_pattern() || star.limit.is_some() || !star.filters.is_empty();
+        Ok((does_more && star.steps.contains(place.chosen)).then_some(star))
+    }
+
+    /// What its views do beside its steps, for EXPLAIN.
+    pub fn notes(&self) -> Vec<&'static str> {
+        let notes = [
+            (self.centre == OBJECT, "by object"),
+            (!self.partials.is_empty(), "partial aggregates"),
+            (!self.filters.is_empty(), "semi-join filter"),
+            (self.limit.is_some(), "limit"),
+        ];
+        notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect()
+    }
+}
+
+#[derive(Clone)]
+struct Builder<'p, 'a> {
+    cx: Cx<'p>,
+    place: Place<'p, 'a>,
+    star: Star<'a>,
+}
+
+impl<'p, 'a> Builder<'p, 'a> {
+    /// Begins with the chosen pattern, or with one that has the subject of the chosen UNION.
+    fn begin(cx: Cx<'p>, place: Place<'p, 'a>) -> Result<Option<Self>> {
+        let Place { join, chosen, pending, bound, .. } = place;
+        let subject = |step: &Step| step.triple().map(|triple| triple.slots[SUBJECT]);
+        let position = match &join.steps[chosen].action {
+            Action::Union(branches) => {
+                branches.first().and_then(|branch| subject(branch.steps.first()?)).and_then(|centre| {
+                    pending
+                        .iter()
+                        .find(|i| subject(&join.steps[*i]) == Some(centre) && join.steps[*i].is_ready(bound, pending))
+                })
             }
-            if let Action::Triple(other) = &join.steps[i].action
-                && star.takes(cx, other)
-                && star.takes(cx, triple)
-                && star.text.add_pattern(&cx.ids, other)?
+            _ => Some(chosen),
+        };
+        let Some(first) = position.and_then(|i| join.steps[i].triple()) else { return Ok(None) };
+        Ok(Star::of(cx, first, bound)?.map(|star| Builder {
+            cx,
+            place,
+            star: Star { steps: position.into_iter().collect(), ..star },
+        }))
+    }
+
+    /// Such a star returns a few rows for each key, so it needs no id ranges.
+    fn around_object(&self) -> Result<Option<Star<'a>>> {
+        let Place { chosen, bound, needed, .. } = self.place;
+        let first = self.star.first;
+        if !self.star.has_options
+            || !needed.contains(WEIGHT)
+            || !self.star.steps.contains(chosen)
+            || !self.only_counts_subjects(first, chosen)
+        {
+            return Ok(None);
+        }
+        let mut builder = self.clone();
+        builder.star.centre = OBJECT;
+        builder.add_patterns()?;
+        let has_arms = !builder.star.text.is_single_pattern();
+        let pays = match first.slots[OBJECT] {
+            Slot::Var(object) if !bound.contains(object) => {
+                let are_many = first.distinct(self.cx, OBJECT) * SCANNED_PER_SENT >= self.cx.statistics.all_facts;
+                has_arms && are_many && !builder.needed().contains(object) && !builder.star.vars.meets(bound)
+            }
+            _ => has_arms || first.slots[1].var().is_some(),
+        };
+        Ok(pays.then_some(builder.star))
+    }
+
+    /// Whether nothing but a pattern of some step looks at its subject and its graph.
+    fn only_counts_subjects(&self, triple: &Triple, step: usize) -> bool {
+        let Place { join, pending, bound, needed, .. } = self.place;
+        let is_private = |var| {
+            !bound.contains(var) && !needed.contains(var) && !join.mentioned_by(&pending.without(step)).contains(var)
+        };
+        triple.slots[SUBJECT].var().is_some_and(is_private) && !triple.has_graph_variable()
+    }
+
+    /// The text has the steps in the order of their kinds. A step that must follow one of a later kind is not ready, and stays out.
+    fn add_steps(&mut self) -> Result<()> {
+        self.add_patterns()?;
+        self.add_each(|this, i, step| match &step.action {
+            Action::Bind(var, expression) if this.star.has_options && expression.formula.is_some() => {
+                let is_new =
+                    !this.place.bound.contains(*var) && !this.place.join.mentioned_by(&this.star.steps).contains(*var);
+                Ok(is_new && this.add_expression(i, expression, Some(*var)))
+            }
+            _ => Ok(false),
+        })?;
+        self.add_each(|this, i, step| {
+            Ok(matches!(&step.action, Action::Filter(condition) if this.add_expression(i, condition, None)))
+        })
+    }
+
+    fn add_patterns(&mut self) -> Result<()> {
+        // An arm that multiplies may become the next step once the others have run.
+        for _ in 0..2 {
+            self.add_each(|this, i, step| match &step.action {
+                Action::Triple(triple) => this.add_arms(i, None, vec![vec![triple]]),
+                Action::Union(branches) if this.star.has_options => this.add_nested(i, "", branches),
+                _ => Ok(false),
+            })?;
+        }
+        self.add_each(|this, i, step| match &step.action {
+            Action::Correlated { pattern, mode: Mode::Optional, .. } if this.star.has_options => {
+                this.add_nested(i, "OPTIONAL ", std::slice::from_ref(pattern))
+            }
+            _ => Ok(false),
+        })?;
+        self.add_each(|this, i, step| match &step.action {
+            Action::Correlated { pattern, mode: Mode::Exists(exists), .. }
+                if this.star.has_options || pattern.steps.len() == 1 =>
             {
-                star.fanout *= other.fanout(cx, &(bound | &star.vars)).max(FANOUT_MIN);
-                star.facts *= other.fanout(cx, &star.vars).max(1.0);
-                star.vars |= &other.vars();
-                star.add_graphs(other);
-                star.steps.insert(i);
+                this.add_nested(
+                    i,
+                    if *exists { "FILTER EXISTS " } else { "FILTER NOT EXISTS " },
+                    std::slice::from_ref(pattern),
+                )
             }
-        }
-        for i in (pending - &star.steps).iter().take(4 * STEPS_MAX) {
-            if join.steps[i].is_ready(&(bound | &star.vars), &(pending - &star.steps)) {
-                star.add_condition(cx, i, &join.steps[i], bound)?;
-            }
-        }
-        let is_whole_join = bound.is_empty() && star.steps == join.all();
-        if let Some(sort) = join.top.as_ref().filter(|sort| is_whole_join && sort.keys.len() <= STEPS_MAX) {
-            star.text.set_top(sort);
-            star.fanout = star.fanout.min(FIRST_BATCHES * cx.full_rows() as f64);
-        }
-        Ok(Some(star).filter(|star| !star.text.is_single_pattern()))
+            _ => Ok(false),
+        })
     }
 
-    /// Whether a pattern has its subject, a constant predicate, and graphs that the same fragment can name.
-    fn takes(&self, cx: Cx<'_>, triple: &Triple) -> bool {
-        let has_other_default =
-            triple.travels_without_name() && self.default_graphs.is_some_and(|graphs| *graphs != triple.graphs);
-        let is_arm = triple.slots[0] == self.first.slots[0] && triple.slots[1].var().is_none();
-        is_arm && !has_other_default && can_send(cx, triple)
-    }
-
-    fn add_graphs(&mut self, triple: &'a Triple) {
-        self.default_graphs = self.default_graphs.or(triple.travels_without_name().then_some(&triple.graphs));
-        self.has_graph_variable |= triple.has_graph_variable();
-    }
-
-    fn add_condition(&mut self, cx: Cx<'_>, position: usize, step: &'a Step, bound: &Bits) -> Result<()> {
-        let others = &step.mentions - &self.vars;
-        match &step.action {
-            // The step stays pending, for the rows whose terms the view lacks.
-            Action::Filter(condition) if others.is_empty() => {
-                condition.for_views.iter().for_each(|filter| self.text.add_filter(filter));
+    /// Offers each step that is ready.
+    fn add_each(&mut self, add: impl Fn(&mut Self, usize, &'a Step) -> Result<bool>) -> Result<()> {
+        for i in self.rest().iter().take(4 * STEPS_MAX) {
+            let step = &self.place.join.steps[i];
+            if step.is_spent(&self.star.certain) || step.is_ready(&self.bound(), &self.rest()) && add(self, i, step)? {
+                self.star.steps.insert(i);
             }
-            Action::Correlated { pattern, mode: Mode::Exists(exists), .. } if !others.meets(bound) => {
-                if let [Step { action: Action::Triple(triple), .. }] = &pattern.steps[..]
-                    && self.takes(cx, triple)
-                    && self.text.add_exists(&cx.ids, triple, *exists)?
-                {
-                    self.steps.insert(position);
-                    self.add_graphs(triple);
-                }
-            }
-            _ => {}
         }
         Ok(())
     }
 
-    /// Its situation for so many rows, without a table.
-    pub fn situation(&self, cx: Cx<'_>, bound: &Bits, rows: usize) -> Situation {
-        let of_first = Situation::of(cx, self.first, bound, rows, &self.vars);
-        Situation { is_star: true, facts: self.facts, has_keys: bound.meets(&self.vars), ..of_first }
+    fn add_nested(&mut self, position: usize, keyword: &str, groups: &'a [Join]) -> Result<bool> {
+        let step = &self.place.join.steps[position];
+        // A table of the star is built without its keys, which must not change what the step finds.
+        let has_other_keys = (&step.mentions - &self.star.certain).meets(self.place.bound);
+        let is_short = groups.iter().map(|group| group.steps.len().max(1)).sum::<usize>() <= STEPS_MAX;
+        let triples = groups.iter().map(|group| group.steps.iter().map(Step::triple).collect());
+        match (is_short && !has_other_keys).then(|| triples.collect()).flatten() {
+            Some(triples) => self.add_arms(position, Some(keyword), triples),
+            None => Ok(false),
+        }
     }
 
-    pub fn join(self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
-        later(async move {
-            let bound = batch.vars();
-            let on = &bound & &self.vars;
-            let vars = &(&needed - &bound) | &on;
-            let origin = Origin::Star(self.text.sparql(), self.default_graphs.cloned());
-            let key = TableKey { origin, on, vars: &vars & &self.vars };
-            let situation = Situation { table: cx.kept.table_state(&key), ..self.situation(cx, &bound, batch.len) };
-            let all = || Ok(Star { fanout: self.facts, ..self.clone() }.matches(cx, Batch::of(1), key.vars.clone()));
-            if choose_access(&situation) == Access::HashTable
-                && let Some(table) = HashTable::get(cx, &key, true, all).await?
+    /// Adds the patterns of a step: one, or groups after a keyword.
+    fn add_arms(&mut self, position: usize, keyword: Option<&str>, groups: Vec<Vec<&'a Triple>>) -> Result<bool> {
+        let (cx, step) = (self.cx, &self.place.join.steps[position]);
+        let mut default_graphs = self.star.default_graphs;
+        let mut has_graphs = |triple: &'a Triple| {
+            !triple.travels_without_name() || **default_graphs.get_or_insert(&triple.graphs) == triple.graphs
+        };
+        if !groups.iter().flatten().all(|triple| self.is_arm(triple, position) && has_graphs(triple)) {
+            return Ok(false);
+        }
+        let fanout = step.cost(cx, &self.bound(), 1.0).rows;
+        if fanout > FANOUT_MAX && !self.may_multiply(position, fanout) {
+            return Ok(false);
+        }
+        let star = &mut self.star;
+        let fits = match keyword {
+            Some(keyword) => star.text.add_groups(&cx.ids, keyword, &groups)?,
+            None => star.text.add_pattern(&cx.ids, groups[0][0])?,
+        };
+        if fits {
+            star.fanout *= fanout.max(FANOUT_MIN);
+            star.facts *= step.cost(cx, &star.certain, 1.0).rows.max(1.0);
+            star.default_graphs = default_graphs;
+            star.has_graph_variable |= groups.iter().flatten().any(|triple| triple.has_graph_variable());
+            if !matches!(step.action, Action::Correlated { mode: Mode::Exists(_), .. }) {
+                star.vars |= &step.mentions;
+            }
+            if !matches!(step.action, Action::Correlated { .. }) {
+                star.certain |= &step.binds;
+            }
+        }
+        Ok(fits)
+    }
+
+    fn is_arm(&self, triple: &Triple, step: usize) -> bool {
+        let Star { first, centre, has_options, .. } = self.star;
+        // An older view would look for the facts of `?s ?p <o>` in its object space.
+        let is_understood = has_options || [first, triple].iter().all(|triple| triple.slots[1].var().is_none());
+        triple.slots[centre] == first.slots[centre]
+            && is_understood
+            && can_send(self.cx, triple)
+            && (centre == SUBJECT || self.only_counts_subjects(triple, step))
+    }
+
+    /// Whether the rows that a step adds are few, or only counted, or would be made before any is dropped anyway.
+    fn may_multiply(&self, position: usize, fanout: f64) -> bool {
+        let Place { join, chosen, needed, .. } = self.place;
+        let rest = self.rest();
+        let added = &join.steps[position].mentions - &self.bound();
+        let is_counted =
+            needed.contains(WEIGHT) && !added.meets(&(needed | &join.mentioned_by(&rest.without(position))));
+        let is_outside = |i: &usize| {
+            let step = &join.steps[*i];
+            *i != position
+                && !step.is_hint
+                && !step.is_expression()
+                && step.triple().is_none_or(|triple| !self.is_arm(triple, *i))
+        };
+        let outside: Bits = rest.iter().filter(is_outside).collect();
+        let is_next = || !outside.iter().any(|i| join.steps[i].mentions.meets(&self.bound()));
+        position == chosen
+            || is_counted
+            || self.are_few(self.rows() * fanout)
+            || join.keeps_rows(&outside, &self.bound())
+            || is_next()
+    }
+
+    fn add_expression(&mut self, position: usize, expression: &Expression, var: Option<Var>) -> bool {
+        let star = &mut self.star;
+        let text = expression.for_views.as_ref().filter(|_| expression.uses.vars.is_subset(&star.vars));
+        let fits = text.is_some_and(|text| star.text.add_expression(text, var));
+        if fits {
+            star.expressions.push(&self.place.join.steps[position]);
+            star.vars |= &var.into_iter().collect();
+        }
+        fits
+    }
+
+    fn serve_consumer(&mut self) {
+        let Place { join, pending, bound, rows, consumer, .. } = self.place;
+        let rest = self.rest();
+        let keeps_rows = join.keeps_rows(&rest, &(bound | &self.star.vars));
+        let is_start = *pending == join.all() && bound.is_empty() && rows == 1.0;
+        match consumer {
+            Consumer::Top(sort)
+                if keeps_rows && (self.star.has_options || is_start && self.star.expressions.is_empty()) =>
             {
-                cx.note_access(Access::HashTable);
-                return Ok(table.join(cx, batch, needed));
+                self.add_top(sort)
             }
-            cx.note_access(Access::Fragment);
-            let input = Table::new(batch, &key.on);
-            cx.kept.spend(key, situation.table_costs());
-            Ok(join_with(cx, self.matches(cx, input.keys(), vars), input, needed))
-        })
+            _ if !self.star.has_options || self.are_few(self.rows()) => {}
+            // OPTIONAL would put the rows into an order that depends on the limit, and pages of a result would overlap.
+            Consumer::Slice { skip, take } if keeps_rows && rest.iter().all(|i| join.steps[i].is_expression()) => {
+                self.star.limit = Some(skip.saturating_add(*take));
+                self.star.skipped =
+                    if is_start && rest.is_empty() && self.star.expressions.is_empty() { *skip } else { 0 };
+            }
+            Consumer::Group { partials, others, counts_rows } => self.add_partials(partials, others, *counts_rows),
+            _ => {}
+        }
     }
 
-    /// Distinct keys, each with the values of `vars` in its matches.
-    pub fn matches(self, cx: Cx<'a>, keys: Batch, vars: Bits) -> Rows<'a> {
-        Box::pin(try_fn_stream(move |out| async move {
-            let views = cx.data.fragments().expect("its site sends fragments");
-            let returned: Vec<Var> = (&(&vars & &self.vars) - &keys.vars()).iter().collect();
-            let counted = vars.contains(WEIGHT) && !self.vars.is_subset(&vars);
-            // The number of its key, and for each column a position and a term id.
-            let row_bytes = size_of::<u32>() + (size_of::<u32>() + size_of::<TermId>()) * returned.len();
-            let full_rows = cx.full_rows() as f64;
-            let rows_max = RANGE_BATCHES * full_rows;
-            if keys.is_unit() {
-                cx.kept.note_scan(self.fanout as usize);
-            }
-            for keys in keys.chunks(IDS_MAX / keys.columns.len().max(1)) {
-                let (mut fragment, subjects) = self.fragment(cx, &keys, &returned, counted)?;
-                let expected = if counted && returned.is_empty() { 1.0 } else { self.fanout * keys.len as f64 };
-                let few = full_rows * if expected > rows_max { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
-                let mut wanted = if counted || cx.reads_all || keys.len > 1 { rows_max } else { few };
-                let std::ops::Range { start: mut from, end } = ALL_ID_PREFIXES;
-                let mut width = (end - from) as f64 * wanted / expected;
-                while from < end {
-                    let to = from.saturating_add((width as u64).max(1)).min(end);
-                    fragment.share = [from, to];
-                    width = (to - from) as f64;
-                    // The rows of one subject cannot be split.
-                    let is_one = width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_));
-                    let chunks_max =
-                        CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / cx.full_rows() } else { 0 });
-                    let Some(chunks) = views.run(&fragment, subjects, chunks_max).await? else {
-                        if is_one {
-                            return Err(cx.memory.exceeded("the rows of a single subject"));
-                        }
-                        width /= WIDTH_DIVISOR;
-                        continue;
-                    };
-                    let rows: usize = chunks.iter().map(|chunk| chunk.keys.len()).sum();
-                    let mut held = cx.memory.hold("the rows of a fragment");
-                    held.resize(rows * row_bytes)?;
-                    cx.facts.fetch_add(rows as u64, Relaxed);
-                    if keys.is_unit() {
-                        cx.kept.note_scan(rows);
-                    }
-                    cx.ids.reserve(chunks.iter().map(|chunk| chunk.ids.len() / size_of::<TermId>()).sum());
-                    for chunk in chunks {
-                        out.emit(decode(cx, chunk, &keys, &returned)?).await;
-                    }
-                    wanted = rows_max.min(ROWS_GROWTH * wanted);
-                    width *= (wanted / rows.max(1) as f64).min(WIDTH_GROWTH_MAX);
-                    from = to;
-                }
-            }
-            Ok(())
-        }))
+    fn add_top(&mut self, sort: &Sort) {
+        // A view with options sorts by the first key, and keeps the ties if there are more.
+        let compared = if self.star.has_options { 1 } else { sort.keys.len() };
+        let later = self.place.join.mentioned_by(&self.rest());
+        let is_final = |var| self.star.certain.contains(var) || self.star.vars.contains(var) && !later.contains(var);
+        let is_useless =
+            self.star.text.is_single_pattern() && !self.place.bound.is_empty() && self.are_few(self.rows());
+        if sort.keys.len() <= STEPS_MAX && sort.vars().take(compared).all(is_final) && !is_useless {
+            self.star.text.set_top(sort);
+            self.star.limit = Some(sort.limit);
+            self.star.is_sorted = true;
+        }
     }
 
-    fn fragment(&self, cx: Cx<'_>, keys: &Batch, returned: &[Var], counted: bool) -> Result<(Piece, Subjects)> {
-        let terms: Vec<_> = keys.columns.iter().map(|(_, ids)| cx.ids.term_ids(ids)).collect::<Result<_>>()?;
-        let ids: Vec<_> = (0..keys.len).flat_map(|row| terms.iter().map(move |terms| terms[row].0)).collect();
-        let named = &cx.dataset.named;
-        let fragment = Piece {
-            sparql: self.text.sparql(),
-            default_graphs: self.default_graphs.map(Graphs::ids).unwrap_or_default(),
-            named_graphs: (self.has_graph_variable || named.listed().is_some()).then(|| named.ids()),
-            share: [ALL_ID_PREFIXES.start, ALL_ID_PREFIXES.end],
-            given: keys.columns.iter().map(|(var, _)| name(*var)).collect(),
-            numbers: (0..keys.len as u32).collect(),
-            keys: ids.into_flattened().into(),
-            returned: returned.iter().copied().map(name).collect(),
-            counted,
+    /// Takes the aggregates of its variables, if nothing else needs those.
+    fn add_partials(&mut self, all: &'a [Partial], others: &Bits, counts_rows: bool) {
+        let Place { join, bound, needed, .. } = self.place;
+        let own = &(&(&self.star.vars - bound) - others) - &join.mentioned_by(&self.rest());
+        let partials = Vec::from_iter(all.iter().filter(|partial| partial.reads.meets(&own)));
+        let are_own = !partials.is_empty() && partials.iter().all(|partial| partial.reads.is_subset(&own));
+        if are_own && needed.contains(WEIGHT) && self.star.text.set_aggregates(&partials, counts_rows) {
+            self.star.partials = partials;
+        }
+    }
+
+    /// Finds small patterns that will drop most of its rows.
+    fn add_filters(&mut self) -> Result<()> {
+        let (cx, join) = (self.cx, self.place.join);
+        if !self.star.has_options || self.are_few(self.rows() * FILTERED_SHARE_MAX) {
+            return Ok(());
+        }
+        let is_selection = |i: &usize| {
+            join.steps[*i].triple().is_some()
+                || matches!(join.steps[*i].action, Action::Filter(_)) && join.steps[*i].needs == join.steps[*i].mentions
         };
-        let subjects = match self.first.slots[0] {
-            Slot::Constant(id) => Subjects::One(cx.ids.term_id(id)?),
-            Slot::Var(var) => {
-                keys.columns.iter().position(|(own, _)| *own == var).map_or(Subjects::All, Subjects::Given)
+        let selections: Bits = self.rest().iter().filter(is_selection).collect();
+        for var in (&self.star.certain - self.place.bound).iter() {
+            let only = Bits::from_iter([var]);
+            let is_selective = |triple: &Triple| {
+                triple.slots[1].var().is_none()
+                    && triple.vars().contains(var)
+                    && triple.fanout(cx, &only) < FILTERED_SHARE_MAX
+                    && triple.facts(cx) < (FILTERED_SHARE_MAX * self.rows()).min(cx.full_rows() as f64)
+            };
+            let found = selections.iter().find(|i| join.steps[*i].triple().is_some_and(is_selective));
+            let Some(chosen) = found.filter(|_| self.star.filters.len() < FILTERS_MAX) else { continue };
+            let pending = &selections.iter().filter(|i| *i == chosen || join.steps[*i].is_expression()).collect();
+            let place = Place { chosen, pending, bound: &Bits::default(), rows: 1.0, needed: &only, ..self.place };
+            if let Some(mut other) = Builder::begin(cx, place)? {
+                other.add_steps()?;
+                self.star.filters.push((join.steps[chosen].number, var, other.star));
             }
-        };
-        Ok((fragment, subjects))
+        }
+        Ok(())
+    }
+
+    fn rest(&self) -> Bits {
+        self.place.pending - &self.star.steps
+    }
+
+    fn bound(&self) -> Bits {
+        self.place.bound | &self.star.certain
+    }
+
+    fn needed(&self) -> Bits {
+        self.place.needed | &self.place.join.mentioned_by(&self.rest())
+    }
+
+    fn rows(&self) -> f64 {
+        self.place.rows * self.star.fanout
+    }
+
+    /// Whether sending so many rows takes less than a round trip.
+    fn are_few(&self, rows: f64) -> bool {
+        rows <= self.cx.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) as f64
     }
 }
 
 /// An older view does not know the union, and counts the graph of the settings among all named graphs.
 fn can_send(cx: Cx<'_>, triple: &Triple) -> bool {
     triple.graphs.listed().is_some() || cx.views_know_union()
-}
-
-fn decode(cx: Cx<'_>, chunk: PieceRows, keys: &Batch, returned: &[Var]) -> Result<Batch> {
-    let ids = cx.ids.number(chunk.ids.as_chunks().0.iter().copied().map(TermId))?;
-    let mut batch = keys.gather(&chunk.keys);
-    for (var, positions) in returned.iter().zip(chunk.columns) {
-        batch = batch.with(*var, positions.into_iter().map(|i| ids[i as usize]).collect());
-    }
-    Ok(if chunk.counts.is_empty() { batch } else { batch.with(WEIGHT, chunk.counts) })
 }

@@ -17,6 +17,7 @@ use crate::ids::Id;
 use crate::kept::{Index, IndexKey};
 use crate::plan::{Slot, Triple};
 use async_fn_stream::try_fn_stream;
+use beam_segments::numbering::ABSENT;
 use futures::TryStreamExt;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -128,6 +129,19 @@ impl Index {
                 out.emit(finish(batch.filter(has_fact))).await;
                 return Ok(());
             };
+            // The values are not needed, also not to leave out the subjects of other id ranges.
+            if cx.weighs(&needed) && !needed.contains(var) && (self.from == 0 || subjects.is_none()) {
+                if adjacency.lists.are_single() {
+                    out.emit(finish(batch.filter(|row| numbers[row] != ABSENT))).await;
+                    return Ok(());
+                }
+                for weighted in
+                    batch.times(numbers.iter().map(|list| adjacency.lists.get(*list).len() as u32).collect())
+                {
+                    out.emit(finish(weighted)).await;
+                }
+                return Ok(());
+            }
             for [rows, values] in adjacency.lists.expand(&numbers, cx.full_rows()) {
                 out.emit(finish(batch.gather(&rows).with(var, values))).await;
             }

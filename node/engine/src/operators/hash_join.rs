@@ -29,9 +29,12 @@ impl HashTable {
         }
         let rows = rows()?;
         let built = build(cx, key, rows, is_optional).await?.map(Arc::new);
-        let state = if built.is_some() { TableState::Built } else { TableState::Unavailable };
-        lock(&cx.kept.tables).insert(key.clone(), (state, built.clone()));
-        Ok(built)
+        // Of two threads that have built it, both use the first table: a sub-select with LIMIT may have other rows each time.
+        let mut tables = lock(&cx.kept.tables);
+        let (state, table) = tables.entry(key.clone()).or_default();
+        *table = table.take().or(built);
+        *state = if table.is_some() { TableState::Built } else { TableState::Unavailable };
+        Ok(table.clone())
     }
 
     pub fn join<'a>(self: Arc<Self>, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {

@@ -5,6 +5,7 @@
 //! of pilots gets its names, then its ages, and is returned before more pilots are read. A later batch may take another order, when the
 //! first ones have shown how many rows each step returns. The join holds a stack with one frame, and so a few batches, for each step.
 
+use super::EquiJoin;
 use super::gather::{gather, in_parts, is_gathered, note_terms};
 use super::nested::{correlate, part};
 use crate::Result;
@@ -13,19 +14,23 @@ use crate::bits::Bits;
 use crate::context::{Cx, HeldBatch};
 use crate::fragment::Star;
 use crate::ids::UNBOUND;
-use crate::plan::{Action, Join, Slot, Step};
+use crate::plan::{Action, Consumer, Join, Place, Slot, Step};
+use crate::rewrite::Optimization;
 use crate::table::Table;
 use crate::terms::Slices;
+use crate::values::is_equal_only_to_itself;
 use crate::{provider, traversal};
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
-use futures::stream::{self, StreamExt, TryStreamExt};
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use oxrdf::Term;
 
 /// A row of very many columns counts as one more row of work for so many bytes.
 const WIDE_ROW_BYTES: usize = 256;
 /// Ids are released when they take this fraction of the query's memory. That also drops its hash tables, so it should be rare.
 const RELEASE_FRACTION: usize = 4;
+/// A batch with this fraction of the full rows is worth handing to another thread.
+const MORSEL_DIVISOR: usize = 4;
 
 /// A step at work on one batch.
 struct Frame<'a> {
@@ -52,20 +57,69 @@ struct Input {
     rows: usize,
 }
 
+/// How much of a join is run.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Routing {
+    Whole,
+    /// Large batches are returned before their further steps, for [other threads](super::parallel).
+    Dividing,
+    /// The further steps of such a batch.
+    Morsel,
+    /// The steps of one side of an [`EquiJoin`].
+    Side,
+}
+
+pub enum Routed {
+    /// A batch, and the steps that it still needs.
+    Rows(Batch, Bits),
+    /// The ids of all rows so far are released next.
+    Barrier,
+}
+
+fn finished(routed: BoxStream<'_, Result<Routed>>) -> Rows<'_> {
+    routed
+        .try_filter_map(|routed| {
+            std::future::ready(Ok(if let Routed::Rows(batch, _) = routed { Some(batch) } else { None }))
+        })
+        .boxed()
+}
+
 impl Join {
     pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
+        cx.measure(self.number, finished(self.route(cx, bindings, self.all(), needed, Routing::Whole)))
+    }
+
+    pub(super) fn run_steps<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        bindings: Batch,
+        steps: Bits,
+        needed: &Bits,
+        routing: Routing,
+    ) -> Rows<'a> {
+        finished(self.route(cx, bindings, steps, needed, routing))
+    }
+
+    pub(super) fn route<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        bindings: Batch,
+        steps: Bits,
+        needed: &Bits,
+        routing: Routing,
+    ) -> BoxStream<'a, Result<Routed>> {
         let needed = self.provides(needed);
         let rows = try_fn_stream(move |out| async move {
             let len = bindings.len;
             let mut rows = bindings.into_rows_of(cx.batch_rows);
-            if is_gathered(cx, len) && self.has_step_for_gathered(&self.all()) {
+            if is_gathered(cx, len) && self.has_step_for_gathered(&steps) {
                 rows = gather(cx, rows, len);
             }
             let constants = cx.ids.end();
             let first = Frame {
                 rows,
                 parts: Vec::new(),
-                pending: self.all(),
+                pending: steps,
                 input: None,
                 returned: 0,
                 released: 0,
@@ -75,16 +129,25 @@ impl Join {
             let mut stack = vec![first];
             while let (depth, Some(frame)) = (stack.len(), stack.last_mut()) {
                 if let Some(batch) = frame.parts.pop() {
-                    let next = self.advance(cx, batch, &frame.pending, &needed).await?;
-                    stack.push(next);
+                    let pending = self.unspent(&frame.pending, &batch.vars());
+                    if pending.is_empty() {
+                        out.emit(Routed::Rows(batch.keep(&needed), pending)).await;
+                    } else if routing == Routing::Dividing && batch.len >= cx.full_rows() / MORSEL_DIVISOR {
+                        out.emit(Routed::Rows(batch, pending)).await;
+                    } else {
+                        let consumer = if routing == Routing::Side { &Consumer::Any } else { &self.consumer };
+                        let batch = self.without_losers(cx, batch, &pending, consumer).await?;
+                        stack.push(self.advance(cx, batch, &pending, &needed, consumer).await?);
+                    }
                     continue;
                 }
                 // Between two batches of the first step, only the constants are in use. So a scan of any length can forget all other ids.
                 let is_between_scans = depth == 2 && frame.is_scan;
-                if self.releases && is_between_scans {
+                if self.releases && matches!(routing, Routing::Whole | Routing::Dividing) && is_between_scans {
                     let bytes_max = cx.memory.max / RELEASE_FRACTION;
                     note_terms(cx, frame.returned - frame.released, bytes_max);
                     if cx.ids.bytes() > bytes_max {
+                        out.emit(Routed::Barrier).await;
                         cx.kept.clear();
                         cx.traversed.clear()?;
                         cx.ids.release(constants)?;
@@ -101,20 +164,41 @@ impl Join {
                 debug_assert!(batch.is_well_formed());
                 frame.returned += batch.len;
                 cx.work(batch.len + batch.columns.len() + batch.bytes() / WIDE_ROW_BYTES).await;
-                match frame.pending.is_empty() {
-                    true => out.emit(batch.keep(&needed)).await,
-                    // Expressions keep the order of rows.
-                    false if frame.pending.iter().all(|i| self.steps[i].is_expression()) => frame.parts.push(batch),
-                    false => frame.parts = batch.split(&self.mentioned_by(&frame.pending)),
+                // Expressions keep the order of rows.
+                if frame.pending.iter().all(|i| self.steps[i].is_expression()) {
+                    frame.parts.push(batch);
+                } else {
+                    frame.parts = batch.split(&self.mentioned_by(&frame.pending));
                 }
             }
             Ok(())
         });
-        cx.measure(self.number, rows.boxed())
+        rows.boxed()
+    }
+
+    /// Drops the rows that cannot be among the first ones of ORDER BY with LIMIT, whatever the pending steps add to them.
+    async fn without_losers(&self, cx: Cx<'_>, batch: Batch, pending: &Bits, consumer: &Consumer) -> Result<Batch> {
+        if let Consumer::Top(sort) = consumer
+            && batch.len > 2 * sort.limit
+            && !cx.site.lacks_terms()
+            && cx.optimizes(Optimization::EarlyTopK)
+            && sort.vars().next().is_some_and(|first| batch.get(first).is_some_and(|ids| !ids.contains(&UNBOUND)))
+            && self.keeps_rows(pending, &batch.vars())
+        {
+            return Box::pin(sort.first_rows(cx, batch)).await;
+        }
+        Ok(batch)
     }
 
     /// Begins the next step for a batch.
-    async fn advance<'a>(&'a self, cx: Cx<'a>, batch: Batch, pending: &Bits, needed: &Bits) -> Result<Frame<'a>> {
+    async fn advance<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        batch: Batch,
+        pending: &Bits,
+        needed: &Bits,
+        consumer: &'a Consumer,
+    ) -> Result<Frame<'a>> {
         let batch = batch.keep(&(needed | &self.mentioned_by(pending)));
         let bound = batch.vars();
         let len = batch.len;
@@ -123,22 +207,28 @@ impl Join {
         assert!(pending.contains(chosen), "step {chosen} has run already");
         cx.work(cx.effort.renew()).await;
         let step = &self.steps[chosen];
-        let is_prefetched = self.prefetch(cx, chosen, pending, &batch).await?;
-        let star = if is_prefetched { None } else { Star::around(cx, self, chosen, pending, &bound)? };
-        let pending = star.as_ref().map_or_else(|| pending.without(chosen), |star| pending - &star.steps);
+        let place = Place { join: self, chosen, pending, bound: &bound, rows: len as f64, needed, consumer };
+        let equi_join = EquiJoin::at(cx, place);
+        let is_prefetched = equi_join.is_none() && self.prefetch(cx, chosen, pending, &batch).await?;
+        let star = if is_prefetched || equi_join.is_some() { None } else { Star::at(cx, place)? };
+        let taken = star.as_ref().map(|star| &star.steps).or(equi_join.as_ref().map(|equi_join| &equi_join.steps));
+        let pending =
+            taken.map_or_else(|| self.unspent(&pending.without(chosen), &step.binds), |steps| pending - steps);
         let needed = needed | &self.mentioned_by(&pending);
-        let is_scan = !is_prefetched && matches!(&step.action, Action::Triple(_));
-        let (rows, input) = match star {
-            Some(star) => {
-                for other in star.steps.without(chosen).iter() {
+        let is_scan = !is_prefetched && equi_join.is_none() && step.triple().is_some();
+        let number = equi_join.as_ref().map_or(step.number, EquiJoin::number);
+        let (rows, input) = match (star, equi_join) {
+            (_, Some(equi_join)) => (equi_join.run(cx, batch, needed), None),
+            (Some(star), _) => {
+                for other in star.steps.without(chosen).iter().filter(|i| !self.steps[*i].is_hint) {
                     cx.note_fragment(self.steps[other].number, step.number);
                 }
                 (star.join(cx, batch, needed), None)
             }
-            None => (step.run_gathered(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
+            _ => (step.run_gathered(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
         };
         let first_rows = if cx.reads_all { usize::MAX } else { len };
-        let mut rows = cx.measure(step.number, narrowed(cx, coalesce(cx, rows, first_rows)));
+        let mut rows = cx.measure(number, narrowed(cx, coalesce(cx, rows, first_rows)));
         if self.has_step_for_gathered(&pending) {
             rows = gather(cx, rows, len);
         }
@@ -203,22 +293,22 @@ impl Step {
             }
             Action::Part { join, tag } => part(cx, batch, join, *tag, needed),
             Action::Filter(condition) => stream::once(condition.filter(cx, batch)).boxed(),
-            Action::Bind(var, expression) => Box::pin(stream::once(async move {
-                let values = expression.values(cx, &batch).await?;
-                Ok(batch.bind(*var, values))
-            })),
-            Action::Copy { to, .. } if on.contains(*to) => batch.into_rows(cx),
-            Action::Copy { from, to } => {
-                let node = |id: &_| Ok(if cx.is_node(*id)? { *id } else { UNBOUND });
-                let nodes: Result<_> = batch.column(*from).iter().map(node).collect();
-                stream::iter([nodes.map(|nodes| batch.with(*to, nodes))]).boxed()
-            }
+            Action::Bind(var, expression) => stream::once(expression.bind(cx, batch, *var)).boxed(),
+            Action::Copy { from, to } => stream::iter([copy(cx, batch, *from, *to)]).boxed(),
             Action::Unpack { term, parts } if parts.iter().all(|part| part.is_given(&on)) => {
                 stream::iter([pack(cx, batch, *term, parts)]).boxed()
             }
             Action::Unpack { term, parts } => stream::once(unpack(cx, batch, *term, parts)).boxed(),
         }
     }
+}
+
+/// Binds a variable to another, where that has a term which no other one is equal to.
+fn copy(cx: Cx<'_>, batch: Batch, from: Var, to: Var) -> Result<Batch> {
+    let ids = batch.column(from);
+    let copied = |(id, term): (&_, TermId)| if is_equal_only_to_itself(&term) { *id } else { UNBOUND };
+    let copies = ids.iter().zip(cx.ids.term_ids(&ids)?).map(copied).collect();
+    Ok(batch.with(to, copies))
 }
 
 /// Binds a triple term from its parts.

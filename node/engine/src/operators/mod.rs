@@ -3,20 +3,27 @@
 //! Operators are streams of batches, pulled from above: the iterator model, vectorised. Each file explains its algorithm.
 
 mod adjacency;
+mod aggregate;
 mod construct;
+mod equi_join;
 mod gather;
 mod group;
 mod hash_join;
 mod join;
 mod nested;
+mod ordered;
+mod parallel;
 mod path;
+mod ranks;
 mod sort;
 mod triple;
 
 pub use adjacency::ChangedKeys;
+pub use equi_join::EquiJoin;
 pub use gather::Gathering;
-pub use group::weights;
 pub use nested::join_with;
+pub use ordered::is_chosen as is_ordered_scan;
+pub use parallel::Cores;
 
 use super::batch::{Batch, Rows};
 use super::bits::Bits;
@@ -27,21 +34,59 @@ use futures::TryStreamExt;
 
 impl Node {
     pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
-        let (number, input, modifier) = match self {
-            Node::Join(join) => return join.run(cx, bindings, needed),
-            Node::Modified { number, input, modifier } => (*number, input, modifier),
-        };
-        let below = modifier.needs(needed);
-        let input = |bindings| input.run(cx, bindings, &below);
-        let rows = match modifier {
-            Modifier::Group(group) => group.run(cx, input(bindings.clone()), bindings),
-            Modifier::Distinct { vars, ordered } => group::distinct(cx, input(bindings), vars, *ordered),
-            Modifier::Sort(sort) => sort.run(cx, input(bindings), below),
-            Modifier::Slice { skip, take } => slice(input(bindings), *skip, *take),
-            Modifier::Construct { templates, triple } => construct::construct(cx, input(bindings), templates, *triple),
-            Modifier::Describe { vars, facts } => construct::describe(cx, input(bindings), vars, facts),
-        };
-        cx.measure(number, rows)
+        match self {
+            Node::Join(join) => parallel::run(cx, join, bindings, needed, |rows| rows),
+            Node::Modified { number, input, modifier } => {
+                let below = modifier.needs(needed);
+                let consume = |rows| modifier.run(cx, rows, &bindings, below.clone());
+                cx.measure(*number, input.run_for(cx, modifier, bindings.clone(), &below, consume))
+            }
+        }
+    }
+
+    /// Hands `consume` its rows, or enough of them for a modifier.
+    pub fn run_for<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        modifier: &Modifier,
+        bindings: Batch,
+        needed: &Bits,
+        consume: impl FnOnce(Rows<'a>) -> Rows<'a>,
+    ) -> Rows<'a> {
+        if bindings.is_unit()
+            && let Some(rows) = ordered::scan(cx, self, modifier, needed)
+        {
+            return consume(rows);
+        }
+        self.run_into(cx, bindings, needed, consume)
+    }
+
+    /// Hands `consume` all its rows. Other threads may go on with them while that works.
+    pub fn run_into<'a>(
+        &'a self,
+        cx: Cx<'a>,
+        bindings: Batch,
+        needed: &Bits,
+        consume: impl FnOnce(Rows<'a>) -> Rows<'a>,
+    ) -> Rows<'a> {
+        match self {
+            Node::Join(join) => parallel::run(cx, join, bindings, needed, consume),
+            Node::Modified { .. } => consume(self.run(cx, bindings, needed)),
+        }
+    }
+}
+
+impl Modifier {
+    fn run<'a>(&'a self, cx: Cx<'a>, input: Rows<'a>, bindings: &Batch, vars: Bits) -> Rows<'a> {
+        match self {
+            Modifier::Group(group) => group.run(cx, input, bindings.clone()),
+            Modifier::Distinct { vars, ordered } => group::distinct(cx, input, vars, *ordered),
+            Modifier::Sort(sort) if cx.site.lacks_terms() => sort.candidates(cx, input),
+            Modifier::Sort(sort) => sort.run(cx, input, vars),
+            Modifier::Slice { skip, take } => slice(input, *skip, *take),
+            Modifier::Construct { templates, triple } => construct::construct(cx, input, templates, *triple),
+            Modifier::Describe { vars, facts } => construct::describe(cx, input, vars, facts),
+        }
     }
 }
 

@@ -8,12 +8,13 @@
 use super::gather::is_gathered;
 use crate::Result;
 use crate::access::Access;
-use crate::batch::{Batch, Rows, Var};
+use crate::batch::{Batch, Rows, Var, WEIGHT};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::ids::UNBOUND;
 use crate::kept::{HashTable, Origin, TableKey};
 use crate::plan::{Join, Mode, Role, Step, Subquery};
+use crate::rewrite::Optimization;
 use crate::table::{KeySet, Table};
 use async_fn_stream::try_fn_stream;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -50,7 +51,10 @@ pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode
         let keys = table.keys();
         let mut matched = vec![false; keys.len];
         let mut missing = keys.len;
-        let added = if is_optional { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
+        let mut added = if is_optional { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
+        if cx.optimizes(Optimization::Weights) && (!is_optional || needed.contains(WEIGHT)) {
+            added.insert(WEIGHT);
+        }
         let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), &added.with(tag));
         while (is_optional || missing > 0)
             && let Some(batch) = rows.try_next().await?

@@ -4,6 +4,7 @@
 //! that are tied on their age and within the limit. It holds the ids of all rows, but with a limit it drops the surplus whenever that has
 //! grown large. When a view runs short of memory, it writes sorted runs to [files](crate::spill), and merges them.
 
+use super::ranks::{By, ranks};
 use crate::Result;
 use crate::batch::{Batch, KEY, Rows, Var};
 use crate::bits::Bits;
@@ -11,10 +12,9 @@ use crate::context::Cx;
 use crate::ids::UNBOUND;
 use crate::plan::Sort;
 use crate::spill::Spilled;
-use crate::table::KeySet;
-use crate::terms::{Slices, borrow};
+use crate::terms::Slices;
 use async_fn_stream::try_fn_stream;
-use beam_functions::append_sort_key;
+
 use futures::TryStreamExt;
 use std::ops::Range;
 
@@ -23,28 +23,13 @@ const ROW_BYTES: usize = 64;
 /// The batches in which a sorted run is written. Merging holds one or two of each run.
 const RUN_BATCHES: usize = 1024;
 
-#[derive(Clone, Copy, PartialEq)]
-enum By {
-    Ascending,
-    Descending,
-    /// An order that is the same on all nodes, and needs no terms.
-    TermId,
-}
-
 impl Sort {
     pub fn run<'a>(&'a self, cx: Cx<'a>, mut input: Rows<'a>, vars: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             let mut rows = Batch::default();
             let mut runs = Vec::new();
             let mut held = cx.memory.hold("the rows to sort");
-            while let Some(mut batch) = input.try_next().await? {
-                if self.passes_unknown {
-                    let known = self.has_terms(cx, &batch).await?;
-                    if known.contains(&false) {
-                        out.emit(batch.gather(&batch.rows_where(|row| !known[row]))).await;
-                    }
-                    batch = batch.filter(|row| known[row]);
-                }
+            while let Some(batch) = input.try_next().await? {
                 let batch = batch.keep(&vars);
                 // Each new column is as long as all rows so far.
                 let new_columns = batch.columns.iter().filter(|(var, _)| rows.get(*var).is_none()).count();
@@ -74,14 +59,39 @@ impl Sort {
         }))
     }
 
-    /// For each row, whether this view has the terms of its keys.
-    async fn has_terms(&self, cx: Cx<'_>, batch: &Batch) -> Result<Vec<bool>> {
-        let mut slices = Slices::new(batch, self.vars().collect());
-        let mut known = Vec::new();
-        while let Some((rows, terms)) = slices.next(cx).await? {
-            known.extend(rows.map(|row| self.vars().all(|var| terms.get(batch.cell(var, row)).is_some())));
+    /// For a fragment: the rows that may be among the first ones. Those whose first key the view has no term for are undecided.
+    pub fn candidates<'a>(&'a self, cx: Cx<'a>, mut input: Rows<'a>) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let mut rows = Batch::default();
+            while let Some(batch) = input.try_next().await? {
+                let lacking = lacking_terms(cx, &batch, self.keys[0].0).await?;
+                let [decided, undecided] = batch.undecided(|row| lacking[row]).by_decision();
+                out.emit(undecided).await;
+                rows.append(decided);
+                if rows.len / 2 > self.limit.min(cx.full_rows()) {
+                    rows = self.first_rows(cx, rows).await?;
+                }
+                if rows.len > cx.full_rows() {
+                    out.emit(std::mem::take(&mut rows)).await;
+                }
+            }
+            out.emit(self.first_rows(cx, rows).await?).await;
+            Ok(())
+        }))
+    }
+
+    /// The rows within the limit by the first key, in any order, and those between which further keys must decide.
+    pub async fn first_rows(&self, cx: Cx<'_>, rows: Batch) -> Result<Batch> {
+        if rows.len <= self.limit || self.limit == 0 {
+            return Ok(rows);
         }
-        Ok(known)
+        if self.keys.len() == 1 {
+            return self.sorted(cx, &rows, self.limit).await;
+        }
+        let (var, by) = direction(&self.keys[0]);
+        let ranks = ranks(cx, &rows, var, by, self.limit).await?;
+        let last = *ranks.clone().select_nth_unstable(self.limit - 1).1;
+        Ok(rows.filter(|row| ranks[row] <= last))
     }
 
     async fn spill<'a>(&self, cx: Cx<'_>, rows: Batch) -> Result<Rows<'a>> {
@@ -123,7 +133,6 @@ impl Sort {
     }
 
     async fn sorted(&self, cx: Cx<'_>, rows: &Batch, limit: usize) -> Result<Batch> {
-        let direction = |(var, descends): &(Var, bool)| (*var, if *descends { By::Descending } else { By::Ascending });
         let mut keys: Vec<(Var, By)> = self.keys.iter().map(direction).collect();
         if cx.options.repeatable {
             keys.extend(rows.vars().without(KEY).iter().map(|var| (var, By::TermId)));
@@ -136,7 +145,8 @@ impl Sort {
                 break;
             }
             let tied: Vec<u32> = ties.iter().flat_map(|tie| &order[tie.clone()]).copied().collect();
-            let ranks = ranks(cx, &rows.gather_only(&tied, &Bits::from_iter([var])), var, by).await?;
+            let wanted = if let [only] = &ties[..] { limit - only.start } else { usize::MAX };
+            let ranks = ranks(cx, &rows.gather_only(&tied, &Bits::from_iter([var])), var, by, wanted).await?;
             ties = refine(&mut order, ties, &ranks, limit);
             cx.work(tied.len()).await;
         }
@@ -171,45 +181,20 @@ fn refine(order: &mut [u32], ties: Vec<Range<usize>>, ranks: &[u32], limit: usiz
     left
 }
 
-/// For each row, a number that sorts as the variable's term does.
-async fn ranks(cx: Cx<'_>, rows: &Batch, var: Var, by: By) -> Result<Vec<u32>> {
-    let vars = Bits::from_iter([var]);
-    let (numbers, firsts) = KeySet::new(&vars).insert(rows);
-    let distinct = rows.gather(&firsts);
-    let (mut keys, mut ends) = (Vec::new(), vec![0]);
-    let mut slices = Slices::new(&distinct, if by == By::TermId { Bits::default() } else { vars });
-    let mut held = cx.memory.hold("the terms to sort");
-    while let Some((slice, terms)) = slices.next(cx).await? {
-        for id in slice.map(|row| distinct.cell(var, row)) {
-            match terms.get(id).and_then(borrow) {
-                _ if id == UNBOUND => {}
-                // The labels of new blank nodes are given out in the order of the result.
-                _ if by == By::TermId && cx.has_new_blank(id) => keys.push(0),
-                _ if by == By::TermId => keys.extend(cx.ids.term_id(id)?.0),
-                Some(term) => append_sort_key(term, &mut keys),
-                None => append_sort_key(terms.term(id)?.as_ref(), &mut keys),
-            }
-            ends.push(keys.len());
-        }
-        held.resize(keys.len())?;
-    }
-    let ranks = rank(&ends.windows(2).map(|ends| &keys[ends[0]..ends[1]]).collect::<Vec<_>>());
-    Ok(numbers.iter().map(|i| if by == By::Descending { !ranks[*i as usize] } else { ranks[*i as usize] }).collect())
+fn direction((var, descends): &(Var, bool)) -> (Var, By) {
+    (*var, if *descends { By::Descending } else { By::Ascending })
 }
 
-/// Most comparisons are decided by the eight bytes after those that all keys share.
-fn rank(keys: &[&[u8]]) -> Vec<u32> {
-    let shared = keys.iter().fold(keys[0].len(), |shared, key| match key.starts_with(&keys[0][..shared]) {
-        true => shared,
-        false => key.iter().zip(keys[0]).take_while(|(a, b)| a == b).count(),
-    });
-    let start = |key: &[u8]| u64::from_be_bytes(std::array::from_fn(|i| key.get(shared + i).copied().unwrap_or(0)));
-    let compare = |a: &(u64, usize), b: &(u64, usize)| a.0.cmp(&b.0).then_with(|| keys[a.1].cmp(keys[b.1]));
-    let mut sorted: Vec<(u64, usize)> = keys.iter().map(|key| start(key)).zip(0..).collect();
-    sorted.sort_unstable_by(compare);
-    let mut ranks = vec![0; keys.len()];
-    for (rank, equal) in (0..).zip(sorted.chunk_by(|a, b| compare(a, b).is_eq())) {
-        equal.iter().for_each(|(_, i)| ranks[*i] = rank);
+/// For each row, whether the text of a variable is needed for sorting, and is on another view.
+async fn lacking_terms(cx: Cx<'_>, batch: &Batch, var: Var) -> Result<Vec<bool>> {
+    let ids = batch.column(var);
+    let term_ids = cx.ids.term_ids(&ids)?;
+    let hashed = batch.rows_where(|row| ids[row] != UNBOUND && !term_ids[row].is_inline());
+    let wanted = batch.gather_only(&hashed, &Bits::from_iter([var]));
+    let mut slices = Slices::new(&wanted, wanted.vars());
+    let mut lacking = vec![false; batch.len];
+    while let Some((positions, terms)) = slices.next(cx).await? {
+        hashed[positions].iter().map(|row| *row as usize).for_each(|row| lacking[row] = terms.get(ids[row]).is_none());
     }
-    ranks
+    Ok(lacking)
 }

@@ -21,12 +21,12 @@ use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use beam_wire::fact::Pattern;
 use foldhash::HashSet;
-use futures::stream::BoxStream;
+use futures::stream::{self, BoxStream};
 use futures::{StreamExt, TryStreamExt};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Bound graphs are read one by one, up to this many. Each multiplies the patterns of a look-up.
+/// An api node reads bound graphs one by one, up to this many. Each multiplies the patterns of a look-up.
 const GRAPHS_MAX: usize = 8;
 /// An item of [`Data::facts`](crate::Data::facts) may be empty after much reading, so it counts as at least so many facts.
 const ITEM_FACTS_MIN: usize = 256;
@@ -41,7 +41,10 @@ impl Triple {
             self.record(cx, &batch)?;
             let bound = batch.vars();
             let on = &bound & &self.vars();
-            let vars = &(&needed & &self.vars()) | &on;
+            let mut vars = &(&needed & &self.vars()) | &on;
+            if cx.weighs(&needed) && vars != self.vars() {
+                vars.insert(WEIGHT);
+            }
             let key = TableKey { origin: Origin::Triple(self.number), on, vars };
             let index_key = self.index_key(&bound).filter(|_| may_use_lists);
             let mut prefetched = cx.traversed.join(self, &batch);
@@ -123,7 +126,10 @@ impl Triple {
         if access == Access::Counter
             && let Some(count) = cx.data.count(&cx.ids, self.slots[1].term_id(&cx.ids)?, &self.graphs, self.is_merged())
         {
-            return Ok((access, later(async move { Ok(super::weights(Batch::of(1), &[count.await?]).into_rows(cx)) })));
+            return Ok((
+                access,
+                later(async move { Ok(stream::iter(Batch::of(1).weighted(vec![count.await?]).map(Ok)).boxed()) }),
+            ));
         }
         if access == Access::GraphIndex
             && let Some(graph) = self.graph.and_then(Slot::var)
@@ -199,16 +205,17 @@ impl Triple {
         let mut graphs = self.graph.and_then(|graph| batch.get(graph.var()?)).unwrap_or_default().to_vec();
         graphs.sort_unstable();
         graphs.dedup();
+        let given = self.slots.map(|slot| slot.is_given(&batch.vars()));
         let graphs = match graphs.len() {
-            1..=GRAPHS_MAX => {
+            count @ 1.. if count <= GRAPHS_MAX || cx.site.is_local() && !given[0] => {
                 let mut graphs = graphs.into_iter().map(|id| cx.ids.term_id(id)).collect::<Result<Vec<_>>>()?;
                 graphs.sort_unstable();
                 Graphs::Only(graphs.into_iter().filter(|graph| self.graphs.contains(graph)).collect())
             }
             _ => self.graphs.clone(),
         };
-        let given = self.slots.map(|slot| slot.is_given(&batch.vars()));
-        Ok(Read { given, keys, by_object: false, graphs, is_merged: self.is_merged() })
+
+        Ok(Read { given, keys, by_object: false, objects: self.objects.clone(), graphs, is_merged: self.is_merged() })
     }
 }
 
@@ -217,10 +224,10 @@ fn weighted_graphs<'a>(cx: Cx<'a>, mut sizes: BoxStream<'a, Result<GraphSizes>>,
     Box::pin(try_fn_stream(move |out| async move {
         while let Some(GraphSizes { graphs, facts }) = sizes.try_next().await? {
             cx.work(graphs.len().max(ITEM_FACTS_MIN)).await;
-            let batch = super::weights(Batch::of(graphs.len()).with(graph, graphs), &facts).keep(&vars);
-            let mut rows = batch.into_rows(cx);
-            while let Some(batch) = rows.try_next().await? {
-                out.emit(batch).await;
+            for weighted in Batch::of(graphs.len()).with(graph, graphs).weighted(facts) {
+                for batch in weighted.keep(&vars).chunks(cx.full_rows()) {
+                    out.emit(batch).await;
+                }
             }
         }
         Ok(())

@@ -2,7 +2,7 @@
 //!
 //! A [`Rewrite`] is needed for the result that the standard defines. An [`Optimization`] only saves time, and can be
 //! [switched off](crate::Options::disabled); the differential tests run once without all of them. The file `script` beside this one shows
-//! each at work, and its test fails if one is missing there.
+//! each at work that needs no view, and its test fails if one is missing there.
 //!
 //! The list does not have the choices that a join makes while it runs, from statistics and from the rows so far: the order of its steps
 //! ([`cost`](crate::cost)), which of them go to the views as a [fragment](crate::fragment) or a [traversal](crate::traversal), and which
@@ -55,16 +55,22 @@ listed! {
 }
 
 listed! {
-    /// What only saves time. The [compiler](crate::compile) applies these, because they depend on which variables are bound where.
+    /// What only saves time. The [compiler](crate::compile) and the operators apply these, because they depend on what is bound where.
     Optimization {
         /// `FILTER(a && b)` becomes two filters, so that each runs as soon as its own variables are bound.
         SplitConjunction,
         /// `FILTER EXISTS` and `FILTER NOT EXISTS` drop rows by themselves, without a column of booleans and a filter on it.
         SemiJoin,
-        /// `FILTER(?x = :a)`, also with IN and `||`, adds a table of those IRIs, so that the join can look them up instead of scanning.
-        ConstantIris,
-        /// `FILTER(?a = ?b)` copies an IRI or a blank node from one variable to the other, so that a cross product becomes a join.
+        /// `FILTER(?x = :a)`, also with strings, IN and `||`, adds a table of those terms, so that the join can look them up.
+        Constants,
+        /// `FILTER(?x > 5)` and the like give ranges of ids to the patterns with that object, so that a view reads only those.
+        ObjectRanges,
+        /// `FILTER(?a = ?b)` copies an IRI, a blank node or a string from one variable to the other, so that it can be looked up.
         EqualVariables,
+        /// An equality of any two expressions turns the cross product of their rows into a hash join.
+        EquiJoin,
+        /// `FILTER EXISTS` adds the matches of its patterns, so that the join can begin with them if they are few.
+        LeadingExists,
         /// `FILTER(?a < ?b)` adds `!sameTerm(?a, ?b)`. No term is less than itself, ids show that without their terms, and a self-join
         /// has many such rows.
         StrictOrder,
@@ -76,5 +82,19 @@ listed! {
         DistinctBeforeSort,
         /// ORDER BY below LIMIT keeps only the first rows. So do the views, if one fragment is its whole input.
         TopK,
+        /// Below ORDER BY with LIMIT, OPTIONAL and BIND run only for the first rows of each batch.
+        EarlyTopK,
+        /// Expressions, aggregates and ORDER BY compute with the values in ids, so that numbers and times are not printed and parsed.
+        Kernels,
+        /// A function of one term keeps its results, so that it does not run again when a later batch has the same term.
+        Memo,
+        /// Matches that are only counted become the weight of one row, so that a join does not multiply its rows.
+        Weights,
+        /// MIN, MAX and ORDER BY with LIMIT go through the objects of a predicate in their order, and stop when they have enough rows.
+        OrderedScan,
+        /// Fragments also take OPTIONAL, UNION, BIND, aggregates, limits, semi-join filters, and patterns with one object.
+        FragmentOptions,
+        /// A large join in a view runs on its idle cores, too.
+        IdleCores,
     }
 }

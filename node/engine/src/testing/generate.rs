@@ -5,7 +5,9 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
 /// The alternatives of each symbol. The first three are taken when the depth is used up.
-const GRAMMAR: [(char, &[&str]); 9] = [
+pub type Grammar<'a> = [(char, &'a [&'a str])];
+
+const GRAMMAR: &Grammar<'_> = &[
     (
         'G',
         &[
@@ -20,6 +22,7 @@ const GRAMMAR: [(char, &[&str]); 9] = [
             "{ #G } UNION { #G }",
             "#G FILTER(#E)",
             "#G FILTER NOT EXISTS { #X }",
+            "#G FILTER EXISTS { #X }",
             "#G FILTER(#E || EXISTS { #X })",
             "#G VALUES (?a ?b) { (:n1 UNDEF) (:n2 :n0) (UNDEF 1) }",
             "#T #V #R #V .",
@@ -52,16 +55,16 @@ const QUERIES: [&str; 4] = [
 
 pub fn query(seed: u64) -> String {
     let mut chance = StdRng::seed_from_u64(seed);
-    expand(QUERIES.choose(&mut chance).unwrap(), chance.random_range(1..4), &mut chance)
+    expand(GRAMMAR, QUERIES.choose(&mut chance).unwrap(), chance.random_range(1..4), &mut chance)
 }
 
-fn expand(text: &str, depth: u32, chance: &mut StdRng) -> String {
+pub fn expand(grammar: &Grammar<'_>, text: &str, depth: u32, chance: &mut StdRng) -> String {
     let mut parts = text.split('#');
     let mut expanded = parts.next().unwrap().to_owned();
     for part in parts {
-        let (symbol, all) = GRAMMAR.iter().find(|(symbol, _)| part.starts_with(*symbol)).unwrap();
+        let (symbol, all) = grammar.iter().find(|(symbol, _)| part.starts_with(*symbol)).unwrap();
         let allowed = if depth == 0 && "GX".contains(*symbol) { &all[..3] } else { all };
-        expanded += &expand(allowed.choose(chance).unwrap(), depth.saturating_sub(1), chance);
+        expanded += &expand(grammar, allowed.choose(chance).unwrap(), depth.saturating_sub(1), chance);
         expanded += &part[1..];
     }
     expanded

@@ -3,6 +3,7 @@
 pub mod differential;
 mod generate;
 mod oracle;
+pub mod values;
 pub mod w3c;
 
 use super::source::{BATCH_MAX, Found, Source};

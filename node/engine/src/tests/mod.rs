@@ -5,3 +5,4 @@ mod extremes;
 mod paths;
 mod rewrites;
 mod stories;
+mod values;

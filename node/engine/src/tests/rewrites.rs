@@ -14,7 +14,12 @@ fn the_script_shows_each_rewrite() {
     let mut script = Script::default();
     goldenscript::run(&mut script, "src/rewrite/script").unwrap();
     let required = Rewrite::ALL.iter().map(|rewrite| format!("{rewrite:?}"));
-    let optional = Optimization::ALL.iter().map(|optimization| format!("{optimization:?}"));
+    // These need views. `tests/tests/plans/` shows the first two.
+    let in_views = [Optimization::OrderedScan, Optimization::FragmentOptions, Optimization::IdleCores];
+    let optional = Optimization::ALL
+        .iter()
+        .filter(|optimization| !in_views.contains(optimization))
+        .map(|optimization| format!("{optimization:?}"));
     assert_eq!(script.shown, required.chain(optional).collect());
 }
 

@@ -2,7 +2,7 @@
 
 use crate::testing::{Memory, answer, answer_within, env, parse_query, parse_update, rows, run};
 use crate::update::answer::evaluate;
-use crate::{Changes, Found, Limits, QueryError, Source, effect_of, plan_update};
+use crate::{ChangedFacts, Changes, Found, Limits, QueryError, Source, plan_update};
 use crate::{Event, Options, Remote, execute};
 use beam_rdf::read::Quad;
 use beam_wire::command::{AccessPath, READS_MAX};
@@ -450,11 +450,17 @@ fn only_facts_that_change_are_counted() {
         ("CLEAR ALL", 0, 8),
         ("DELETE WHERE { :nobody ?p ?o }", 0, 0),
     ] {
-        let effect = run(effect_of(&plan(&source, update).unwrap(), &source)).unwrap();
+        let effect =
+            run(ChangedFacts::of(&plan(&source, update).unwrap(), &Limits::default()).unwrap().effect(&source))
+                .unwrap();
         assert_eq!(effect, Effect { inserted, deleted, exact: true }, "{update}");
     }
     let many: String = (0..70_000).map(|i| format!(":alice :knows {i} .")).collect();
-    let effect = run(effect_of(&plan(&source, &format!("INSERT DATA {{ {many} }}")).unwrap(), &source)).unwrap();
+    let effect =
+        run(ChangedFacts::of(&plan(&source, &format!("INSERT DATA {{ {many} }}")).unwrap(), &Limits::default())
+            .unwrap()
+            .effect(&source))
+        .unwrap();
     assert_eq!(effect, Effect { inserted: 70_000, deleted: 0, exact: false });
 }
 

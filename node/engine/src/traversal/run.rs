@@ -77,6 +77,7 @@ async fn facts<'a>(
         given: [!inverse, true, inverse],
         keys: keys.iter().map(pattern).collect(),
         by_object: inverse,
+        objects: None,
         graphs: graphs.clone(),
         is_merged: graphs.are_several(),
     };

@@ -23,7 +23,7 @@ mod overlay;
 mod reads;
 mod template;
 
-pub use effect::effect_of;
+pub use effect::ChangedFacts;
 pub use fact_map::FactMap;
 pub use reads::Reads;
 

@@ -3,11 +3,13 @@
 mod facts;
 mod pieces;
 pub(crate) mod scan;
+mod statistics;
 mod term_cache;
 pub(crate) mod terms;
 mod traversals;
 
-pub use pieces::{Estimates, HarmlessPieces};
+pub use pieces::HarmlessPieces;
+pub use statistics::Estimates;
 pub use term_cache::{TermCache, text_bytes};
 
 use crate::exposure::Exposure;

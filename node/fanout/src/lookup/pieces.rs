@@ -1,41 +1,24 @@
-//! Asks views for the pieces of a query, and for statistics.
+//! Asks views for the pieces of a query.
 
 use super::Lookups;
 use super::traversals::{MergedNeighbours, Neighbours, traverses};
 use crate::exposure::Exposure;
 use crate::{Answer, Question, Topic, ranges_of};
-use beam_engine::{BATCH_MAX, Fragments, Graphs, Subjects};
+use beam_engine::{Fragments, Graphs, Subjects};
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::fact::Pattern;
 use beam_wire::message::contain::{QueryText, ViewPieceOf};
-use beam_wire::message::query::{
-    AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal, ViewEstimate, ViewPiece,
-};
+use beam_wire::message::fragment::{FragmentOptions, FragmentRows, ViewFragment};
+use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal, ViewPiece};
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
-use foldhash::HashMap;
 use futures::future::BoxFuture;
 use quick_cache::sync::Cache;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// With so many keys for each view, all partitions are asked, and the keys are not sorted.
 const KEYS_EVERYWHERE: usize = 32;
-
-const PATTERNS_MAX: usize = 16_384;
-
-/// The statistics that views have sent.
-#[derive(Default)]
-pub struct Estimates(Mutex<Known>);
-
-/// Each with the number of facts that all views had then.
-type Known = HashMap<Pattern, (u64, Estimate)>;
-
-impl Estimates {
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.lock().expect("no holder panics")
-    }
-}
 
 /// The hashes of pieces with filters that views have run without harm. Others go to two views at a time.
 pub struct HarmlessPieces(Cache<u64, ()>);
@@ -51,12 +34,19 @@ impl Default for HarmlessPieces {
 
 impl<V: Views> Lookups<'_, V> {
     /// Names the query to the views, if all of them understand that.
-    async fn ask_for_rows(&self, rows: Rows<'_>) -> Result<Answer<PieceRows>, CallError> {
+    async fn ask_for_rows(
+        &self,
+        rows: Rows<'_>,
+        options: Option<&FragmentOptions>,
+    ) -> Result<Answer<FragmentRows>, CallError> {
         let all_understand = self.fanout.views().table().iter().all(|view| view.record.names_queries());
-        let answer = match self.exposure.filter(|_| all_understand) {
+        let answer = match self.exposure.filter(|_| all_understand || options.is_some()) {
             Some(exposure) => {
                 let named = RowsOf { rows: &rows, query: &exposure.query, memory_bytes: self.memory_bytes_max as u64 };
-                self.fanout.ask(&named, self.deadline, &self.tally).await?
+                match options {
+                    Some(options) => self.fanout.ask(&RowsWith { named, options }, self.deadline, &self.tally).await?,
+                    None => self.fanout.ask(&named, self.deadline, &self.tally).await?,
+                }
             }
             None => self.fanout.ask(&rows, self.deadline, &self.tally).await?,
         };
@@ -70,9 +60,10 @@ impl<V: Views> Fragments for Lookups<'_, V> {
     fn run<'a>(
         &'a self,
         piece: &'a Piece,
+        options: Option<&'a FragmentOptions>,
         subjects: Subjects,
         chunks_max: usize,
-    ) -> BoxFuture<'a, Result<Option<Vec<PieceRows>>, CallError>> {
+    ) -> BoxFuture<'a, Result<Option<Vec<FragmentRows>>, CallError>> {
         Box::pin(async move {
             let ids = piece.keys.as_chunks().0.iter();
             let points: Vec<Point> = match subjects {
@@ -82,9 +73,9 @@ impl<V: Views> Fragments for Lookups<'_, V> {
                     ids.skip(column).step_by(piece.given.len()).map(|id| TermId(*id).point()).collect()
                 }
             };
+            let space = options.map_or(Space::Subject, |options| options.space);
             let table = self.fanout.views().table();
-            let served =
-                table.iter().flat_map(|view| &view.status.serves).filter(|served| served.space == Space::Subject);
+            let served = table.iter().flat_map(|view| &view.status.serves).filter(|served| served.space == space);
             let served: Vec<Range> = served.map(|served| served.range).collect();
             let is_spread = piece.given.len() == 1
                 && matches!(subjects, Subjects::Given(_))
@@ -92,9 +83,10 @@ impl<V: Views> Fragments for Lookups<'_, V> {
             let wanted =
                 if points.is_empty() || is_spread { vec![Range::ALL] } else { ranges_of(points.iter().copied()) };
             let (at, exposure, harmless) = (self.at, self.exposure, self.harmless);
-            let filtered = piece.sparql.contains("FILTER").then(|| xxh3_64(piece.sparql.as_bytes()));
+            let has_expression = piece.sparql.contains("FILTER") || piece.sparql.contains(" AS ");
+            let filtered = has_expression.then(|| xxh3_64(piece.sparql.as_bytes()));
             let rows = Rows { at, piece, points, wanted, served, chunks_max, exposure, filtered, harmless };
-            let answer = self.ask_for_rows(rows).await?;
+            let answer = self.ask_for_rows(rows, options).await?;
             Ok(answer.complete.then_some(answer.found))
         })
     }
@@ -123,43 +115,19 @@ impl<V: Views> Fragments for Lookups<'_, V> {
     }
 
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>, CallError>> {
-        Box::pin(async move {
-            let size: u64 = self.fanout.views().table().iter().map(|view| view.status.facts).sum();
-            let current = |pattern| {
-                self.estimates.known().get(pattern).copied().filter(|(then, _)| then.abs_diff(size) <= size / 64)
-            };
-            let mut found: HashMap<Pattern, _> = patterns.iter().filter_map(|p| Some((*p, current(p)?))).collect();
-            let unknown: Vec<Pattern> =
-                patterns.iter().copied().filter(|pattern| !found.contains_key(pattern)).collect();
-            for asked in unknown.chunks(BATCH_MAX) {
-                let parts =
-                    self.fanout.ask(&Statistics { at: self.at, asked }, self.deadline, &self.tally).await?.found;
-                let mut known = self.estimates.known();
-                if known.len() >= PATTERNS_MAX {
-                    known.clear();
-                }
-                for (i, pattern) in asked.iter().enumerate() {
-                    let estimate = parts.iter().skip(i).step_by(asked.len()).fold(Estimate::default(), unite);
-                    known.insert(*pattern, (size, estimate));
-                    found.insert(*pattern, (size, estimate));
-                }
-            }
-            Ok(patterns.iter().map(|pattern| found[pattern].1).collect())
-        })
+        Box::pin(self.ask_for_estimates(patterns))
+    }
+
+    fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>, CallError>> {
+        Box::pin(self.ask_for_samples(predicates))
+    }
+
+    fn take_options(&self) -> bool {
+        self.exposure.is_some() && self.fanout.views().table().iter().all(|view| view.record.runs_fragments())
     }
 
     fn take_traffic(&self) -> Vec<Traffic> {
         self.tally.take_traffic()
-    }
-}
-
-/// Partitions have different subjects. They share an object the more likely, the more facts it has.
-fn unite(a: Estimate, b: &Estimate) -> Estimate {
-    let unshared = a.objects.min(b.objects) as f64 * b.objects as f64 / b.subjects.max(b.objects).max(1) as f64;
-    Estimate {
-        facts: a.facts + b.facts,
-        subjects: a.subjects + b.subjects,
-        objects: a.objects.max(b.objects) + unshared as u64,
     }
 }
 
@@ -179,6 +147,24 @@ struct Rows<'a> {
 }
 
 impl Rows<'_> {
+    /// Nothing for a reply that only shows that the view is computing.
+    fn checked(&self, reply: FragmentRows) -> Result<Vec<FragmentRows>, CallError> {
+        let PieceRows { ids, keys, columns, counts } = &reply.rows;
+        if keys.is_empty() {
+            return Ok(Vec::new());
+        }
+        let is_cell = |position: &u32| (*position as usize) < ids.len() / size_of::<TermId>() || *position == u32::MAX;
+        let is_valid = columns.len() >= self.piece.returned.len()
+            && columns.iter().all(|column| column.len() == keys.len() && column.iter().all(is_cell))
+            && keys.iter().all(|key| (*key as usize) < self.piece.numbers.len())
+            && counts.len() == if self.piece.counted { keys.len() } else { 0 };
+        if !is_valid {
+            return Err(CallError::elsewhere(Code::Internal, "the view sent rows that do not fit the piece"));
+        }
+        self.has_done_no_harm();
+        Ok(vec![reply])
+    }
+
     fn has_done_no_harm(&self) {
         if let Some(hash) = self.filtered.filter(|_| !self.is_harmless()) {
             self.harmless.0.insert(hash, ());
@@ -188,7 +174,7 @@ impl Rows<'_> {
 
 impl Question for Rows<'_> {
     type Call = ViewPiece;
-    type Found = PieceRows;
+    type Found = FragmentRows;
 
     fn topic(&self) -> Topic<'_> {
         Topic { asking: Asking::Query, at: self.at, space: Some(Space::Subject), wanted: &self.wanted }
@@ -227,21 +213,8 @@ impl Question for Rows<'_> {
         ViewPiece { at: self.at, range: common.filter(|_| !self.points.is_empty()).unwrap_or(range), piece }
     }
 
-    fn take(&self, _: &ViewPiece, rows: PieceRows) -> Result<Vec<PieceRows>, CallError> {
-        let (count, ids) = (rows.keys.len(), rows.ids.len() / size_of::<TermId>());
-        let fits = |column: &[u32], end: usize| column.len() == count && column.iter().all(|i| (*i as usize) < end);
-        let is_valid = rows.columns.len() == self.piece.returned.len()
-            && rows.columns.iter().all(|column| fits(column, ids))
-            && fits(&rows.keys, self.piece.numbers.len())
-            && rows.counts.len() == if self.piece.counted { count } else { 0 };
-        match count {
-            0 => Ok(Vec::new()),
-            _ if is_valid => {
-                self.has_done_no_harm();
-                Ok(vec![rows])
-            }
-            _ => Err(CallError::elsewhere(Code::Internal, "the view sent rows that do not fit the piece")),
-        }
+    fn take(&self, _: &ViewPiece, rows: PieceRows) -> Result<Vec<FragmentRows>, CallError> {
+        self.checked(FragmentRows { rows, are_undecided: true })
     }
 }
 
@@ -254,7 +227,7 @@ struct RowsOf<'a> {
 
 impl Question for RowsOf<'_> {
     type Call = ViewPieceOf;
-    type Found = PieceRows;
+    type Found = FragmentRows;
 
     fn topic(&self) -> Topic<'_> {
         self.rows.topic()
@@ -280,29 +253,46 @@ impl Question for RowsOf<'_> {
         ViewPieceOf { piece: self.rows.request(range), query: self.query.clone(), memory_bytes: self.memory_bytes }
     }
 
-    fn take(&self, request: &ViewPieceOf, rows: PieceRows) -> Result<Vec<PieceRows>, CallError> {
+    fn take(&self, request: &ViewPieceOf, rows: PieceRows) -> Result<Vec<FragmentRows>, CallError> {
         self.rows.take(&request.piece, rows)
     }
 }
 
-struct Statistics<'a> {
-    at: Version,
-    asked: &'a [Pattern],
+/// The same question with options.
+struct RowsWith<'a> {
+    named: RowsOf<'a>,
+    options: &'a FragmentOptions,
 }
 
-impl Question for Statistics<'_> {
-    type Call = ViewEstimate;
-    type Found = Estimate;
+impl Question for RowsWith<'_> {
+    type Call = ViewFragment;
+    type Found = FragmentRows;
 
     fn topic(&self) -> Topic<'_> {
-        Topic { asking: Asking::Count, at: self.at, space: Some(Space::Subject), wanted: &[Range::ALL] }
+        Topic { space: Some(self.options.space), ..self.named.topic() }
     }
 
-    fn request(&self, range: Range) -> ViewEstimate {
-        ViewEstimate { at: self.at, range, patterns: self.asked.to_vec() }
+    fn exposure(&self) -> Option<&Exposure> {
+        self.named.exposure()
     }
 
-    fn take(&self, _: &ViewEstimate, estimate: Estimate) -> Result<Vec<Estimate>, CallError> {
-        Ok(vec![estimate])
+    fn accepts(&self, view: &View) -> bool {
+        view.record.runs_fragments()
+    }
+
+    fn is_harmless(&self) -> bool {
+        self.named.is_harmless()
+    }
+
+    fn limit(&self) -> usize {
+        self.named.limit()
+    }
+
+    fn request(&self, range: Range) -> ViewFragment {
+        ViewFragment { piece: self.named.request(range), options: self.options.clone() }
+    }
+
+    fn take(&self, _: &ViewFragment, reply: FragmentRows) -> Result<Vec<FragmentRows>, CallError> {
+        self.named.rows.checked(reply)
     }
 }

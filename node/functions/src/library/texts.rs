@@ -199,7 +199,7 @@ fn concat_values<'a>(arguments: &[Cell<'a>], cx: &dyn Context) -> Result<Cell<'a
 }
 
 /// Basic filtering (RFC 4647, 3.3.1).
-fn language_matches(tag: &[u8], range: &[u8]) -> bool {
+pub fn language_matches(tag: &[u8], range: &[u8]) -> bool {
     if range == b"*" {
         return !tag.is_empty();
     }

@@ -299,9 +299,18 @@ impl Exact {
         if other.sign() == Sign::NoSign {
             return None;
         }
-        let scale = QUOTIENT_DIGITS.max(self.scale).max(other.scale);
+        let scale = self.quotient_scale().max(other.quotient_scale());
         let digits = &self.digits * power(other.scale + scale) / (&other.digits * power(self.scale));
         Self { digits, scale }.within()
+    }
+
+    /// The fraction digits of a quotient with this operand. They depend on its value, and not on how it was computed.
+    fn quotient_scale(&self) -> u32 {
+        if self.scale <= QUOTIENT_DIGITS || self.sign() == Sign::NoSign {
+            return QUOTIENT_DIGITS;
+        }
+        let (_, exponent, digits) = self.normal();
+        (digits.len() as i64 - 1 - exponent).max(QUOTIENT_DIGITS.into()) as u32
     }
 
     pub fn negative(&self) -> Self {

@@ -99,6 +99,11 @@ impl Record {
         self.lists_changes.load(Ordering::Relaxed)
     }
 
+    /// Whether this node knows `ViewFragment` and `ViewSample`, which came in the same release as the lists of changes.
+    pub fn runs_fragments(&self) -> bool {
+        self.lists_changes()
+    }
+
     pub(super) fn set_lists_changes(&self, lists: bool) {
         self.lists_changes.store(lists, Ordering::Relaxed);
     }

@@ -46,7 +46,7 @@ pub fn count<'a>(
     if graphs.listed().is_some_and(|listed| !listed.contains(&TermId::DEFAULT_GRAPH)) && predicate.is_none() {
         return None;
     }
-    let is_whole = data.is_newest() && data.range.is_none() && data.id_range == ALL_ID_PREFIXES;
+    let is_whole = data.is_newest() && data.has_all_subjects() && data.id_range == ALL_ID_PREFIXES;
     if !is_whole || !(is_default || is_merged || graphs.listed().is_none()) {
         return None;
     }
@@ -112,7 +112,14 @@ impl Counting<'_> {
             return Ok(count);
         }
         let keys = vec![[0, self.ids.number([predicate])?[0], 0]];
-        let read = Read { given: [false, true, false], keys, by_object: false, graphs, is_merged: self.is_merged };
+        let read = Read {
+            given: [false, true, false],
+            keys,
+            by_object: false,
+            objects: None,
+            graphs,
+            is_merged: self.is_merged,
+        };
         let (mut facts, mut count) = (facts::count(self.data, self.ids, read), 0);
         while let Some([subjects, ..]) = facts.try_next().await? {
             count += subjects.len() as u64;

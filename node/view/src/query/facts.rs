@@ -3,21 +3,25 @@
 //! If graphs are merged, each triple is returned once. The graph is then the last column, so the facts of a triple are neighbours
 //! within the base, and within the rest. A fact of the rest is returned only if the base does not have its triple.
 
-use super::graphs::{Picker, cheaper_graphs};
+use super::graphs::Picker;
+use super::objects::WantedObjects;
+use super::route::Route;
 use super::{Result, ViewData};
 use crate::lookup::facts_at;
 use crate::storage::{Deletions, Versions};
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Dictionary, Facts, Id, Ids, Read, id_prefix};
+use beam_engine::{Dictionary, Facts, Id, IdRange, Ids, Read, id_prefix};
 use beam_segments::{Block, Blocks, Lifetimes, NEVER, Order, Table};
 use beam_wire::env::Size;
-use beam_wire::{Fact, TermId};
+use beam_wire::{Fact, Space, TermId};
 use futures::stream::BoxStream;
 use smallvec::SmallVec;
 
 /// Rows that are read for the first item. Later ones grow up to [`Size::ReadRows`]. A key counts as `KEY_ROWS`.
 const FIRST_ROWS: usize = 256;
 const KEY_ROWS: usize = 8;
+/// Outside the base, a skip scan jumps after so many unwanted facts, because a jump opens all tables again.
+const MISSES_MAX: usize = 16;
 
 pub fn read<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
     items(data, ids, read, false)
@@ -38,14 +42,23 @@ fn items<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read, only_counts: bool
             if let Some(blocks) = blocks.as_mut().map_or(Ok(None), |blocks| reader.seek(blocks))? {
                 while let Some(block) = data.checked(blocks.read())?.filter(|block| !reader.is_past_id_range(block)) {
                     reader.add_block(block)?;
+                    if let Some(objects) = &reader.objects {
+                        let next = objects.next_row(block.row(block.len() - 1));
+                        blocks.skip_to(next);
+                    }
                     if reader.is_full() {
                         out.emit(reader.take()?).await;
                     }
                 }
             }
-            for version in has_rest.then(|| reader.rest()).transpose()?.into_iter().flatten() {
-                if !reader.add_rest(data.checked(version)?.0)? {
+            let mut rest = has_rest.then(|| reader.rest(None)).transpose()?;
+            while let Some(version) = rest.as_mut().and_then(Iterator::next) {
+                let (fact, ..) = data.checked(version)?;
+                if !reader.add_rest(fact)? {
                     break;
+                }
+                if let Some(next) = reader.jump_from(&fact) {
+                    rest = Some(reader.rest(Some(next))?);
                 }
                 if reader.is_full() {
                     out.emit(reader.take()?).await;
@@ -66,8 +79,10 @@ struct Reader<'a> {
     read: &'a Read,
     only_counts: bool,
     order: Order,
-    /// For the order by graph, whose keys are graphs.
     picker: Option<Picker>,
+    objects: Option<WantedObjects>,
+    /// The unwanted objects since the last jump.
+    misses: usize,
     /// Whether a triple may come twice, as neighbours, and must be returned once.
     is_merged: bool,
     /// The current key in that order, and how many of its ids are a prefix.
@@ -96,20 +111,7 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     /// Also returns the keys, in its order.
     fn new(data: &'a ViewData, ids: &'a Ids<'a>, read: &'a Read, only_counts: bool) -> Result<(Self, Vec<[Id; 4]>)> {
-        let by_graphs = cheaper_graphs(data, ids, read)?;
-        let order = match read.given {
-            _ if by_graphs.is_some() => Order::Gspo,
-            _ if read.by_object => Order::Opsg,
-            [false, true, _] => Order::Posg,
-            [false, false, true] => Order::Opsg,
-            _ => Order::Spog,
-        };
-        let mut keys: Vec<[Id; 4]> = match by_graphs {
-            Some(graphs) => ids.number(graphs.iter().copied())?.into_iter().map(|graph| [graph, 0, 0, 0]).collect(),
-            None => read.keys.iter().map(|[s, p, o]| order.permute([*s, *p, *o, 0])).collect(),
-        };
-        keys.sort_unstable();
-        let (places, picker) = (order.permute([0, 1, 2, 3]), by_graphs.and_then(|_| Picker::new(read)));
+        let Route { order, keys, length, picker, objects } = Route::of(data, ids, read)?;
         let reader = Reader {
             data,
             ids,
@@ -117,10 +119,12 @@ impl<'a> Reader<'a> {
             only_counts: only_counts && picker.is_none(),
             order,
             picker,
-            is_merged: by_graphs.is_none() && read.is_merged && read.graphs.are_several(),
+            objects: data.checked(objects.map(|terms| WantedObjects::new(terms, data.base())).transpose())?,
+            misses: 0,
+            is_merged: order != Order::Gspo && read.is_merged && read.graphs.are_several(),
             key: [0; 4],
-            length: by_graphs.map_or_else(|| places[..3].iter().take_while(|place| read.given[**place]).count(), |_| 1),
-            places,
+            length,
+            places: order.permute([0, 1, 2, 3]),
             graphs: data.graph_ids(&read.graphs)?,
             subjects: data.subjects()?.map_or(0..u64::MAX, |ids| ids.start.into()..ids.end.into()),
             visible: facts_at(data.at.index),
@@ -183,6 +187,9 @@ impl<'a> Reader<'a> {
             row[self.length] = self.subjects.start as Id;
             blocks.skip_to(row);
         }
+        if let Some(objects) = &self.objects {
+            blocks.skip_to(objects.next_row([prefix.first().copied().unwrap_or(0), 0, 0, 0]));
+        }
         Ok(Some(blocks))
     }
 
@@ -190,8 +197,13 @@ impl<'a> Reader<'a> {
         self.is_by_subject() && block.ids[self.length][0] >= self.subjects.end
     }
 
-    fn is_in_range(&self, subject: &TermId) -> bool {
-        self.data.range.is_none_or(|range| range.contains(subject.point()))
+    /// Of a subject and an object, the one that determines the partition.
+    fn placed<T>(&self, subject: T, object: T) -> T {
+        if self.data.space == Some(Space::Object) { object } else { subject }
+    }
+
+    fn is_in_range(&self, placed: &TermId) -> bool {
+        self.data.range.is_none_or(|range| range.contains(placed.point()))
     }
 
     fn has_graph(&self, graph: Id) -> bool {
@@ -221,13 +233,15 @@ impl<'a> Reader<'a> {
     fn add_block(&mut self, block: &Block) -> Result<()> {
         self.rows += block.len();
         let are_visible = self.read_deleted(block)?;
-        let (graphs, is_plain) =
-            (&block.ids[self.order.graph_column()], self.data.range.is_none() && self.object().is_none());
+        let graphs = &block.ids[self.order.graph_column()];
         let has_one_graph = graphs[1..] == graphs[..graphs.len() - 1];
         if has_one_graph && !self.has_graph(graphs[0] as Id) {
             return Ok(());
         }
         let [first, last] = [0, block.len() - 1].map(|i| triple_of(block.row(i)));
+        let has_all_objects =
+            self.objects.as_ref().is_none_or(|objects| first[0] == last[0] && objects.covers(first[1], last[1]));
+        let is_plain = has_all_objects && self.data.range.is_none() && self.object().is_none();
         if are_visible && is_plain && has_one_graph && self.subjects.end == u64::MAX && self.last_of_base != Some(first)
         {
             for (place, ids) in self.places.iter().zip(&block.ids) {
@@ -279,14 +293,17 @@ impl<'a> Reader<'a> {
     }
 
     fn is_match(&self, block: &Block, row: usize) -> Result<bool> {
-        Ok(self.is_visible(block, row)
+        let [first, second, ..] = block.row(row);
+        let placed = || self.data.term_id(self.placed(self.subjects_of(block)[row] as Id, first));
+        Ok(self.objects.as_ref().is_none_or(|objects| objects.covers(second, second))
+            && self.is_visible(block, row)
             && self.has_graph(block.ids[self.order.graph_column()][row] as Id)
             && self.object().is_none_or(|object| u64::from(object) == block.ids[2][row])
-            && (self.data.range.is_none() || self.is_in_range(&self.data.term_id(self.subjects_of(block)[row] as Id)?)))
+            && (self.data.range.is_none() || self.is_in_range(&placed()?)))
     }
 
-    /// The facts of the key that are not in the base's live table, from the id range on.
-    fn rest(&self) -> Result<Versions> {
+    /// The facts of the key that are not in the base's live table, from the id range or from a jump on.
+    fn rest(&self, jump: Option<[TermId; 4]>) -> Result<Versions> {
         let prefix = self.key[..self.length].iter().map(|id| self.ids.term_id(*id));
         let prefix = prefix.collect::<Result<SmallVec<[TermId; 4]>>>()?;
         let mut selection = self.data.selection(self.order, &prefix);
@@ -296,7 +313,17 @@ impl<'a> Reader<'a> {
             from[self.length] = id_range.start;
             selection = selection.beginning_at(from);
         }
+        if let Some(from) = jump {
+            selection = selection.beginning_at(from);
+        }
         self.data.checked(self.data.snapshot.versions_beside(self.data.base.as_ref(), &selection))
+    }
+
+    /// Where the rest goes on after a fact, if not with the next one.
+    fn jump_from(&mut self, fact: &Fact) -> Option<[TermId; 4]> {
+        let next = self.objects.as_ref()?.terms.range_from(&fact.object).map_or(IdRange::ALL.last, |range| range.first);
+        self.misses = if next > fact.object { self.misses % MISSES_MAX + 1 } else { 0 };
+        (self.misses == MISSES_MAX).then_some([fact.predicate, next, TermId::DEFAULT_GRAPH, TermId::DEFAULT_GRAPH])
     }
 
     /// Adds the next of those. Returns false if it is past the id range.
@@ -306,8 +333,13 @@ impl<'a> Reader<'a> {
             return Ok(!self.is_by_subject());
         }
         let object = self.object().map(|id| self.ids.term_id(id)).transpose()?;
-        let is_match = self.read.graphs.contains(&fact.graph) && object.is_none_or(|object| object == fact.object);
-        if is_match && self.is_in_range(&fact.subject) && !(self.is_merged && self.is_returned(&fact)?) {
+        let is_match = self.read.graphs.contains(&fact.graph)
+            && object.is_none_or(|object| object == fact.object)
+            && self.objects.as_ref().is_none_or(|objects| objects.terms.contains(&fact.object));
+        if is_match
+            && self.is_in_range(self.placed(&fact.subject, &fact.object))
+            && !(self.is_merged && self.is_returned(&fact)?)
+        {
             self.translated.push(fact);
         }
         Ok(true)

@@ -40,7 +40,7 @@ pub fn cheaper_graphs<'a>(data: &ViewData, ids: &Ids<'_>, read: &'a Read) -> Res
     Ok((rows <= rows_max).then_some(graphs))
 }
 
-/// Picks the facts of a read from all facts of its graphs.
+/// Picks the facts of a read from more facts, such as all of its graphs.
 pub struct Picker {
     given: [bool; 3],
     /// With 0 for what is not given.
@@ -50,9 +50,9 @@ pub struct Picker {
 }
 
 impl Picker {
-    /// None if it would pick all.
-    pub fn new(read: &Read) -> Option<Picker> {
-        let (given, is_merged) = (read.given, read.is_merged && read.graphs.are_several());
+    /// None if it would pick all. With `is_merged`, it picks each triple once.
+    pub fn new(read: &Read, is_merged: bool) -> Option<Picker> {
+        let given = read.given;
         let keys = || read.keys.iter().map(|key| only_given(given, *key)).collect();
         (is_merged || given != [false; 3]).then(|| Picker {
             given,

@@ -75,7 +75,7 @@ pub fn scan<'a>(data: &'a ViewData, property: Property<'a>, keys: &'a [Id]) -> B
 /// The base, and its rows of a property without those of cleared graphs. None if lists cannot serve.
 fn edges<'a>(data: &'a ViewData, property: Property<'_>) -> Result<Option<(&'a Layer, Edges)>> {
     let Property { predicate, graphs, inverse, .. } = property;
-    let (Some(base), None) = (&data.base, data.range) else { return Ok(None) };
+    let Some(base) = data.base.as_ref().filter(|_| data.has_all_subjects()) else { return Ok(None) };
     let deletions = data.snapshot.deletions(base, Order::Posg);
     let Some(cleared) = deletions.cleared_graphs(data.at.index).filter(|_| predicate < data.ids()) else {
         return Ok(None);

@@ -8,6 +8,8 @@ mod facts;
 mod graphs;
 mod indexed;
 mod list;
+mod objects;
+mod route;
 mod setting;
 mod statistics;
 
@@ -20,7 +22,7 @@ use crate::lookup::{LookupError, check_version, facts_at};
 use crate::serve::service::ViewService;
 use crate::storage::{Layer, Selection, Snapshot, StorageError};
 use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, Facts, GraphSizes, Graphs, Id, Ids, Indexed, Read};
-use beam_engine::{ListScan, Property, QueryError};
+use beam_engine::{IdRange, ListScan, Property, QueryError};
 use beam_segments::{Order, Segment};
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
@@ -32,6 +34,9 @@ use std::sync::Arc;
 
 /// Terms that are read together.
 const TERMS_TOGETHER: usize = 32;
+/// A query derives at most one page of digests for so many terms that it needs, and so many pages without a pause.
+const IDS_PER_DIGESTED_PAGE: usize = 16;
+const DIGESTED_PAGES_MAX: usize = 64;
 
 type Result<T> = std::result::Result<T, QueryError>;
 
@@ -41,7 +46,9 @@ pub struct ViewData {
     snapshot: Snapshot,
     base: Option<Layer>,
     at: Version,
-    /// Only subjects at these points; none if the view holds no others.
+    /// The only space that a fragment reads.
+    space: Option<Space>,
+    /// Only facts at these points of that space; none if the view holds no others.
     range: Option<Range>,
     /// Only subjects of this id range.
     id_range: std::ops::Range<u64>,
@@ -54,13 +61,18 @@ impl ViewData {
         let progress = snapshot.progress();
         check_version(at, progress.rules.as_ref().map(|rules| rules.epoch), progress.oldest, progress.applied)?;
         let base = snapshot.base().cloned();
-        Ok(ViewData { service, snapshot, base, at, range: None, id_range: ALL_ID_PREFIXES })
+        Ok(ViewData { service, snapshot, base, at, space: None, range: None, id_range: ALL_ID_PREFIXES })
     }
 
-    /// Only the subjects of a range and an id range.
-    pub fn only(self, range: Range, [from, to]: [u64; 2]) -> ViewData {
-        let range = Some(range).filter(|range| self.service.held.ranges(Space::Subject) != [*range]);
-        ViewData { range, id_range: from..to, ..self }
+    /// Only the facts of a range of a space, and with the subjects of an id range.
+    pub fn only(self, space: Space, range: Range, [from, to]: [u64; 2]) -> ViewData {
+        let range = Some(range).filter(|range| self.service.held.ranges(space) != [*range]);
+        ViewData { space: Some(space), range, id_range: from..to, ..self }
+    }
+
+    /// Whether it has the orders and the counters of the subject space for exactly its facts.
+    fn has_all_subjects(&self) -> bool {
+        self.range.is_none() && self.space != Some(Space::Object)
     }
 
     /// If the disk has failed, the view stops.
@@ -153,6 +165,16 @@ impl Dictionary for ViewData {
         self.checked(self.base().map_or_else(|| Ok(vec![TermId::DEFAULT_GRAPH; ids.len()]), |base| base.term_ids(ids)))
     }
 
+    fn ids_in(&self, range: IdRange) -> Result<std::ops::Range<Id>> {
+        self.checked(self.base().map_or(Ok(0..0), |base| objects::local_ids(base, range)))
+    }
+
+    fn digests(&self, ids: &[Id], derive: fn(&[u8]) -> Option<TermId>) -> Result<Vec<Option<TermId>>> {
+        let Some(base) = self.base() else { return Ok(vec![None; ids.len()]) };
+        let mut pages_left = ids.len().div_ceil(IDS_PER_DIGESTED_PAGE).min(DIGESTED_PAGES_MAX);
+        ids.iter().map(|id| self.checked(base.digest(*id, derive, &mut pages_left))).collect()
+    }
+
     fn term_id(&self, id: Id) -> Result<TermId> {
         self.checked(self.base().expect("there are no ids without it").term_id(id))
     }
@@ -191,6 +213,23 @@ impl Data for ViewData {
 
     fn terms<'a>(&'a self, wanted: Vec<(Id, TermId)>, found: &'a mut EncodedTerms) -> BoxFuture<'a, Result<()>> {
         ready(self.checked(self.read_terms(wanted, found))).boxed()
+    }
+
+    fn outermost_objects(
+        &self,
+        predicate: TermId,
+        range: IdRange,
+        descends: bool,
+        facts: usize,
+    ) -> Result<Option<Vec<TermId>>> {
+        let is_possible = self.snapshot.has_graph_order() && self.space != Some(Space::Object);
+        let read = || objects::outermost(&self.snapshot, self.at.index, predicate, range, descends, facts);
+        self.checked(is_possible.then(read).transpose())
+    }
+
+    fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>> {
+        let sample = |predicate| self.checked(self.service.statistics.objects(&self.snapshot, predicate));
+        ready(predicates.into_iter().map(sample).collect()).boxed()
     }
 
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>>> {

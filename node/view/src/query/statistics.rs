@@ -15,6 +15,8 @@ const SAMPLES: u64 = 32;
 /// A predicate with at most this many facts in each segment is not sampled: so many of its facts are read instead.
 const READ_MAX: usize = 256;
 const PATTERNS_MAX: usize = 16_384;
+/// The samples of objects take 4 KiB each.
+const SAMPLED_PREDICATES_MAX: usize = 1024;
 
 /// What a view has found out. Clones share it.
 #[derive(Clone, Default)]
@@ -26,6 +28,8 @@ struct Known {
     samples: HashMap<Pattern, (u64, Estimate)>,
     /// Each with the entry that was applied then.
     predicates: HashMap<TermId, (LogIndex, Estimate)>,
+    /// The sampled objects of predicates, each with the number of facts that they were taken of.
+    objects: HashMap<TermId, (u64, Arc<[TermId]>)>,
 }
 
 impl Statistics {
@@ -59,6 +63,23 @@ impl Statistics {
                     as u64;
         }
         Ok(Estimate { facts, ..estimate })
+    }
+
+    /// A sample of the objects of a predicate.
+    pub fn objects(&self, snapshot: &Snapshot, predicate: TermId) -> Result<Arc<[TermId]>, StorageError> {
+        let facts = snapshot.count(&predicate, false) + snapshot.count(&predicate, true);
+        if let Some((_, objects)) =
+            self.known().objects.get(&predicate).filter(|(then, _)| then.abs_diff(facts) <= facts / 64)
+        {
+            return Ok(objects.clone());
+        }
+        let objects: Arc<[TermId]> = super::objects::sample(snapshot, predicate)?.into();
+        let known = &mut self.known().objects;
+        if known.len() >= SAMPLED_PREDICATES_MAX {
+            known.clear();
+        }
+        known.insert(predicate, (facts, objects.clone()));
+        Ok(objects)
     }
 
     fn of_predicate(&self, snapshot: &Snapshot, predicate: TermId) -> Result<Estimate, StorageError> {

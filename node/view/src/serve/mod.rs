@@ -24,6 +24,7 @@ use beam_quarantine::query_text;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::ViewPieceOf;
+use beam_wire::message::fragment::{FragmentOptions, ViewFragment, ViewSample};
 use beam_wire::message::options::{ViewQueryWith, ViewTraverseWith};
 use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
 use beam_wire::message::view::{
@@ -147,13 +148,27 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
             // An older api node does not name the query, so the piece stands for it.
             let (piece, query) = (call.request.clone(), query_text(&call.request.piece.sparql));
             let request = ViewPieceOf { piece, query, memory_bytes: beam_engine::MEMORY_BYTES as u64 };
-            service.counted(Box::pin(service.clone().piece(call, request, trace))).await
+            let request = ViewFragment { piece: request, options: FragmentOptions::default() };
+            service.counted(Box::pin(service.clone().fragment(call, request, trace, |reply| reply.rows))).await
         }
         Kind::ViewPieceOf => {
             let call: Handle<ViewPieceOf> = call.open()?;
             let request = call.request.clone();
             let service = best(instances, request.piece.at, |held| held.covers(Space::Subject, &request.piece.range))?;
-            service.counted(Box::pin(service.clone().piece(call, request, trace))).await
+            let request = ViewFragment { piece: request, options: FragmentOptions::default() };
+            service.counted(Box::pin(service.clone().fragment(call, request, trace, |reply| reply.rows))).await
+        }
+        Kind::ViewFragment => {
+            let call: Handle<ViewFragment> = call.open()?;
+            let request = call.request.clone();
+            let ViewPiece { at, range, .. } = request.piece.piece;
+            let service = best(instances, at, |held| held.covers(request.options.space, &range))?;
+            service.counted(Box::pin(service.clone().fragment(call, request, trace, |reply| reply))).await
+        }
+        Kind::ViewSample => {
+            let call: Handle<ViewSample> = call.open()?;
+            let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;
+            service.counted(Box::pin(service.clone().sample(call))).await
         }
         Kind::ViewTraverse => {
             let call: Handle<ViewTraverse> = call.open()?;

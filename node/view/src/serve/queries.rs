@@ -14,6 +14,7 @@ use beam_quarantine::{Thread, query_text};
 use beam_wire::env::Control;
 use beam_wire::message::Call;
 use beam_wire::message::contain::ViewPieceOf;
+use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewFragment, ViewSample};
 use beam_wire::message::options::ViewQueryWith;
 use beam_wire::message::query::{Estimate, PieceRows, ResultChunk, ViewEstimate, ViewPiece, ViewQuery};
 use beam_wire::quic::Handle;
@@ -172,25 +173,28 @@ impl ViewService {
         Ok(())
     }
 
-    pub(super) async fn piece<C: Call<Reply = PieceRows>>(
+    /// `reply` makes the replies of an older call.
+    pub(super) async fn fragment<C: Call<Reply: Item>>(
         self,
         mut call: Handle<C>,
-        request: ViewPieceOf,
+        request: ViewFragment,
         trace: u128,
+        reply: fn(FragmentRows) -> C::Reply,
     ) -> Result<(), CallError> {
-        let ViewPieceOf { piece: ViewPiece { at, range, piece }, query, memory_bytes } = request;
+        let ViewPieceOf { piece: ViewPiece { at, range, piece }, query, memory_bytes } = request.piece;
+        let wanted = request.options;
         self.guard.quarantine.check(query.fingerprint).await?;
         let limits = Limits { memory_bytes_max: memory_bytes as usize, ..Limits::default() };
         let running = self.guard.running.begin(trace, query, Some(&piece.sparql), limits.control.clone());
         let is_small = piece.numbers.len() <= inline::KEYS_MAX && piece.sparql.len() <= inline::TEXT_BYTES_MAX;
-        self.check_held(Space::Subject, &range)?;
+        self.check_held(wanted.space, &range)?;
         self.wait_for(at, call.deadline).await?;
         let (service, options) = (self.clone(), self.options(limits));
         let work = Box::pin(try_fn_stream(move |out| async move {
-            let data = ViewData::whole(service, at)?.only(range, piece.share);
-            let mut chunks = execute_fragment(&piece, &data, options);
+            let data = ViewData::whole(service, at)?.only(wanted.space, range, piece.share);
+            let mut chunks = execute_fragment(&piece, &wanted, &data, options);
             while let Some(rows) = chunks.try_next().await? {
-                out.emit(rows).await;
+                out.emit(reply(rows)).await;
             }
             Ok(())
         }));
@@ -244,6 +248,20 @@ impl ViewService {
         Ok(())
     }
 
+    pub(super) async fn sample(self, mut call: Handle<ViewSample>) -> Result<(), CallError> {
+        let ViewSample { at, range, predicates } = call.request.clone();
+        super::lookups::check_keys(predicates.len())?;
+        self.check_held(Space::Subject, &range)?;
+        self.wait_for(at, call.deadline).await?;
+        for predicate in predicates {
+            let (snapshot, statistics) = (self.store.snapshot(), self.statistics.clone());
+            let objects = self.read(move || statistics.objects(&snapshot, predicate)).await;
+            let objects = objects.map_err(|error| self.refuse(error.into()))?.to_vec();
+            call.reply(&ObjectSample { objects }).await?;
+        }
+        Ok(())
+    }
+
     /// Lets concurrent queries catch up, so that they pass each stage together. The code of one stage is then still in the processor's
     /// caches, which that of a whole query is not.
     async fn next_stage(&self) {
@@ -255,7 +273,7 @@ impl ViewService {
     pub(super) fn options(&self, limits: Limits) -> Options {
         let limits = Limits { pool: self.pool.clone(), ..limits };
         let spill = Some((self.store.directory().into(), self.store.budget().clone()));
-        Options { spill, ..Options::new(&self.env, limits) }
+        Options { spill, cores: self.cores.clone(), ..Options::new(&self.env, limits) }
     }
 
     /// For a query that may be parked: it must not own the cursors that own it.
@@ -303,6 +321,16 @@ impl Item for PieceRows {
     }
 }
 
+impl Item for FragmentRows {
+    fn heartbeat() -> Self {
+        FragmentRows::default()
+    }
+
+    fn bytes(&self) -> usize {
+        self.rows.bytes()
+    }
+}
+
 /// Polls work where it may block. It never waits for anything: it is pending only when it pauses.
 pub(super) struct Slices<T> {
     is_small: bool,
@@ -325,7 +353,9 @@ impl<T: Item> Slices<T> {
     ) -> Result<Option<Vec<T>>, CallError> {
         let Some(mut work) = self.work.take() else { return Ok(None) };
         let is_first = self.returned_at.is_none();
+        let cores = service.cores.clone();
         let slice = move || {
+            let _core = cores.occupy();
             let mut items = Vec::new();
             for _ in 0..STEPS {
                 match work.poll_next_unpin(&mut Context::from_waker(Waker::noop())) {

@@ -11,7 +11,7 @@ use crate::query::{Counts, KnownChanges, Statistics, UnionSetting};
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
 use crate::storage::{HeldRanges, Store};
-use beam_engine::Pool;
+use beam_engine::{Cores, Pool};
 use beam_quarantine::{Guard, Thread};
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
@@ -58,6 +58,8 @@ pub struct Parts {
     pub leases: Leases,
     /// The memory of all queries.
     pub pool: Pool,
+    /// The cores that they share.
+    pub cores: Cores,
     /// What queries are planned by.
     pub statistics: Statistics,
     /// What queries have counted.
@@ -88,6 +90,7 @@ impl ViewService {
     ) -> ViewService {
         let scan = SharedScan::new(env.clone(), store.clone(), status.clone(), options.copy_bytes_per_second);
         let parts = Parts {
+            cores: Cores::of(&env),
             env,
             store,
             shared,

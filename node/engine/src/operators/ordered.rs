@@ -1,0 +1,248 @@
+//! Ordered scan: MIN, MAX and ORDER BY with LIMIT read only their end of the objects of a predicate.
+//!
+//! For `?p :price ?x ; :kind :Book` in the order of ?x with LIMIT 5, the join runs with ?x bound to the lowest prices, and then to more
+//! and more of the next ones, until it has returned five rows. Ids ascend by value only within a datatype, so that is done for each
+//! *lane* of ids with one type byte. The operator above sorts what all lanes have returned. A lane of hashes is sorted here first.
+//!
+//! It is chosen in a view, if the join is expected to have rows for enough of the facts. If it has cost as much as the whole join would,
+//! that runs after all. So the scan holds the objects that it has tried, to leave their rows out then.
+
+use crate::Result;
+use crate::batch::{Batch, Rows, Var, WEIGHT};
+use crate::bits::Bits;
+use crate::context::Cx;
+use crate::expression::Code;
+use crate::ids::Id;
+use crate::plan::{Aggregation, Modifier, Node, Slot, Triple};
+use crate::rewrite::Optimization;
+use crate::table::KeySet;
+use crate::tuning::{EXPRESSION, LOCAL_KEY};
+use crate::values::{IdRange, Scalar, order_keys};
+use async_fn_stream::{TryStreamEmitter, try_fn_stream};
+use beam_segments::numbering::ABSENT;
+use beam_wire::TermId;
+use beam_wire::term::Family;
+use futures::stream::{self, StreamExt, TryStreamExt};
+use std::cmp::Ordering;
+
+/// Each round reads this many times the facts of the one before.
+const GROWTH: usize = 4;
+/// Each range has lanes of its own. One comparison makes half as many.
+const RANGES_MAX: usize = 64;
+/// The full batches of objects that are tried at most, or read without a pause.
+const BATCHES_MAX: usize = 4;
+
+/// Rows of a node, among which are all that matter to a modifier. None if it takes all rows to find these.
+pub fn scan<'a>(cx: Cx<'a>, input: &'a Node, modifier: &Modifier, needed: &Bits) -> Option<Rows<'a>> {
+    let scans = Scan::all(cx, input, modifier)?;
+    let needed = needed.clone();
+    Some(stream::iter(scans).flat_map(move |scan| scan.run(needed.clone())).boxed())
+}
+
+/// Whether the input of a modifier is read so.
+pub fn is_chosen(cx: Cx<'_>, input: &Node, modifier: &Modifier) -> bool {
+    Scan::all(cx, input, modifier).is_some()
+}
+
+/// The first rows in the order of a variable.
+#[derive(Clone, Copy)]
+struct Goal {
+    var: Var,
+    descends: bool,
+    rows: usize,
+    /// Further keys decide between the rows that are equal to the last one, so all of those are needed.
+    has_more_keys: bool,
+}
+
+struct Scan<'a> {
+    cx: Cx<'a>,
+    input: &'a Node,
+    goal: Goal,
+    triple: &'a Triple,
+    /// The facts that are expected to give enough rows.
+    first_facts: usize,
+    /// How many more objects may be tried.
+    budget: usize,
+    tried: KeySet,
+}
+
+/// The objects of a lane that are left.
+enum Lane {
+    Inline(IdRange),
+    /// The next one is last.
+    Listed(Vec<Id>),
+}
+
+type Out = TryStreamEmitter<Batch, crate::QueryError>;
+
+impl<'a> Scan<'a> {
+    fn all(cx: Cx<'a>, input: &'a Node, modifier: &Modifier) -> Option<Vec<Scan<'a>>> {
+        let extreme = |aggregation: &Aggregation| {
+            let Code::Variable(var) = aggregation.argument.as_ref()?.code else { return None };
+            let descends = aggregation.function.extreme()? == Ordering::Greater;
+            Scan::new(cx, input, Goal { var, descends, rows: 1, has_more_keys: false })
+        };
+        match modifier {
+            _ if !cx.site.is_local() || !cx.optimizes(Optimization::OrderedScan) => None,
+            Modifier::Sort(sort) if sort.limit <= cx.full_rows() => {
+                let &(var, descends) = sort.keys.first()?;
+                let has_more_keys = sort.keys.len() > 1 || cx.options.repeatable;
+                Some(vec![Scan::new(cx, input, Goal { var, descends, rows: sort.limit, has_more_keys })?])
+            }
+            Modifier::Group(group) if group.keys.is_empty() => group.aggregates.iter().map(extreme).collect(),
+            _ => None,
+        }
+    }
+
+    fn new(cx: Cx<'a>, input: &'a Node, goal: Goal) -> Option<Scan<'a>> {
+        let triple = pattern_of(input, goal.var).filter(|triple| triple.facts(cx) > goal.rows as f64)?;
+        let whole = input.cost(cx, &Bits::default(), 1.0);
+        let budget = ((whole.work + EXPRESSION * whole.rows) / LOCAL_KEY) as usize;
+        let budget = budget.min(BATCHES_MAX * cx.full_rows());
+        let first_facts = (goal.rows as f64 * triple.facts(cx) / whole.rows.max(1.0)).max(1.0) as usize;
+        let tried = KeySet::new(&Bits::from_iter([goal.var]));
+        (first_facts <= budget / GROWTH).then_some(Scan { cx, input, goal, triple, first_facts, budget, tried })
+    }
+
+    fn run(mut self, needed: Bits) -> Rows<'a> {
+        Box::pin(try_fn_stream(move |out| async move {
+            if self.all_lanes(&needed, &out).await? {
+                return Ok(());
+            }
+            let mut rows = self.input.run(self.cx, Batch::of(1), &needed);
+            while let Some(batch) = rows.try_next().await? {
+                let numbers = self.tried.find(&batch);
+                out.emit(batch.filter(|row| numbers[row] == ABSENT)).await;
+            }
+            Ok(())
+        }))
+    }
+
+    /// Returns false if it has given up.
+    async fn all_lanes(&mut self, needed: &Bits, out: &Out) -> Result<bool> {
+        let ranges = self.triple.objects.as_ref().map(|ranges| ranges.coarsened(RANGES_MAX));
+        for mut rest in ranges.map_or_else(|| vec![IdRange::ALL], |ranges| ranges.iter().collect()) {
+            loop {
+                let Some(next) = self.objects(rest, 1)? else { return Ok(false) };
+                let Some(first) = next.first() else { break };
+                let of_type = IdRange::of_type(first.0[0]);
+                let range = rest.intersection(of_type);
+                let lane = match first.is_inline() && first.family() != Family::LangString {
+                    true => Some(Lane::Inline(range)),
+                    false => self.list(range, needed, out).await?,
+                };
+                let Some(lane) = lane else { return Ok(false) };
+                if !self.follow(lane, needed, out).await? {
+                    return Ok(false);
+                }
+                rest = rest.beyond(if self.goal.descends { of_type.first } else { of_type.last }, self.goal.descends);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Sorts the objects of a lane whose ids are in no order, and tries those that have no values. None if they are too many.
+    async fn list(&mut self, range: IdRange, needed: &Bits, out: &Out) -> Result<Option<Lane>> {
+        let facts_max = if range.first.family().has_values() { self.budget } else { self.first_facts * GROWTH };
+        let Some(objects) = self.objects(range, facts_max)? else { return Ok(None) };
+        let rest = objects.last().map_or(range, |last| range.beyond(*last, self.goal.descends));
+        if self.objects(rest, 1)?.is_none_or(|more| !more.is_empty()) {
+            return Ok(None);
+        }
+        let ids = self.cx.ids.number(objects)?;
+        // An object may be of no fact of this version, and have no text.
+        let values = self.cx.values_at_hand(&ids)?;
+        let (valued, others): (Vec<usize>, _) = (0..ids.len()).partition(|i| matches!(values[*i], Scalar::Value(_)));
+        let Some(keys) = order_keys(&Vec::from_iter(valued.iter().map(|i| values[*i]))) else { return Ok(None) };
+        let mut sorted = Vec::from_iter(keys.into_iter().zip(valued));
+        sorted.sort_unstable_by_key(|(key, i)| (if self.goal.descends { *key } else { !key }, *i));
+        self.try_objects(others.into_iter().map(|i| ids[i]).collect(), usize::MAX, needed, out).await?;
+        Ok(Some(Lane::Listed(sorted.into_iter().map(|(_, i)| ids[i]).collect())))
+    }
+
+    /// Returns the first rows of a lane, or false if the budget is used up.
+    async fn follow(&mut self, mut lane: Lane, needed: &Bits, out: &Out) -> Result<bool> {
+        let mut facts = self.first_facts;
+        let mut missing = self.goal.rows;
+        let mut last = Scalar::Unknown;
+        while missing > 0 || self.goal.has_more_keys {
+            let mut ids = self.next_of(&mut lane, facts)?;
+            let values = self.cx.values_at_hand(&ids)?;
+            let are_tied = |value: &&Scalar| value.order(last).is_none_or(Ordering::is_eq);
+            if missing == 0 {
+                ids.truncate(values.iter().take_while(are_tied).count());
+            }
+            if ids.is_empty() {
+                break;
+            }
+            if ids.len() > self.budget {
+                return Ok(false);
+            }
+            last = values[ids.len() - 1];
+            let enough = if ids.len() == 1 && !self.goal.has_more_keys { missing } else { usize::MAX };
+            missing = missing.saturating_sub(self.try_objects(ids, enough, needed, out).await?);
+            facts = if missing == 0 { GROWTH } else { (GROWTH * facts).min(self.cx.full_rows()) };
+        }
+        Ok(true)
+    }
+
+    fn next_of(&self, lane: &mut Lane, facts: usize) -> Result<Vec<Id>> {
+        match lane {
+            Lane::Listed(ids) => Ok(ids.drain(ids.len().saturating_sub(facts)..).rev().collect()),
+            Lane::Inline(range) => {
+                let objects = self.objects(*range, facts)?.expect("the data has listed the first object");
+                *range = objects.last().map_or(*range, |last| range.beyond(*last, self.goal.descends));
+                self.cx.ids.number(objects)
+            }
+        }
+    }
+
+    /// Emits the rows with some objects, until they are enough. Returns how many are certain.
+    async fn try_objects(&mut self, ids: Vec<Id>, enough: usize, needed: &Bits, out: &Out) -> Result<usize> {
+        let count = ids.len();
+        if count == 0 {
+            return Ok(0);
+        }
+        self.budget = self.budget.saturating_sub(count);
+        let bindings = self.tried.unseen(&Batch::of(ids.len()).with(self.goal.var, ids));
+        // The pattern goes first, so that no expression meets an object of another version, or of a graph that may not be read.
+        let mut facts = self.triple.join(self.cx, bindings, Bits::from_iter([WEIGHT, self.goal.var]));
+        let mut present = KeySet::new(&Bits::from_iter([self.goal.var]));
+        let mut bindings = Batch::default();
+        while bindings.len < count
+            && let Some(batch) = facts.try_next().await?
+        {
+            bindings.append(present.unseen(&batch));
+        }
+        let mut rows = self.input.run(self.cx, bindings, needed);
+        let mut found = 0;
+        while found < enough
+            && let Some(batch) = rows.try_next().await?
+        {
+            found += (0..batch.len).filter(|row| !batch.is_undecided(*row)).count();
+            out.emit(batch).await;
+        }
+        Ok(found)
+    }
+
+    fn objects(&self, range: IdRange, facts: usize) -> Result<Option<Vec<TermId>>> {
+        let predicate = self.triple.slots[1].term_id(&self.cx.ids)?.expect("it is a constant");
+        self.cx.data.outermost_objects(predicate, range, self.goal.descends, facts)
+    }
+}
+
+/// A pattern with a variable as its object that could run first. So the variable may be bound before the node.
+fn pattern_of(node: &Node, var: Var) -> Option<&Triple> {
+    match node {
+        Node::Modified { input, modifier: Modifier::Distinct { vars, .. }, .. } if vars.contains(var) => {
+            pattern_of(input, var)
+        }
+        Node::Modified { .. } => None,
+        Node::Join(join) => {
+            let mut first = join.steps.iter().filter(|step| step.after.is_empty()).filter_map(|step| step.triple());
+            first.find(
+                |triple| matches!(triple.slots, [Slot::Var(_), Slot::Constant(_), Slot::Var(object)] if object == var),
+            )
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! The statistics of a query's patterns, as the views estimate them.
+
+use crate::Result;
+use crate::context::Context;
+use crate::dataset::Graphs;
+use crate::plan::Slot;
+use crate::tuning::{OBSERVED_MIN, PREDICATES, SELECTIVITY};
+use crate::values::IdRanges;
+use beam_wire::TermId;
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::query::Estimate;
+use foldhash::HashMap;
+use std::collections::BTreeSet;
+
+/// The facts that a subject is assumed to have. Views keep no statistics of single subjects.
+pub const FACTS_OF_SUBJECT: u64 = 10;
+/// The patterns of a query for which the statistics of pairs of predicates are used.
+const PAIRS_MAX: usize = 64;
+
+/// The patterns of a query that get statistics. Those of further ones are guessed.
+const ESTIMATED_MAX: usize = 1024;
+/// The patterns with ranges for which a query gets samples.
+const SAMPLED_MAX: usize = 16;
+
+/// A triple pattern that needs statistics.
+pub struct Estimated {
+    slots: [Slot; 3],
+    /// The only graph that it reads, if that is a named one and its size matters.
+    graph: Option<TermId>,
+    /// See [`Triple::objects`](crate::plan::Triple::objects).
+    pub objects: Option<IdRanges>,
+}
+
+impl Estimated {
+    pub fn new(slots: [Slot; 3], graphs: &Graphs) -> Estimated {
+        let graph = match graphs.listed() {
+            Some(&[only]) if only != TermId::DEFAULT_GRAPH && slots[0].var().is_some() => Some(only),
+            _ => None,
+        };
+        Estimated { slots, graph, objects: None }
+    }
+
+    /// Whether it has only variables, and reads one named graph.
+    pub fn is_whole_graph(&self) -> bool {
+        self.graph.is_some() && self.slots.iter().all(|slot| slot.var().is_some())
+    }
+
+    /// It gets the statistics of all graphs.
+    pub fn ignore_graph(&mut self) {
+        self.graph = None;
+    }
+}
+
+/// The statistics of a query's patterns.
+#[derive(Default)]
+pub struct Statistics {
+    /// By the numbers of the patterns.
+    pub counts: Vec<Counts>,
+    /// The facts of the database. Only an api node knows them.
+    pub all_facts: f64,
+}
+
+pub struct Counts {
+    pub facts: f64,
+    /// By how much a bound subject, predicate and object divide them.
+    pub divisors: [f64; 3],
+}
+
+impl Counts {
+    /// In a graph of so many facts. A subject or an object is taken to have all its facts there, so it leads to as many as before.
+    fn limit_to(&mut self, facts_of_graph: f64) {
+        if facts_of_graph < self.facts {
+            let share = facts_of_graph / self.facts;
+            *self = Counts { facts: facts_of_graph, divisors: self.divisors.map(|divisor| (divisor * share).max(1.0)) };
+        }
+    }
+}
+
+impl Statistics {
+    pub async fn of(cx: &Context<'_>, estimated: &[Estimated]) -> Result<Statistics> {
+        let (triples, graphs): (Vec<_>, Vec<_>) = estimated.iter().map(|triple| (triple.slots, triple.graph)).unzip();
+        let term = |slot: Slot| slot.term_id(&cx.ids);
+        let mut patterns = Vec::new();
+        for [s, p, o] in triples.iter().copied() {
+            if patterns.len() % ESTIMATED_MAX == ESTIMATED_MAX - 1 {
+                cx.work(4 * ESTIMATED_MAX).await;
+            }
+            patterns.push(Pattern {
+                subject: term(s)?,
+                predicate: term(p)?,
+                object: term(o)?,
+                graph: GraphPattern::Any,
+            });
+        }
+        let without_subject = patterns.iter().copied().filter(|pattern| pattern.subject.is_none());
+        let whole = |graph| Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Named(graph) };
+        let whole_graphs = graphs.iter().take(ESTIMATED_MAX).flatten().copied().map(whole);
+        let mut asked: BTreeSet<_> = without_subject.take(ESTIMATED_MAX).chain(whole_graphs).collect();
+        let all = Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Any };
+        if !asked.is_empty() && cx.site.combines_patterns() {
+            asked.insert(all);
+        }
+        let known = ask(cx, asked).await?;
+        let estimates: Vec<Estimate> =
+            patterns.iter().map(|pattern| known.get(pattern).copied().unwrap_or_else(|| guess(pattern))).collect();
+        let mut statistics = Statistics::new(&triples, &estimates);
+        // The subjects of a star most likely come from its smallest pattern.
+        let is_in_star = |i: &usize| patterns[*i].subject.is_none() && patterns[*i].predicate.is_some();
+        let in_stars: Vec<usize> = (0..triples.len()).filter(is_in_star).take(PAIRS_MAX).collect();
+        let pair = |i: usize| {
+            let others = in_stars.iter().copied().filter(|j| triples[*j][0] == triples[i][0]);
+            let first = others
+                .min_by_key(|j| estimates[*j].facts)
+                .filter(|j| *j != i && estimates[*j].facts >= OBSERVED_MIN as u64)?;
+            Some((i, first, Pattern { subject: patterns[first].predicate, ..patterns[i] }))
+        };
+        let pairs: Vec<_> = in_stars.iter().copied().filter_map(pair).collect();
+        let found = ask(cx, pairs.iter().map(|(.., pair)| *pair).collect()).await?;
+        for (i, first, pair) in pairs {
+            if let Some(joint) = found.get(&pair) {
+                let fanout = joint.facts.max(1) as f64 / estimates[first].subjects.max(1) as f64;
+                statistics.counts[i].divisors[0] = (estimates[i].facts as f64 / fanout).max(1.0);
+            }
+        }
+        for (counts, graph) in statistics.counts.iter_mut().zip(graphs) {
+            if let Some(of_graph) = graph.and_then(|graph| known.get(&whole(graph))) {
+                counts.limit_to(of_graph.facts.max(1) as f64);
+            }
+        }
+        statistics.all_facts = known.get(&all).map_or(f64::MAX, |all| all.facts as f64);
+        statistics.narrow(cx, estimated, &patterns).await?;
+        Ok(statistics)
+    }
+
+    /// Leaves the facts whose objects a filter allows, by their share in a sample.
+    async fn narrow(&mut self, cx: &Context<'_>, estimated: &[Estimated], patterns: &[Pattern]) -> Result<()> {
+        let narrowed = || estimated.iter().enumerate().filter_map(|(i, triple)| Some((i, triple.objects.as_ref()?)));
+        // Estimates would show the values in graphs that the caller may not read.
+        let sampled_max = if cx.options.limits.rights.may_read(GraphPattern::Any) { SAMPLED_MAX } else { 0 };
+        let predicates = Vec::from_iter(narrowed().filter_map(|(i, _)| patterns[i].predicate).take(sampled_max));
+        let samples = if predicates.is_empty() { Vec::new() } else { cx.data.samples(predicates).await? };
+        let mut samples = samples.into_iter();
+        for (i, ranges) in narrowed() {
+            let share =
+                patterns[i].predicate.and_then(|_| samples.next()).map_or(SELECTIVITY, |sample| share(&sample, ranges));
+            let Counts { facts, divisors: [.., objects] } = &mut self.counts[i];
+            *facts *= share;
+            *objects = (*objects * share).max(1.0);
+        }
+        Ok(())
+    }
+
+    fn new(triples: &[[Slot; 3]], estimates: &[Estimate]) -> Statistics {
+        let distinct = |estimate: &Estimate| [estimate.subjects, PREDICATES, estimate.objects].map(|n| n.max(1) as f64);
+        let mut domains: HashMap<_, f64> = HashMap::default();
+        for (slots, estimate) in triples.iter().zip(estimates).filter(|(slots, _)| slots[1].var().is_none()) {
+            for (slot, distinct) in slots.iter().zip(distinct(estimate)) {
+                domains.entry(slot.var()).and_modify(|most| *most = most.max(distinct)).or_insert(distinct);
+            }
+        }
+        // The values of a variable may all be among the pattern's, or be spread over all that it has in any pattern.
+        let divisor = |slot: Slot, own: f64| (own * domains.get(&slot.var()).map_or(own, |all| all.max(own))).sqrt();
+        let counts = triples.iter().zip(estimates).map(|(slots, estimate)| Counts {
+            facts: estimate.facts as f64,
+            divisors: std::array::from_fn(|i| divisor(slots[i], distinct(estimate)[i])),
+        });
+        Statistics { counts: counts.collect(), all_facts: 0.0 }
+    }
+}
+
+/// The share of a sample in some ranges. If none of it is, a few facts may still be.
+fn share(sample: &[TermId], ranges: &IdRanges) -> f64 {
+    let chance = |object: &TermId| if object.family().has_values() && !object.is_inline() { SELECTIVITY } else { 1.0 };
+    let hits: f64 = sample.iter().filter(|object| ranges.contains(object)).map(chance).sum();
+    hits.max(SELECTIVITY) / sample.len().max(1) as f64
+}
+
+async fn ask(cx: &Context<'_>, asked: BTreeSet<Pattern>) -> Result<HashMap<Pattern, Estimate>> {
+    let asked = Vec::from_iter(asked);
+    let found = if asked.is_empty() { Vec::new() } else { cx.data.estimates(asked.clone()).await? };
+    Ok(asked.into_iter().zip(found).collect())
+}
+
+/// What is assumed of a pattern without statistics.
+fn guess(pattern: &Pattern) -> Estimate {
+    let (facts, subjects, objects) = match [pattern.subject, pattern.predicate, pattern.object].map(|t| t.is_some()) {
+        [true, _, true] => (1, 1, 1),
+        [true, true, false] => (2, 1, 2),
+        [true, false, false] => (FACTS_OF_SUBJECT, 1, FACTS_OF_SUBJECT),
+        [false, _, true] => (100, 100_000, 20_000),
+        [false, true, false] => (100_000, 100_000, 20_000),
+        [false, false, false] => (10_000_000, 1_000_000, 500_000),
+    };
+    Estimate { facts, subjects, objects }
+}
