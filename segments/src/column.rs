@@ -19,6 +19,9 @@ pub const BITS_MAX: u32 = 57;
 /// The most distinct values for which codes are tried: the predicates of some subjects.
 const CODES_MAX: usize = 32;
 
+/// Runs of this mean length are faster to fill one by one than their values are to copy.
+const LONG_RUN: usize = 12;
+
 const OFFSETS: u8 = 0;
 const DELTAS: u8 = 1;
 const RUNS: u8 = 2;
@@ -163,18 +166,31 @@ pub fn decode(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut V
         return decode_flat(input, count, wanted, out);
     }
     let starts = &input.split_off(..1 + count.div_ceil(8))?[1..];
-    let runs_before = |end: usize| {
-        let whole: u32 = starts[..end / 8].iter().map(|byte| byte.count_ones()).sum();
-        (whole + starts.get(end / 8).map_or(0, |byte| (byte & ((1 << (end % 8)) - 1)).count_ones())) as usize
-    };
+    let mut bytes = [[0; 8]; VALUES_MAX / 64];
+    bytes.as_flattened_mut()[..starts.len()].copy_from_slice(starts);
+    let starts = bytes.map(u64::from_le_bytes);
+    let below = |word: usize, end: usize| starts[word] & !u64::MAX.unbounded_shl(end.saturating_sub(64 * word) as u32);
+    let runs_before =
+        |end: usize| (0..end.div_ceil(64)).map(|word| below(word, end).count_ones() as usize).sum::<usize>();
     let runs = runs_before(wanted.start + 1).checked_sub(1)?..runs_before(wanted.end);
     decode_flat(input, runs_before(count), runs, out)?;
     // Backwards, so that no run is overwritten before it is expanded.
     let mut runs = out.len();
     out.resize(wanted.len(), 0);
-    for (to, i) in wanted.enumerate().rev() {
-        out[to] = out[runs - 1];
-        runs -= usize::from(starts[i / 8] >> (i % 8) & 1);
+    if runs * LONG_RUN > wanted.len() {
+        for (to, i) in wanted.enumerate().rev() {
+            out[to] = out[runs - 1];
+            runs -= (starts[i / 64] >> (i % 64) & 1) as usize;
+        }
+        return Some(());
+    }
+    let mut end = wanted.end;
+    for run in (0..runs).rev() {
+        let word = (0..end.div_ceil(64)).rfind(|word| below(*word, end) != 0)?;
+        let start = wanted.start.max(64 * word + below(word, end).ilog2() as usize);
+        let value = out[run];
+        out[start - wanted.start..end - wanted.start].fill(value);
+        end = start;
     }
     Some(())
 }
@@ -234,7 +250,7 @@ fn unpack(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u
         && let Some(window) = bytes[next / 8 * bits..].first_chunk::<72>()
     {
         let word = |at: usize| u64::from_le_bytes(*window[at..].first_chunk().expect("the window is long enough"));
-        out.extend(places.map(|(at, shift)| value(word(at), shift)));
+        out.extend(places.iter().map(|(at, shift)| value(word(*at), *shift)));
         next += 8;
     }
     out.extend((next..wanted.end).map(|i| value(word(i * bits / 8), i * bits % 8)));

@@ -82,6 +82,11 @@ impl Lists {
         Lists { starts, values: sorted }
     }
 
+    /// The value of each of some lists, which all have one.
+    pub fn firsts(&self, numbers: impl Iterator<Item = u32>) -> Vec<u32> {
+        numbers.map(|number| self.values[self.span(number)[0] as usize]).collect()
+    }
+
     /// Whether each list has one value.
     pub fn are_single(&self) -> bool {
         self.starts.is_empty()

@@ -12,8 +12,8 @@ use crate::cost::{call_work, key_work};
 use crate::plan::{Slot, Triple};
 use crate::site::Site;
 use crate::tuning::{
-    BATCH_ROWS_PER_ADJACENCY_KEY, BATCH_ROWS_PER_LOOKUP_KEY, LARGE_BATCH_DIVISOR, SCANNED_FRACTION,
-    STAR_KEY_WITH_SUBJECT, STAR_KEY_WITHOUT_SUBJECT,
+    BATCH_ROWS_PER_ADJACENCY_KEY, BATCH_ROWS_PER_LOOKUP_KEY, KEY_WITH_SUBJECT, KEY_WITHOUT_SUBJECT,
+    LARGE_BATCH_DIVISOR, SCANNED_FRACTION,
 };
 
 /// A way to read a pattern. They are listed in the order of preference.
@@ -111,7 +111,7 @@ pub struct Situation {
     pub has_keys: bool,
     /// The batch is the single empty row with which a query begins, so no other batch follows.
     pub is_start: bool,
-    /// Only the number of its facts is needed.
+    /// Only the number of its facts is needed, perhaps for each predicate.
     pub is_only_counted: bool,
     /// Only its graphs are needed, with the numbers of their facts.
     pub is_counted_by_graph: bool,
@@ -122,6 +122,8 @@ pub struct Situation {
     pub table: TableState,
     /// The rows of the query's largest fragment without keys.
     pub largest_scan: f64,
+    /// The work of sending the distinct keys to views and of receiving their matches, once the keys are known.
+    pub sent_work: Option<f64>,
 }
 
 /// What is known of a position of a pattern.
@@ -193,7 +195,7 @@ impl Situation {
             rows,
             has_keys: bound.meets(&vars),
             is_start,
-            is_only_counted: may_count && !needed.meets(&vars),
+            is_only_counted: may_count && !needed.meets(&(&vars - &triple.slots[1].var().into_iter().collect())),
             is_counted_by_graph: may_count && !needs_triples && triple.has_graph_variable(),
             largest_scan: cx.kept.largest_scan() as f64,
             ..Situation::default()
@@ -219,8 +221,9 @@ impl Situation {
         if self.is_star {
             // Without keys, `?s ?p <o>` would read the object space, which is partitioned differently.
             let is_possible = self.has_keys && self.rows > self.lookup_keys() && predicate == Given::Constant;
-            let factor = if subject == Given::Free { STAR_KEY_WITHOUT_SUBJECT } else { STAR_KEY_WITH_SUBJECT };
-            return is_possible.then_some(TableCosts { by_keys: key_costs * factor, build: self.facts });
+            let factor = if subject == Given::Free { KEY_WITHOUT_SUBJECT } else { KEY_WITH_SUBJECT };
+            return is_possible
+                .then_some(TableCosts { by_keys: self.sent_work.unwrap_or(key_costs * factor), build: self.facts });
         }
         let can_read_all = match self.site {
             Site::View => true,
@@ -235,7 +238,8 @@ impl Situation {
         // A large batch is most likely one of many from the largest scan.
         let is_large = self.rows >= self.batch_rows / LARGE_BATCH_DIVISOR;
         let expects_most_keys = is_large && self.largest_scan >= SCANNED_FRACTION * self.facts;
-        let by_keys = if !self.has_keys || expects_most_keys { build } else { call + key_costs };
+        let by_keys =
+            if !self.has_keys || expects_most_keys { build } else { call + self.sent_work.unwrap_or(key_costs) };
         (can_read_all && !self.is_start).then_some(TableCosts { by_keys, build })
     }
 

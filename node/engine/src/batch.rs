@@ -117,6 +117,24 @@ impl Batch {
         self.weighted(counts)
     }
 
+    /// Equal neighbours become one row with their number as its weight, if that leaves at most half of the rows. It has no weights.
+    pub fn without_runs(self) -> Batch {
+        let mut differs = vec![false; self.len];
+        for (_, column) in &self.columns {
+            differs
+                .iter_mut()
+                .skip(1)
+                .zip(column.windows(2))
+                .for_each(|(differs, pair)| *differs |= pair[0] != pair[1]);
+        }
+        if 2 * differs.iter().filter(|differs| **differs).count() >= self.len {
+            return self;
+        }
+        let starts = self.rows_where(|row| row == 0 || differs[row]);
+        let ends = starts[1..].iter().copied().chain([self.len as u32]);
+        self.gather(&starts).with(WEIGHT, ends.zip(&starts).map(|(end, start)| end - start).collect())
+    }
+
     pub fn is_undecided(&self, row: usize) -> bool {
         self.cell(UNDECIDED, row) != UNBOUND
     }

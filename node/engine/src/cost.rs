@@ -12,9 +12,9 @@ use super::plan::{Action, Join, Mode, Modifier, Node, Path, Role, Slot, Step, Su
 use super::provider::RowProvider;
 use super::site::Site;
 use super::tuning::{
-    BIND, CANDIDATES, DISTINCT_FRACTION, EXISTS_SELECTIVITY, EXPRESSION, FEW_ROWS, ID_SELECTIVITY, LATER_ROW,
-    LOCAL_KEY, LOOKAHEAD_STEPS, MAGNITUDE, OBSERVED_MIN, OPTIONAL_FANOUT_MIN, PATH_FACTOR, PATH_HOPS, REMOTE_CALL,
-    REMOTE_KEY, SELECTIVITY,
+    BIND, CANDIDATES, DISTINCT_FRACTION, EXISTS_SELECTIVITY, EXPRESSION, FEW_ROWS, ID_SELECTIVITY, KEY_WITHOUT_SUBJECT,
+    LATER_ROW, LOCAL_KEY, LOOKAHEAD_STEPS, MAGNITUDE, OBSERVED_MIN, OPTIONAL_FANOUT_MIN, PATH_FACTOR, PATH_HOPS,
+    REMOTE_CALL, REMOTE_KEY, SELECTIVITY,
 };
 use foldhash::HashMap;
 
@@ -90,7 +90,8 @@ impl Triple {
     fn cost(&self, cx: &Context<'_>, bound: &Bits, rows: f64) -> Cost {
         let found = rows * self.fanout(cx, bound);
         let conflicts = cx.site.has_read_set() && !self.slots[0].is_given(bound) && !self.slots[2].is_given(bound);
-        let read = (rows * LOCAL_KEY).min(self.facts(cx) + rows);
+        let key = if cx.site.combines_patterns() { KEY_WITHOUT_SUBJECT } else { LOCAL_KEY };
+        let read = (rows * key).min(self.facts(cx) + rows);
         Cost { rows: found, work: read + found + if conflicts { CONFLICT } else { 0.0 } }
     }
 }
@@ -178,6 +179,7 @@ impl Step {
                 }
             }
             Action::Filter(condition) if condition.is_estimated => each(1.0, 0.0),
+            Action::Filter(condition) if condition.excludes_constants() => each(1.0 - ID_SELECTIVITY, 1.0),
             Action::Filter(condition) if condition.uses.terms.is_empty() => each(ID_SELECTIVITY, 1.0),
             Action::Filter(_) => each(SELECTIVITY, EXPRESSION),
             Action::Bind(..) | Action::Unpack { .. } => each(1.0, BIND),

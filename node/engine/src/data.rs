@@ -58,6 +58,11 @@ pub trait Data: Send + Sync {
         None
     }
 
+    /// At least the predicates of all facts, wherever [`Data::count`] counts these.
+    fn predicates(&self) -> Vec<TermId> {
+        Vec::new()
+    }
+
     /// Those of these graphs that have facts, if it finds them without reading the facts. Items are as in [`Data::facts`].
     fn graph_sizes<'a>(&'a self, _ids: &'a Ids<'a>, _graphs: &'a Graphs) -> Option<BoxStream<'a, Result<GraphSizes>>> {
         None

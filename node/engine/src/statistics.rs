@@ -21,6 +21,8 @@ const PAIRS_MAX: usize = 64;
 const ESTIMATED_MAX: usize = 1024;
 /// The patterns with ranges for which a query gets samples.
 const SAMPLED_MAX: usize = 16;
+/// An object is frequent if one in so many subjects of its predicate has it.
+const FREQUENT_OBJECTS: u64 = 16;
 
 /// A triple pattern that needs statistics.
 pub struct Estimated {
@@ -92,7 +94,13 @@ impl Statistics {
                 graph: GraphPattern::Any,
             });
         }
-        let without_subject = patterns.iter().copied().filter(|pattern| pattern.subject.is_none());
+        // In a join, a given subject is taken to have as many facts of a predicate as others do.
+        let is_averaged =
+            |pattern: &Pattern| patterns.len() > 1 && pattern.predicate.is_some() && pattern.object.is_none();
+        let any_subject = |pattern: &Pattern| {
+            (pattern.subject.is_none() || is_averaged(pattern)).then_some(Pattern { subject: None, ..*pattern })
+        };
+        let without_subject = patterns.iter().filter_map(any_subject);
         let whole = |graph| Pattern { subject: None, predicate: None, object: None, graph: GraphPattern::Named(graph) };
         let whole_graphs = graphs.iter().take(ESTIMATED_MAX).flatten().copied().map(whole);
         let mut asked: BTreeSet<_> = without_subject.take(ESTIMATED_MAX).chain(whole_graphs).collect();
@@ -101,8 +109,15 @@ impl Statistics {
             asked.insert(all);
         }
         let known = ask(cx, asked).await?;
-        let estimates: Vec<Estimate> =
-            patterns.iter().map(|pattern| known.get(pattern).copied().unwrap_or_else(|| guess(pattern))).collect();
+        let estimate = |pattern: &Pattern| match any_subject(pattern).and_then(|general| known.get(&general)) {
+            Some(estimate) if pattern.subject.is_none() => *estimate,
+            Some(all) => {
+                let facts = all.facts.div_ceil(all.subjects.max(1));
+                Estimate { facts, subjects: 1, objects: facts }
+            }
+            None => guess(pattern),
+        };
+        let estimates: Vec<Estimate> = patterns.iter().map(estimate).collect();
         let mut statistics = Statistics::new(&triples, &estimates);
         // The subjects of a star most likely come from its smallest pattern.
         let is_in_star = |i: &usize| patterns[*i].subject.is_none() && patterns[*i].predicate.is_some();
@@ -112,13 +127,18 @@ impl Statistics {
             let first = others
                 .min_by_key(|j| estimates[*j].facts)
                 .filter(|j| *j != i && estimates[*j].facts >= OBSERVED_MIN as u64)?;
-            Some((i, first, Pattern { subject: patterns[first].predicate, ..patterns[i] }))
+            // Only the pairs of frequent objects are likely to be known already.
+            let object = patterns[i].object.filter(|_| estimates[i].facts * FREQUENT_OBJECTS >= estimates[i].subjects);
+            Some((i, first, Pattern { subject: patterns[first].predicate, object, ..patterns[i] }))
         };
         let pairs: Vec<_> = in_stars.iter().copied().filter_map(pair).collect();
         let found = ask(cx, pairs.iter().map(|(.., pair)| *pair).collect()).await?;
         for (i, first, pair) in pairs {
             if let Some(joint) = found.get(&pair) {
-                let fanout = joint.facts.max(1) as f64 / estimates[first].subjects.max(1) as f64;
+                let with_object =
+                    || joint.subjects as f64 * estimates[i].facts as f64 / estimates[i].subjects.max(1) as f64;
+                let facts = if pair.object == patterns[i].object { joint.facts as f64 } else { with_object() };
+                let fanout = facts.max(1.0) / estimates[first].subjects.max(1) as f64;
                 statistics.counts[i].divisors[0] = (estimates[i].facts as f64 / fanout).max(1.0);
             }
         }

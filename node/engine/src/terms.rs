@@ -159,7 +159,7 @@ async fn load(cx: &Context<'_>, ids: Vec<Id>, bytes_max: usize) -> Result<Encode
     let mut terms = EncodedTerms { bytes_max, ..EncodedTerms::default() };
     let mut wanted = Vec::new();
     terms.spans.reserve(ids.len());
-    terms.bytes.reserve(64 * ids.len());
+    terms.bytes.reserve(128 * ids.len());
     let term_ids = cx.ids.term_ids(&ids)?;
     for (id, term) in ids.iter().copied().zip(term_ids) {
         let start = terms.bytes.len() as u32;

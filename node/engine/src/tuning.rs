@@ -49,10 +49,10 @@ pub const OBSERVED_MIN: f64 = 200.0;
 pub const BATCH_ROWS_PER_ADJACENCY_KEY: usize = 2048;
 /// A view must parse and plan a fragment, so few keys or facts are looked up instead: 128, with the usual batches. [0.99, 1.00]
 pub const BATCH_ROWS_PER_LOOKUP_KEY: usize = 128;
-/// The work of a key of a star, in keys of a single pattern. [0.99, 1.01]
-pub const STAR_KEY_WITH_SUBJECT: f64 = 1.5;
+/// The work of a key of a fragment, in keys of a look-up. [0.99, 1.01]
+pub const KEY_WITH_SUBJECT: f64 = 1.5;
 /// The same for a key without the subject, which goes to all partitions. [0.98, 1.02]
-pub const STAR_KEY_WITHOUT_SUBJECT: f64 = 4.0;
+pub const KEY_WITHOUT_SUBJECT: f64 = 4.0;
 /// A batch with this fraction of the full rows is most likely one of many. [0.97, 1.01; four times: a cyclic join 4]
 pub const LARGE_BATCH_DIVISOR: usize = 4;
 /// Such a batch builds a table at once if an earlier scan has had this fraction of the pattern's facts. [1.06, 0.99]

@@ -12,6 +12,7 @@ use crate::expression::{Code, Equality, Evaluation, Expression, Uses};
 use crate::fragment::filter_text;
 use crate::plan::{Action, Mode};
 use crate::rewrite::Optimization;
+use crate::site::Site;
 use beam_functions::{Cell, List, Value, Volatility};
 use beam_sparql::algebra::{Expression as E, Function, Operator, Pattern};
 use beam_sparql::words;
@@ -66,6 +67,8 @@ impl Compiler<'_> {
     /// The argument of an aggregate. Unless `is_bound` asks for a variable, the aggregate may evaluate it without giving ids to numbers.
     pub(super) fn argument(&mut self, block: &mut Block, source: &E, is_bound: bool) -> Result<Expression> {
         let expression = self.expression(block, source, Wanted::Term)?;
+        // The steps of a join run on several cores.
+        let is_bound = is_bound || self.cx.site == Site::View && expression.is_slow();
         if matches!(source, E::Variable(_)) || !is_bound && !expression.uses.is_local {
             return Ok(expression);
         }

@@ -136,6 +136,16 @@ impl Expression {
         Ok(marked.filter(|row| matches!(truths[row], Truth::True | Truth::Unknown)))
     }
 
+    /// Whether it is `!=` with an IRI or NOT IN, which most rows pass.
+    pub fn excludes_constants(&self) -> bool {
+        matches!(&self.code, Code::Not(negated) if matches!(**negated, Code::Is(..) | Code::OneOf(..)))
+    }
+
+    /// Whether it reads texts for all rows, which takes many times as long as a join does.
+    pub fn is_slow(&self) -> bool {
+        self.formula.is_none() && !self.uses.terms.is_empty()
+    }
+
     /// Binds a variable to its result.
     pub async fn bind(&self, cx: &Context<'_>, mut batch: Batch, var: Var) -> Result<Batch> {
         let mut ids = self.ids(cx, &batch).await?;

@@ -7,7 +7,7 @@ use super::sparql::name;
 use super::star::{SUBJECT, Star};
 use super::{ALL_ID_PREFIXES, bloom};
 use crate::Result;
-use crate::access::{Access, Situation, choose_access};
+use crate::access::{Access, Situation, TableState, choose_access};
 use crate::batch::{Batch, Rows, Var, WEIGHT, later};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
@@ -67,7 +67,11 @@ impl<'a> Star<'a> {
             );
             let key = TableKey { origin, on, vars: vars.clone() };
             let table = cx.kept.table_state(&key);
-            let situation = Situation { table, ..self.situation(cx, &bound, batch.len) };
+            let may_read_more = self.limit.is_none() && self.centre == SUBJECT;
+            let sent = (!matches!(table, TableState::Built))
+                .then(|| self.first.keys_to_send(cx, &batch, &key.on, may_read_more));
+            let (sent, sent_work) = sent.unzip();
+            let situation = Situation { table, sent_work, ..self.situation(cx, &bound, batch.len) };
             let all = || Ok(Star { fanout: self.facts, ..self.clone() }.matches(cx, Batch::of(1), key.vars.clone()));
             let table = if choose_access(&situation) == Access::HashTable {
                 HashTable::get(cx, &key, true, all).await?
@@ -81,7 +85,7 @@ impl<'a> Star<'a> {
             }
             let input = Table::new(batch, &key.on);
             cx.kept.spend(key, situation.table_costs());
-            Ok(join_with(cx, self.matches(cx, input.keys(), vars), input, needed))
+            Ok(join_with(cx, self.matches(cx, sent.unwrap_or_else(|| input.keys()), vars), input, needed))
         })
     }
 
@@ -215,7 +219,8 @@ impl<'a> Star<'a> {
             expected = expected.min(columns.returned.iter().map(distinct).product::<f64>() * keys as f64);
         }
         let few = full_rows * if expected > rows_max { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
-        let needs_all = cx.reads_all || keys > 1 || columns.is_counted && !cx.has_limit;
+        let is_first_read = cx.facts.load(Relaxed) == 0;
+        let needs_all = cx.reads_all || keys > 1 || !cx.has_limit && (columns.is_counted || !is_first_read);
         let wanted = if needs_all || self.limit.is_some() { rows_max } else { few.max(1.0) };
         let width = (ALL_ID_PREFIXES.end - ALL_ID_PREFIXES.start) as f64 * wanted / expected;
         Shares { from: ALL_ID_PREFIXES.start, to: ALL_ID_PREFIXES.start, width, wanted, rows_max }

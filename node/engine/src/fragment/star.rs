@@ -28,6 +28,8 @@ const SCANNED_PER_SENT: f64 = 16.0;
 /// A semi-join filter is made of a pattern that keeps less than this share of the rows, and has less than this share of their number.
 const FILTERED_SHARE_MAX: f64 = 0.5;
 const FILTERS_MAX: usize = 2;
+/// A filter takes a round trip, which pays from 1,024 rows on with the usual batches.
+const BATCH_ROWS_PER_FILTERED_ROW: usize = 16;
 
 /// Steps with the same centre.
 #[derive(Clone)]
@@ -381,7 +383,7 @@ impl<'p, 'a> Builder<'p, 'a> {
     /// Finds small patterns that will drop most of its rows.
     fn add_filters(&mut self) -> Result<()> {
         let (cx, join) = (self.cx, self.place.join);
-        if !self.star.has_options || self.are_few(self.rows() * FILTERED_SHARE_MAX) {
+        if !self.star.has_options || self.rows() < (cx.full_rows() / BATCH_ROWS_PER_FILTERED_ROW) as f64 {
             return Ok(());
         }
         let is_selection = |i: &usize| {

@@ -129,12 +129,18 @@ impl Index {
                 out.emit(finish(batch.filter(has_fact))).await;
                 return Ok(());
             };
+            if adjacency.lists.are_single() {
+                let mut joined =
+                    if numbers.contains(&ABSENT) { batch.filter(|row| numbers[row] != ABSENT) } else { batch };
+                if needed.contains(var) || subjects.is_some() {
+                    joined =
+                        joined.with(var, adjacency.lists.firsts(numbers.into_iter().filter(|list| *list != ABSENT)));
+                }
+                out.emit(finish(joined)).await;
+                return Ok(());
+            }
             // The values are not needed, also not to leave out the subjects of other id ranges.
             if cx.weighs(&needed) && !needed.contains(var) && (self.from == 0 || subjects.is_none()) {
-                if adjacency.lists.are_single() {
-                    out.emit(finish(batch.filter(|row| numbers[row] != ABSENT))).await;
-                    return Ok(());
-                }
                 for weighted in
                     batch.times(numbers.iter().map(|list| adjacency.lists.get(*list).len() as u32).collect())
                 {

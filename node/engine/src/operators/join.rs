@@ -31,6 +31,8 @@ const WIDE_ROW_BYTES: usize = 256;
 const RELEASE_FRACTION: usize = 4;
 /// A batch with this fraction of the full rows is worth handing to another thread.
 const MORSEL_DIVISOR: usize = 4;
+/// A row whose texts are read takes as long as so many rows of ids.
+const SLOW_ROW_WEIGHT: usize = 16;
 
 /// A step at work on one batch.
 struct Frame<'a> {
@@ -132,8 +134,18 @@ impl Join {
                     let pending = self.unspent(&frame.pending, &batch.vars());
                     if pending.is_empty() {
                         out.emit(Routed::Rows(batch.keep(&needed), pending)).await;
-                    } else if routing == Routing::Dividing && batch.len >= cx.full_rows() / MORSEL_DIVISOR {
-                        out.emit(Routed::Rows(batch, pending)).await;
+                    } else if routing == Routing::Dividing
+                        && batch.len * self.row_weight(&pending) >= cx.full_rows() / MORSEL_DIVISOR
+                    {
+                        let rows_max = if is_gathered(cx, batch.len) {
+                            batch.len
+                        } else {
+                            2 * cx.full_rows() / self.row_weight(&pending)
+                        };
+                        let mut morsels = batch.into_rows_of(rows_max.max(1));
+                        while let Some(morsel) = morsels.try_next().await? {
+                            out.emit(Routed::Rows(morsel, pending.clone())).await;
+                        }
                     } else {
                         let consumer = if routing == Routing::Side { &Consumer::Any } else { &self.consumer };
                         let batch = self.without_losers(cx, batch, &pending, consumer).await?;
@@ -174,6 +186,12 @@ impl Join {
             Ok(())
         });
         rows.boxed()
+    }
+
+    /// As how many rows one counts, for the work of some steps.
+    pub(super) fn row_weight(&self, steps: &Bits) -> usize {
+        let is_slow = |i: usize| matches!(&self.steps[i].action, Action::Bind(_, expression) | Action::Filter(expression) if expression.is_slow());
+        if steps.iter().any(is_slow) { SLOW_ROW_WEIGHT } else { 1 }
     }
 
     /// Drops the rows that cannot be among the first ones of ORDER BY with LIMIT, whatever the pending steps add to them.

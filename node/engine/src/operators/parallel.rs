@@ -247,7 +247,7 @@ impl<'a> Shared<'a> {
             Some(Ok(Routed::Barrier)) => state.is_at_barrier = true,
             Some(Err(error)) => state.morsels.push_back(finished(Err(error))),
             Some(Ok(Routed::Rows(batch, pending))) => {
-                state.rows += batch.len;
+                state.rows += batch.len * self.join.row_weight(&pending);
                 state.morsels.push_back(match pending.is_empty() {
                     true => finished(Ok(batch)),
                     false => Morsel {

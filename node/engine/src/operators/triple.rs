@@ -16,7 +16,8 @@ use crate::dataset::Graphs;
 use crate::fragment::Star;
 use crate::kept::{HashTable, Index, Origin, TableKey};
 use crate::plan::{Slot, Triple};
-use crate::table::Table;
+use crate::table::{KeySet, Table};
+use crate::tuning::{KEY_WITH_SUBJECT, KEY_WITHOUT_SUBJECT};
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
 use beam_wire::fact::Pattern;
@@ -48,11 +49,15 @@ impl Triple {
             let key = TableKey { origin: Origin::Triple(self.number), on, vars };
             let index_key = self.index_key(&bound).filter(|_| may_use_lists);
             let mut prefetched = cx.traversed.join(self, &batch);
+            let table = cx.kept.table_state(&key);
+            let may_send = cx.site.sends_fragments() && prefetched.is_none() && !matches!(table, TableState::Built);
+            let (sent, sent_work) = may_send.then(|| self.keys_to_send(cx, &batch, &key.on, true)).unzip();
             let mut situation = Situation {
+                sent_work,
                 is_prefetched: prefetched.is_some(),
                 is_gathered: is_gathered(cx, batch.len),
                 adjacency: index_key.map(|key| cx.kept.count_keys(key, batch.len)),
-                table: cx.kept.table_state(&key),
+                table,
                 ..Situation::of(cx, self, &bound, batch.len, &needed)
             };
             let (access, rows) = loop {
@@ -92,7 +97,8 @@ impl Triple {
                     _ if batch.is_unit() => break self.matches(cx, batch, &needed & &key.vars.with(WEIGHT))?,
                     Access::Fragment | Access::Counter | Access::GraphIndex | Access::IndexScan => {
                         let input = Table::new(batch, &key.on);
-                        let (access, matches) = self.matches(cx, input.keys(), key.vars.clone())?;
+                        let (access, matches) =
+                            self.matches(cx, sent.unwrap_or_else(|| input.keys()), key.vars.clone())?;
                         cx.kept.spend(key, situation.table_costs());
                         break (access, join_with(cx, matches, input, needed));
                     }
@@ -118,18 +124,15 @@ impl Triple {
         if access == Access::Fragment
             && let Some(star) = Star::of(cx, self, &bound)?
         {
-            if cx.reads_one_graph && situation.is_start && !situation.is_only_counted {
+            if cx.reads_one_graph && situation.is_start && self.vars().meets(&vars) {
                 return Ok((access, self.whole_graph(cx, star, vars)));
             }
             return Ok((access, star.matches(cx, keys, vars)));
         }
         if access == Access::Counter
-            && let Some(count) = cx.data.count(&cx.ids, self.slots[1].term_id(&cx.ids)?, &self.graphs, self.is_merged())
+            && let Some(counts) = self.counts(cx, &vars)?
         {
-            return Ok((
-                access,
-                later(async move { Ok(stream::iter(Batch::of(1).weighted(vec![count.await?]).map(Ok)).boxed()) }),
-            ));
+            return Ok((access, counts));
         }
         if access == Access::GraphIndex
             && let Some(graph) = self.graph.and_then(Slot::var)
@@ -138,6 +141,47 @@ impl Triple {
             return Ok((access, weighted_graphs(cx, sizes, graph, vars)));
         }
         Ok((Access::IndexScan, self.scan(cx, self.read(cx, &keys)?, vars)))
+    }
+
+    /// A row with the number of its facts, or one for each predicate if that is needed. None if the view must read them.
+    fn counts<'a>(&'a self, cx: Cx<'a>, vars: &Bits) -> Result<Option<Rows<'a>>> {
+        let count = move |predicate| cx.data.count(&cx.ids, predicate, &self.graphs, self.is_merged());
+        let Some(all) = count(self.slots[1].term_id(&cx.ids)?) else { return Ok(None) };
+        let rows = |rows: Batch, count| stream::iter(rows.weighted(vec![count]).map(Ok));
+        let Some(var) = self.slots[1].var().filter(|var| vars.contains(*var)) else {
+            return Ok(Some(later(async move { Ok(rows(Batch::of(1), all.await?).boxed()) })));
+        };
+        let of_predicate = move |predicate| {
+            later(async move {
+                cx.work(0).await;
+                let facts = count(Some(predicate)).expect("what counts all facts counts those of a predicate").await?;
+                Ok(rows(Batch::of(1).with(var, cx.ids.number([predicate])?), facts).boxed())
+            })
+        };
+        Ok(Some(stream::iter(cx.data.predicates()).flat_map(of_predicate).boxed()))
+    }
+
+    /// What an api node sends for some rows, and the work of that. If they bind both ends of the pattern, the facts of one end may be
+    /// fewer than the pairs, as at the last edge of a triangle.
+    pub fn keys_to_send(&self, cx: Cx<'_>, batch: &Batch, on: &Bits, may_read_more: bool) -> (Batch, f64) {
+        let keys = |vars: &Bits| {
+            let keys = KeySet::new(vars).unseen(batch);
+            let each = if self.slots[0].is_given(vars) { KEY_WITH_SUBJECT } else { KEY_WITHOUT_SUBJECT };
+            let work = keys.len as f64 * (each + self.fanout(cx, vars));
+            (keys, work)
+        };
+        let has_both_ends = may_read_more
+            && self.slots[1].var().is_none()
+            && self.slots.iter().all(|slot| slot.is_given(on))
+            && !self.repeats_variable();
+        // All facts of a constant object are what a table would have.
+        let ends = self.slots[2]
+            .var()
+            .filter(|_| has_both_ends)
+            .into_iter()
+            .flat_map(|object| [object].into_iter().chain(self.slots[0].var()));
+        ends.map(|end| keys(&on.without(end)))
+            .fold(keys(on), |best, other| if 2.0 * other.1 < best.1 { other } else { best })
     }
 
     /// A small graph is looked up in one round trip. A larger one is then read by the fragment.
@@ -163,6 +207,7 @@ impl Triple {
         Box::pin(try_fn_stream(move |out| async move {
             let mut seen = (read.is_merged && !cx.site.is_local())
                 .then(|| (HashSet::default(), cx.memory.hold("the merged graphs")));
+            let is_weighed = cx.weighs(&vars) && !self.vars().is_subset(&vars);
             let mut facts = cx.data.facts(&cx.ids, read);
             while let Some(mut columns) = facts.try_next().await? {
                 let rows = columns[0].len();
@@ -173,9 +218,9 @@ impl Triple {
                     columns = unseen(cx, columns, seen)?;
                     held.resize(seen.capacity() * size_of::<[TermId; 3]>())?;
                 }
-                let batch = self.bind(columns);
+                let batch = self.bind(columns).keep(&vars);
                 if batch.len > 0 {
-                    out.emit(batch.keep(&vars)).await;
+                    out.emit(if is_weighed { batch.without_runs() } else { batch }).await;
                 }
             }
             Ok(())

@@ -12,9 +12,12 @@ use beam_wire::env::Size;
 use beam_wire::message::query::{Transition, Traversal};
 use foldhash::HashMap;
 
+/// A traversal finds each key in a page. For so many, that takes as long as the round trip that it saves.
+const FACTS_MAX: f64 = 128.0;
+
 /// A step that is expected to read more facts is left to fragments, and so is all that follows it.
 fn facts_max(cx: Cx<'_>) -> f64 {
-    cx.sizes().get(Size::TraversalNodes) as f64 / 2.0
+    FACTS_MAX.min(cx.sizes().get(Size::TraversalNodes) as f64 / 2.0)
 }
 
 /// A traversal that begins with a step whose facts some rows lack, and its graphs; none unless it is expected to save round trips.
@@ -73,6 +76,14 @@ impl<'a> Planner<'a> {
             return Ok(None);
         }
         let first = &join.steps[chosen];
+        // The patterns of one subject are one request as a fragment, and only the finished rows come back.
+        let subject = |step: &Step| step.triple().map(|triple| triple.slots[0]);
+        let mut patterns = pending.iter().map(|i| &join.steps[i]).filter(|step| !step.is_expression());
+        if subject(first).is_some_and(|centre| !centre.is_given(bound))
+            && patterns.all(|step| subject(step) == subject(first))
+        {
+            return Ok(None);
+        }
         let property = match &first.action {
             Action::Triple(triple) if pending.iter().count() > 1 => triple.property(),
             Action::Path(path) => path.edges.iter().find_map(|edge| edge.triple.as_ref()?.property()),

@@ -14,6 +14,8 @@ use futures::TryStreamExt;
 
 /// It stops before it has more lists and neighbours than this, for each node that a traversal may begin at.
 const SIZE_PER_NODE: usize = 4;
+/// The same in all. Beyond it the estimates were wrong, and fragments are faster.
+const SIZE_MAX: usize = 1024;
 
 /// The lists of the nodes that it reaches in some graphs. `holds` tells the nodes of which `data` has all facts, as subjects and as objects.
 pub async fn execute_traversal(
@@ -23,7 +25,7 @@ pub async fn execute_traversal(
     holds: impl Fn(&TermId) -> bool,
     options: Options,
 ) -> Result<AdjacencyLists> {
-    let size_max = SIZE_PER_NODE * options.env.sizes().get(Size::TraversalNodes);
+    let size_max = SIZE_MAX.min(SIZE_PER_NODE * options.env.sizes().get(Size::TraversalNodes));
     let memory = Memory::new(options.limits.memory_bytes_max, options.limits.pool);
     let ids = Ids::new(data.dictionary(), memory.hold("its terms"));
     let (mut automaton, mut lists, mut read) = (Automaton::new(traversal, &ids)?, Lists::default(), Vec::new());

@@ -16,7 +16,7 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// A query that needs more lists and neighbours, or more round trips, is not small. It traverses no further.
-const SIZE_PER_NODE: usize = 8;
+const SIZE_PER_NODE: usize = 2;
 const ROUNDS_MAX: usize = 32;
 
 /// The memory that must be free for another round trip.

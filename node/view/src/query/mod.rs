@@ -207,6 +207,12 @@ impl Data for ViewData {
         counts::count(self, ids, predicate, graphs, is_merged)
     }
 
+    fn predicates(&self) -> Vec<TermId> {
+        let mut predicates = Vec::from_iter(self.snapshot.counters().map(|((predicate, _), _)| predicate));
+        predicates.dedup();
+        predicates
+    }
+
     fn graph_sizes<'a>(&'a self, ids: &'a Ids<'a>, graphs: &'a Graphs) -> Option<BoxStream<'a, Result<GraphSizes>>> {
         list::sizes(self, ids, graphs)
     }
