@@ -250,7 +250,7 @@ fn unpack(input: &mut &[u8], count: usize, wanted: Range<usize>, out: &mut Vec<u
         && let Some(window) = bytes[next / 8 * bits..].first_chunk::<72>()
     {
         let word = |at: usize| u64::from_le_bytes(*window[at..].first_chunk().expect("the window is long enough"));
-        out.extend(places.iter().map(|(at, shift)| value(word(*at), *shift)));
+        out.extend(places.map(|(at, shift)| value(word(at), shift)));
         next += 8;
     }
     out.extend((next..wanted.end).map(|i| value(word(i * bits / 8), i * bits % 8)));

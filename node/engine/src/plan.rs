@@ -14,6 +14,9 @@ use beam_functions::Aggregate;
 use beam_wire::TermId;
 use std::cmp::Ordering;
 
+/// Each branch has a copy of its consumer.
+const CONSUMED_BRANCHES_MAX: usize = 8;
+
 /// Turns input bindings into rows.
 pub enum Node {
     Join(Join),
@@ -89,6 +92,7 @@ pub struct Join {
 }
 
 /// What reads the rows of a join, as far as its steps can do some of that work early.
+#[derive(Clone)]
 pub enum Consumer {
     Any,
     /// Only the first rows in this order are needed.
@@ -108,6 +112,7 @@ pub enum Consumer {
 }
 
 /// An aggregate of which views can compute parts.
+#[derive(Clone)]
 pub struct Partial {
     /// See [`Aggregation::partial`].
     pub var: Var,
@@ -429,6 +434,18 @@ impl Join {
             bound |= &step.binds;
             keeps
         })
+    }
+
+    /// If the join is only a UNION, the consumer is that of its first branches, too.
+    pub fn set_consumer(&mut self, consumer: Consumer) {
+        if let [Step { action: Action::Union(branches), .. }] = &mut self.steps[..] {
+            let of_branch = match consumer {
+                Consumer::Slice { skip, take } => Consumer::Slice { skip: 0, take: skip.saturating_add(take) },
+                ref other => other.clone(),
+            };
+            branches.iter_mut().take(CONSUMED_BRANCHES_MAX).for_each(|branch| branch.consumer = of_branch.clone());
+        }
+        self.consumer = consumer;
     }
 
     /// Its sub-select, if it only computes expressions besides.

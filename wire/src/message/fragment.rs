@@ -4,7 +4,7 @@ use super::contain::ViewPieceOf;
 use super::query::PieceRows;
 use crate::{Range, Space, TermId, Version};
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// As [`ViewPieceOf`]. The text may also have OPTIONAL, UNION and BIND, and may select aggregates, of which partial results are
 /// returned for each group of the returned variables.
@@ -40,12 +40,61 @@ impl Default for FragmentOptions {
 pub struct FragmentRows {
     /// After the columns of the returned variables, decided rows have one for each aggregate with an argument, and undecided rows
     /// one for each rechecked variable. The position `u32::MAX` leaves a variable unbound.
+    #[serde(serialize_with = "pack_rows", deserialize_with = "unpack_rows")]
     pub rows: PieceRows,
     /// The view could not evaluate all expressions for these rows, so the caller must.
     pub are_undecided: bool,
 }
 
 call!(ViewFragment -> FragmentRows);
+
+/// The ids, the keys, the columns and the counts. Numbers of one width are copied many times as fast as varints are.
+type PackedRows = (Bytes, Bytes, Vec<Bytes>, Bytes);
+
+fn pack_rows<S: Serializer>(rows: &PieceRows, serializer: S) -> Result<S::Ok, S::Error> {
+    let packed: PackedRows = (
+        rows.ids.clone(),
+        pack(&rows.keys),
+        rows.columns.iter().map(|column| pack(column)).collect(),
+        pack(&rows.counts),
+    );
+    packed.serialize(serializer)
+}
+
+fn unpack_rows<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PieceRows, D::Error> {
+    let (ids, keys, columns, counts) = PackedRows::deserialize(deserializer)?;
+    let numbers = |packed: Bytes| unpack(&packed).ok_or_else(|| serde::de::Error::custom("invalid packed numbers"));
+    Ok(PieceRows {
+        ids,
+        keys: numbers(keys)?,
+        columns: columns.into_iter().map(numbers).collect::<Result<_, _>>()?,
+        counts: numbers(counts)?,
+    })
+}
+
+/// Each number in one, two or four bytes, little-endian, and then that width.
+fn pack(numbers: &[u32]) -> Bytes {
+    let (mut bytes, width): (Vec<u8>, _) = match numbers.iter().fold(0, |all, number| all | number) {
+        ..0x100 => (numbers.iter().map(|number| *number as u8).collect(), 1),
+        0x100..0x1_0000 => (numbers.iter().flat_map(|number| (*number as u16).to_le_bytes()).collect(), 2),
+        _ => (numbers.iter().flat_map(|number| number.to_le_bytes()).collect(), 4),
+    };
+    bytes.push(width);
+    bytes.into()
+}
+
+fn unpack(packed: &[u8]) -> Option<Vec<u32>> {
+    Some(match packed.split_last()? {
+        (1, bytes) => bytes.iter().copied().map(u32::from).collect(),
+        (2, bytes) if bytes.len().is_multiple_of(2) => {
+            bytes.as_chunks().0.iter().map(|two| u16::from_le_bytes(*two).into()).collect()
+        }
+        (4, bytes) if bytes.len().is_multiple_of(4) => {
+            bytes.as_chunks().0.iter().copied().map(u32::from_le_bytes).collect()
+        }
+        _ => return None,
+    })
+}
 
 /// Asks for a sample of the objects of some predicates. There is one reply for each, in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

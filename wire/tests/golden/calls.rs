@@ -453,7 +453,8 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             let options =
                 FragmentOptions { space: Space::Object, rechecked: vec!["p".into()], filters, limit: Some(300) };
             samples.add("one", ViewFragment { piece, options });
-            let rows = PieceRows { keys: vec![7], columns: vec![vec![u32::MAX]], ..PieceRows::default() };
+            let rows =
+                PieceRows { keys: vec![7], columns: vec![vec![u32::MAX]], counts: vec![300], ..PieceRows::default() };
             samples.add("one", FragmentRows { rows, are_undecided: true });
             names::<ViewFragment>(kind)
         }

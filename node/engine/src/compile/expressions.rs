@@ -136,7 +136,8 @@ impl Compiler<'_> {
         };
         let formula = if self.optimizes(Optimization::Kernels) { self.formula(source, wanted)? } else { None };
         let can_travel = self.cx.site.combines_patterns() && !uses.is_local;
-        let for_views = can_travel.then(|| filter_text(source, |variable| self.scope[variable])).flatten();
+        let for_views =
+            can_travel.then(|| filter_text(source, self.now.as_ref(), |variable| self.scope[variable])).flatten();
         self.meter.take(for_views.as_ref().map_or(0, |expression| expression.text.len()))?;
         Ok(Expression { formula, for_views, ..self.interpreted(code, uses) })
     }
@@ -280,7 +281,7 @@ impl Compiler<'_> {
         let operands = self.arguments(block, uses, arguments)?;
         uses.varying += usize::from(function.volatility == Volatility::Volatile);
         uses.volatile |= function.volatility == Volatility::Volatile;
-        uses.is_local |= function.volatility != Volatility::Immutable;
+
         let constants: Vec<Option<&Term>> = operands
             .iter()
             .map(|code| if let Code::Constant(constant) = code { Some(&constant.0) } else { None })
@@ -292,8 +293,12 @@ impl Compiler<'_> {
             && function.volatility != Volatility::Volatile
             && let Ok(term) = call.evaluate(Default::default(), &on).map(Cell::into_term)
         {
+            if let (Term::Literal(now), Volatility::Stable) = (&term, function.volatility) {
+                self.now = Some(now.clone());
+            }
             return self.constant_code(term);
         }
+        uses.is_local |= function.volatility != Volatility::Immutable;
         Ok(Code::Call(Box::new(call), operands))
     }
 

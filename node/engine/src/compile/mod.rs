@@ -90,6 +90,8 @@ struct Compiler<'a> {
     beside: Bits,
     /// All triple patterns so far, for their statistics.
     triples: Vec<Estimated>,
+    /// The value of NOW, once the query has called it.
+    now: Option<oxrdf::Literal>,
     operators: usize,
     /// How often the left side of a join has become a subquery.
     nested_joins: usize,
@@ -111,6 +113,7 @@ impl<'a> Compiler<'a> {
             outer: Outer::default(),
             beside: Bits::default(),
             triples: Vec::new(),
+            now: None,
             operators: 0,
             nested_joins: 0,
             meter,

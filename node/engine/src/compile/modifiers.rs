@@ -81,11 +81,11 @@ impl Compiler<'_> {
                     && sort.limit <= this.cx.full_rows()
                     && !this.cx.options.repeatable
                 {
-                    join.consumer = Consumer::Top(sort.clone());
+                    join.set_consumer(Consumer::Top(sort.clone()));
                 }
             }
             if let Node::Join(join) = &mut input {
-                join.consumer = Consumer::Slice { skip, take };
+                join.set_consumer(Consumer::Slice { skip, take });
             }
             // A fragment has no limit, because it also returns the rows whose terms its view lacks for sorting.
             if this.cx.site.lacks_terms() { input } else { this.modified(input, Modifier::Slice { skip, take }) }
@@ -134,7 +134,7 @@ impl Compiler<'_> {
             if let Node::Join(join) = &mut input
                 && this.cx.site.combines_patterns()
             {
-                join.consumer = this.partials(&mut group);
+                join.set_consumer(this.partials(&mut group));
             }
             this.modified(input, Modifier::Group(group))
         }))

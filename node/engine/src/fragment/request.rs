@@ -141,16 +141,24 @@ impl<'a> Star<'a> {
                     if skipped == 0 {
                         cx.ids.reserve(chunks.iter().map(|chunk| chunk.rows.ids.len() / size_of::<TermId>()).sum());
                     }
+                    // Each batch costs the further steps a round trip, so the replies of all views are united.
+                    let mut united = Batch::default();
                     for chunk in chunks {
                         let len = chunk.rows.keys.len();
+                        // No ids are held beyond a batch, since the join may release them.
+                        if united.len > 0 && united.len + len > cx.full_rows() {
+                            out.emit(std::mem::take(&mut united)).await;
+                        }
                         let batch = if len <= skipped {
                             Batch::of(len)
                         } else {
                             self.decode(cx, chunk, &keys, &columns).await?
                         };
                         skipped = skipped.saturating_sub(len);
-                        out.emit(batch.keep(&(&vars | &keys.vars()))).await;
+
+                        united.append(batch.keep(&(&vars | &keys.vars())));
                     }
+                    out.emit(united).await;
                     shares.advance(rows);
                 }
             }
@@ -219,8 +227,8 @@ impl<'a> Star<'a> {
             expected = expected.min(columns.returned.iter().map(distinct).product::<f64>() * keys as f64);
         }
         let few = full_rows * if expected > rows_max { FIRST_BATCHES_OF_MANY } else { FIRST_BATCHES };
-        let is_first_read = cx.facts.load(Relaxed) == 0;
-        let needs_all = cx.reads_all || keys > 1 || !cx.has_limit && (columns.is_counted || !is_first_read);
+        let delays_first_rows = cx.facts.load(Relaxed) == 0 && expected > full_rows;
+        let needs_all = cx.reads_all || keys > 1 || !cx.has_limit && (columns.is_counted || !delays_first_rows);
         let wanted = if needs_all || self.limit.is_some() { rows_max } else { few.max(1.0) };
         let width = (ALL_ID_PREFIXES.end - ALL_ID_PREFIXES.start) as f64 * wanted / expected;
         Shares { from: ALL_ID_PREFIXES.start, to: ALL_ID_PREFIXES.start, width, wanted, rows_max }

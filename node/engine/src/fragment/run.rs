@@ -9,7 +9,7 @@ use crate::compile::compile;
 use crate::context::{Context, Cx, Options};
 use crate::data::Data;
 use crate::dataset::Dataset;
-use crate::ids::UNBOUND;
+use crate::ids::{Id, UNBOUND};
 use crate::plan::{Aggregation, Modifier, Node};
 use crate::site::Site;
 use crate::table::KeySet;
@@ -19,6 +19,10 @@ use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::{Piece, PieceRows};
 use beam_wire::{CallError, Code, TermId};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
+
+/// With so few repetitions among the first cells, most terms of a full batch are different.
+const PROBED_CELLS: usize = 1024;
+const REPEATED_CELLS_MAX: usize = 16;
 
 /// Runs a fragment. `data` has only the subjects of its id range and partition.
 pub fn execute_fragment<'a>(
@@ -132,18 +136,19 @@ fn without_filtered(cx: Cx<'_>, mut batch: Batch, filters: &[(Var, &[u8])]) -> R
 }
 
 fn encode(cx: Cx<'_>, batch: &Batch, returned: &[Var]) -> Result<PieceRows> {
-    let (mut seen, mut ids, mut columns) = (KeySet::new(&Bits::from_iter([KEY])), Vec::new(), Vec::new());
+    let (mut ids, mut columns) = (Vec::new(), Vec::new());
     for var in returned {
         let column = batch.column(*var);
-        let (mut positions, added) = seen.insert(&Batch::of(batch.len).with(KEY, column.to_vec()));
-        positions
-            .iter_mut()
-            .zip(column.iter())
-            .filter(|(_, id)| **id == UNBOUND)
-            .for_each(|(position, _)| *position = u32::MAX);
-        let new: Vec<_> = added.iter().map(|row| column[*row as usize]).collect();
-        ids.extend(cx.ids.term_ids(&new)?.into_iter().map(|term| term.0));
-        columns.push(positions);
+        let (positions, listed) = dictionary(&column);
+        let first = ids.len() as u32;
+        ids.extend(cx.ids.term_ids(&listed)?.into_iter().map(|term| term.0));
+        columns.push(
+            positions
+                .into_iter()
+                .zip(column.iter())
+                .map(|(position, id)| if *id == UNBOUND { u32::MAX } else { first + position })
+                .collect(),
+        );
     }
     let keys = batch.get(KEY).map_or_else(|| vec![0; batch.len], <[_]>::to_vec);
     Ok(PieceRows {
@@ -152,4 +157,23 @@ fn encode(cx: Cx<'_>, batch: &Batch, returned: &[Var]) -> Result<PieceRows> {
         columns,
         counts: batch.get(WEIGHT).unwrap_or_default().to_vec(),
     })
+}
+
+/// The position of each cell of a column in a list of its terms, and that list. If its first terms rarely come again, only equal
+/// neighbours share a position.
+fn dictionary(column: &[Id]) -> (Vec<u32>, Vec<Id>) {
+    let mut listed = column.to_vec();
+    listed.dedup();
+    let numbered =
+        |ids: &[Id]| KeySet::new(&Bits::from_iter([KEY])).insert(&Batch::of(ids.len()).with(KEY, ids.to_vec()));
+    if listed.len() > PROBED_CELLS && numbered(&listed[..PROBED_CELLS]).1.len() + REPEATED_CELLS_MAX >= PROBED_CELLS {
+        let steps = std::iter::once(0).chain(column.windows(2).map(|pair| u32::from(pair[0] != pair[1])));
+        let positions = steps.scan(0, |position, step| {
+            *position += step;
+            Some(*position)
+        });
+        return (positions.collect(), listed);
+    }
+    let (positions, firsts) = numbered(column);
+    (positions, firsts.iter().map(|row| column[*row as usize]).collect())
 }

@@ -6,10 +6,11 @@ use crate::expression::FilterText;
 use crate::ids::Ids;
 use crate::plan::{Partial, Slot, Sort, Triple};
 use crate::terms::decode;
+use beam_functions::Volatility;
 use beam_sparql::Child;
 use beam_sparql::algebra::Expression;
-use oxrdf::Variable;
 use oxrdf::vocab::xsd;
+use oxrdf::{Literal, Variable};
 
 /// The weight of one filter, and of all filters of a fragment. Views of earlier releases refuse a text with more than 250 signs.
 const WEIGHT_MAX: usize = 16;
@@ -143,15 +144,33 @@ impl FragmentText {
 }
 
 /// None if the expression is too large to be sent with each request.
-pub fn filter_text(condition: &Expression, var: impl Fn(&Variable) -> Var) -> Option<FilterText> {
+pub fn filter_text(
+    condition: &Expression,
+    now: Option<&Literal>,
+    var: impl Fn(&Variable) -> Var,
+) -> Option<FilterText> {
     let mut size = Size::default();
     size.add(condition);
     if size.weight > WEIGHT_MAX || size.bytes > BYTES_MAX {
         return None;
     }
     let mut renamed = condition.clone();
+    now.into_iter().for_each(|now| replace_now(&mut renamed, now));
     renamed.variables_mut(&mut |variable| *variable = Variable::new_unchecked(name(var(variable))));
     Some(FilterText { text: renamed.to_string(), weight: size.weight })
+}
+
+/// The clock of a view has another time.
+fn replace_now(expression: &mut Expression, now: &Literal) {
+    if matches!(expression, Expression::Call(function, operands) if operands.is_empty() && function.volatility == Volatility::Stable)
+    {
+        *expression = Expression::Literal(now.clone());
+    }
+    expression.children_mut(&mut |child| {
+        if let Child::Expression(operand) = child {
+            replace_now(operand, now);
+        }
+    });
 }
 
 #[derive(Default)]
@@ -237,6 +256,8 @@ mod tests {
             ),
             "SELECT * { GRAPH ?v3 { ?v4 <x:p> ?v5 } .\n?v4 <x:q> ?v6 .\nFILTER(isIRI(?v6)) }"
         );
+        let now = fragment("SELECT * { ?s <x:p> ?o FILTER(?o < NOW()) }");
+        assert!(now.contains("dateTime") && !now.contains("NOW"), "{now}");
         let long = format!("SELECT * {{ {} }}", (0..40).map(|i| format!("?s <x:p> ?o{i} . ")).collect::<String>());
         assert_eq!(fragment(&long).lines().count(), super::STEPS_MAX);
     }

@@ -110,6 +110,25 @@ impl<'a> Star<'a> {
         Ok((does_more && star.steps.contains(place.chosen)).then_some(star))
     }
 
+    /// A pattern of a join with the filters on it, whatever else is bound. With an order, at least its first rows in that.
+    pub fn selection(cx: Cx<'_>, join: &'a Join, chosen: usize, order: Option<&Sort>) -> Result<Option<Self>> {
+        let is_filter = |step: &Step| matches!(step.action, Action::Filter(_)) && step.needs == step.mentions;
+        let pending = &(0..join.steps.len()).filter(|i| *i == chosen || is_filter(&join.steps[*i])).collect();
+        let place = Place {
+            join,
+            chosen,
+            pending,
+            bound: &Bits::default(),
+            rows: 1.0,
+            needed: &join.mentions,
+            consumer: &Consumer::Any,
+        };
+        let Some(mut builder) = Builder::begin(cx, place)? else { return Ok(None) };
+        builder.add_steps()?;
+        order.into_iter().for_each(|sort| builder.add_top(sort));
+        Ok(Some(builder.star).filter(|star| star.has_options))
+    }
+
     /// What its views do beside its steps, for EXPLAIN.
     pub fn notes(&self) -> Vec<&'static str> {
         let notes = [
@@ -386,11 +405,6 @@ impl<'p, 'a> Builder<'p, 'a> {
         if !self.star.has_options || self.rows() < (cx.full_rows() / BATCH_ROWS_PER_FILTERED_ROW) as f64 {
             return Ok(());
         }
-        let is_selection = |i: &usize| {
-            join.steps[*i].triple().is_some()
-                || matches!(join.steps[*i].action, Action::Filter(_)) && join.steps[*i].needs == join.steps[*i].mentions
-        };
-        let selections: Bits = self.rest().iter().filter(is_selection).collect();
         for var in (&self.star.certain - self.place.bound).iter() {
             let only = Bits::from_iter([var]);
             let is_selective = |triple: &Triple| {
@@ -399,14 +413,11 @@ impl<'p, 'a> Builder<'p, 'a> {
                     && triple.fanout(cx, &only) < FILTERED_SHARE_MAX
                     && triple.facts(cx) < (FILTERED_SHARE_MAX * self.rows()).min(cx.full_rows() as f64)
             };
-            let found = selections.iter().find(|i| join.steps[*i].triple().is_some_and(is_selective));
+            let found = self.rest().iter().find(|i| join.steps[*i].triple().is_some_and(is_selective));
             let Some(chosen) = found.filter(|_| self.star.filters.len() < FILTERS_MAX) else { continue };
-            let pending = &selections.iter().filter(|i| *i == chosen || join.steps[*i].is_expression()).collect();
-            let place = Place { chosen, pending, bound: &Bits::default(), rows: 1.0, needed: &only, ..self.place };
-            if let Some(mut other) = Builder::begin(cx, place)? {
-                other.add_steps()?;
-                self.star.filters.push((join.steps[chosen].number, var, other.star));
-            }
+            self.star
+                .filters
+                .extend(Star::selection(cx, join, chosen, None)?.map(|other| (join.steps[chosen].number, var, other)));
         }
         Ok(())
     }

@@ -245,7 +245,8 @@ impl Join {
             }
             _ => (step.run_gathered(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
         };
-        let first_rows = if cx.reads_all { usize::MAX } else { len };
+        let first_rows =
+            if cx.reads_all || cx.site.sends_fragments() && !cx.has_limit && len > 1 { usize::MAX } else { len };
         let mut rows = cx.measure(number, narrowed(cx, coalesce(cx, rows, first_rows)));
         if self.has_step_for_gathered(&pending) {
             rows = gather(cx, rows, len);

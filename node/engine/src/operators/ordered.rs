@@ -4,7 +4,9 @@
 //! and more of the next ones, until it has returned five rows. Ids ascend by value only within a datatype, so that is done for each
 //! *lane* of ids with one type byte. The operator above sorts what all lanes have returned. A lane of hashes is sorted here first.
 //!
-//! It is chosen in a view, if the join is expected to have rows for enough of the facts. If it has cost as much as the whole join would,
+//! An api node has the views send the first objects instead, unless one fragment is the whole join.
+//!
+//! It is chosen if the join is expected to have rows for enough of the facts. If it has cost as much as the whole join would,
 //! that runs after all. So the scan holds the objects that it has tried, to leave their rows out then.
 
 use crate::Result;
@@ -12,8 +14,9 @@ use crate::batch::{Batch, Rows, Var, WEIGHT};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::expression::Code;
+use crate::fragment::Star;
 use crate::ids::Id;
-use crate::plan::{Aggregation, Modifier, Node, Slot, Triple};
+use crate::plan::{Aggregation, Join, Modifier, Node, Slot, Sort, Step, Triple};
 use crate::rewrite::Optimization;
 use crate::table::KeySet;
 use crate::tuning::{EXPRESSION, LOCAL_KEY};
@@ -58,7 +61,10 @@ struct Scan<'a> {
     cx: Cx<'a>,
     input: &'a Node,
     goal: Goal,
+    /// The pattern of the variable, and its place.
     triple: &'a Triple,
+    join: &'a Join,
+    position: usize,
     /// The facts that are expected to give enough rows.
     first_facts: usize,
     /// How many more objects may be tried.
@@ -83,7 +89,9 @@ impl<'a> Scan<'a> {
             Scan::new(cx, input, Goal { var, descends, rows: 1, has_more_keys: false })
         };
         match modifier {
-            _ if !cx.site.is_local() || !cx.optimizes(Optimization::OrderedScan) => None,
+            _ if !(cx.site.is_local() || cx.site.combines_patterns()) || !cx.optimizes(Optimization::OrderedScan) => {
+                None
+            }
             Modifier::Sort(sort) if sort.limit <= cx.full_rows() => {
                 let &(var, descends) = sort.keys.first()?;
                 let has_more_keys = sort.keys.len() > 1 || cx.options.repeatable;
@@ -95,18 +103,42 @@ impl<'a> Scan<'a> {
     }
 
     fn new(cx: Cx<'a>, input: &'a Node, goal: Goal) -> Option<Scan<'a>> {
-        let triple = pattern_of(input, goal.var).filter(|triple| triple.facts(cx) > goal.rows as f64)?;
+        let (join, position) = pattern_of(input, goal.var)?;
+        let triple = join.steps[position].triple().filter(|triple| triple.facts(cx) > goal.rows as f64)?;
+        if !cx.site.is_local() {
+            let is_star = matches!(input, Node::Join(_))
+                && join.steps.iter().filter_map(Step::triple).all(|other| other.slots[0] == triple.slots[0]);
+            let has_long_ties = triple.facts(cx) / triple.distinct(cx, 2) > cx.full_rows() as f64;
+            if is_star || has_long_ties {
+                return None;
+            }
+        }
         let whole = input.cost(cx, &Bits::default(), 1.0);
         let budget = ((whole.work + EXPRESSION * whole.rows) / LOCAL_KEY) as usize;
         let budget = budget.min(BATCHES_MAX * cx.full_rows());
         let first_facts = (goal.rows as f64 * triple.facts(cx) / whole.rows.max(1.0)).max(1.0) as usize;
         let tried = KeySet::new(&Bits::from_iter([goal.var]));
-        (first_facts <= budget / GROWTH).then_some(Scan { cx, input, goal, triple, first_facts, budget, tried })
+        (first_facts <= budget / GROWTH).then_some(Scan {
+            cx,
+            input,
+            goal,
+            join,
+            position,
+            triple,
+            first_facts,
+            budget,
+            tried,
+        })
     }
 
     fn run(mut self, needed: Bits) -> Rows<'a> {
         Box::pin(try_fn_stream(move |out| async move {
-            if self.all_lanes(&needed, &out).await? {
+            let is_done = if self.cx.site.is_local() {
+                self.all_lanes(&needed, &out).await?
+            } else {
+                self.by_fragments(&needed, &out).await?
+            };
+            if is_done {
                 return Ok(());
             }
             let mut rows = self.input.run(self.cx, Batch::of(1), &needed);
@@ -116,6 +148,36 @@ impl<'a> Scan<'a> {
             }
             Ok(())
         }))
+    }
+
+    /// Returns false if it has given up, or if the views would leave many rows undecided.
+    async fn by_fragments(&mut self, needed: &Bits, out: &Out) -> Result<bool> {
+        let (cx, Goal { var, descends, rows: mut missing, .. }) = (self.cx, self.goal);
+        let sample = cx.data.samples(Vec::from_iter(self.triple.slots[1].term_id(&cx.ids)?)).await?.concat();
+        if GROWTH * sample.iter().filter(|object| !object.is_inline()).count() >= sample.len() {
+            return Ok(false);
+        }
+        // With a second key, ties are kept.
+        let mut order = Sort { keys: vec![(var, descends); 2], limit: GROWTH * self.first_facts };
+        while missing > 0 && order.limit <= self.budget.min(cx.full_rows()) {
+            let Some(star) = Star::selection(cx, self.join, self.position, Some(&order))? else { break };
+            let mut rows = star.matches(cx, Batch::of(1), Bits::from_iter([var]));
+            let mut first = Batch::default();
+            while let Some(batch) = rows.try_next().await? {
+                first.append(batch);
+                first = order.first_rows(cx, first).await?;
+                if first.len > BATCHES_MAX * cx.full_rows() {
+                    return Ok(false);
+                }
+            }
+            let bindings = self.tried.unseen(&first);
+            missing = missing.saturating_sub(self.emit_rows(bindings, usize::MAX, needed, out).await?);
+            if first.len < order.limit {
+                return Ok(true);
+            }
+            order.limit *= GROWTH * GROWTH;
+        }
+        Ok(missing == 0)
     }
 
     /// Returns false if it has given up.
@@ -214,6 +276,10 @@ impl<'a> Scan<'a> {
         {
             bindings.append(present.unseen(&batch));
         }
+        self.emit_rows(bindings, enough, needed, out).await
+    }
+
+    async fn emit_rows(&self, bindings: Batch, enough: usize, needed: &Bits, out: &Out) -> Result<usize> {
         let mut rows = self.input.run(self.cx, bindings, needed);
         let mut found = 0;
         while found < enough
@@ -232,17 +298,18 @@ impl<'a> Scan<'a> {
 }
 
 /// A pattern with a variable as its object that could run first. So the variable may be bound before the node.
-fn pattern_of(node: &Node, var: Var) -> Option<&Triple> {
+fn pattern_of(node: &Node, var: Var) -> Option<(&Join, usize)> {
     match node {
         Node::Modified { input, modifier: Modifier::Distinct { vars, .. }, .. } if vars.contains(var) => {
             pattern_of(input, var)
         }
         Node::Modified { .. } => None,
         Node::Join(join) => {
-            let mut first = join.steps.iter().filter(|step| step.after.is_empty()).filter_map(|step| step.triple());
-            first.find(
-                |triple| matches!(triple.slots, [Slot::Var(_), Slot::Constant(_), Slot::Var(object)] if object == var),
-            )
+            let has_object = |triple: &Triple| matches!(triple.slots, [Slot::Var(_), Slot::Constant(_), Slot::Var(object)] if object == var);
+            Some((
+                join,
+                join.steps.iter().position(|step| step.after.is_empty() && step.triple().is_some_and(has_object))?,
+            ))
         }
     }
 }

@@ -53,7 +53,14 @@ const QUERIES: &[&str] = &[
 const GRAMMAR: &Grammar<'_> = &[
     (
         'G',
-        &["?s #P ?x .", "?s #P ?x FILTER(#C)", "?s #P ?x . #M", "?s #P ?x FILTER(#C) #M", "?s #P ?x . #M FILTER(#C)"],
+        &[
+            "?s #P ?x .",
+            "?s #P ?x FILTER(#C)",
+            "?s #P ?x . #M",
+            "?s #P ?x FILTER(#C) #M",
+            "?s #P ?x . #M FILTER(#C)",
+            "{ ?s #P ?x } UNION { ?s :link ?o ; #P ?x }",
+        ],
     ),
     (
         'M',

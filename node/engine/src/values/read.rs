@@ -82,6 +82,9 @@ impl Context<'_> {
         let mut positions = HashMap::default();
         let mut distinct = Vec::new();
         let mut position = |term @ TermId([kind, rest @ ..]): TermId| {
+            if distinct.last() == Some(&term) {
+                return distinct.len() as u32 - 1;
+            }
             *positions.entry((u128::from_le_bytes(rest), kind)).or_insert_with(|| {
                 distinct.push(term);
                 distinct.len() as u32 - 1

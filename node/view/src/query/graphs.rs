@@ -62,9 +62,11 @@ impl Picker {
     }
 
     pub fn pick(&mut self, facts: Facts) -> Facts {
+        let only_key = self.keys.iter().next().copied().filter(|_| self.keys.len() == 1);
         let is_picked = |row: &usize| {
             let triple = [0, 1, 2].map(|place| facts[place][*row]);
-            self.keys.contains(&only_given(self.given, triple))
+            let key = only_given(self.given, triple);
+            only_key.map_or_else(|| self.keys.contains(&key), |only| only == key)
                 && self.picked.as_mut().is_none_or(|picked| picked.insert(triple))
         };
         let rows: Vec<usize> = (0..facts[0].len()).filter(is_picked).collect();
