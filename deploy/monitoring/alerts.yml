@@ -132,6 +132,11 @@ groups:
         expr: |
           max by (cluster, url) (beam_backup_drill_passed) == 0
           or time() - max by (cluster, url) (beam_backup_drill_time_seconds) > 3 * 86400
+          or (
+            max by (cluster, url) (beam_backup_restorable)
+            and max by (cluster, url) (beam_backup_restorable offset 3d)
+            unless max by (cluster, url) (beam_backup_drill_passed)
+          )
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -241,6 +241,18 @@ tests:
             exp_annotations: { summary: "A certificate of g1 expires within 14 days. Renew it, and copy it there." }
       - { alertname: BeamCertificateExpires, eval_time: 10m, exp_alerts: [] }
 
+  - name: a backup has never been drilled
+    interval: 5m
+    input_series:
+      - { series: 'beam_backup_restorable{cluster="c",instance="g1",url="s3://a"}', values: 1x900 }
+    alert_rule_test:
+      - { alertname: BeamBackupUnproved, eval_time: 71h, exp_alerts: [] }
+      - alertname: BeamBackupUnproved
+        eval_time: 73h
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c, url: "s3://a" }
+            exp_annotations: { summary: "No drill of s3://a has passed in three days, or the last one has failed. Run `beam backup drill`." }
+
   - name: the writer of a backup stops, another backup has no base, and a drill fails
     interval: 1m
     input_series:

@@ -23,7 +23,7 @@ const PREFIX: &str = "PREFIX : <urn:x:>";
 const SPREAD: &str = "spread";
 const PATIENCE: Duration = Duration::from_secs(300);
 
-/// More than the 512 facts that a traversal reads in one step, and than the 128 keys of a look-up.
+/// More than the 128 facts that a traversal reads in one step, and than the 128 keys of a look-up.
 const PEOPLE: usize = 600;
 
 #[test]

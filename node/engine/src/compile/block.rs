@@ -5,10 +5,12 @@
 //! *sensitive* to it: it is hidden from the pattern, and compared afterwards.
 
 use super::Compiler;
+use super::formulas::Constant;
 use crate::Result;
 use crate::batch::Var;
 use crate::bits::Bits;
 use crate::plan::{Action, Consumer, Join, Node, Role, Step, Subquery};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The left side of a join becomes a subquery at most once for so many steps that a join may have: 32 times in a query.
@@ -38,6 +40,8 @@ pub struct Block {
     pub reads_graph: bool,
     /// The block has other rows each time that it runs, as with RAND.
     pub volatile: bool,
+    /// The variables to which BIND or VALUES gives the same term in all rows.
+    pub constants: BTreeMap<Var, Constant>,
 }
 
 impl Block {
@@ -53,7 +57,7 @@ impl Block {
     /// What is known of its rows, without its steps.
     pub fn outline(&self) -> Block {
         let [certain, maybe, sensitive] = [&self.certain, &self.maybe, &self.sensitive].map(Bits::clone);
-        Block { steps: Vec::new(), certain, maybe, sensitive, ..*self }
+        Block { steps: Vec::new(), constants: BTreeMap::new(), certain, maybe, sensitive, ..*self }
     }
 
     /// Joins a block, if neither is sensitive to what the other binds.
@@ -66,6 +70,7 @@ impl Block {
         self.sensitive |= &other.sensitive;
         self.reads_graph |= other.reads_graph;
         self.volatile |= other.volatile;
+        self.constants.extend(other.constants);
     }
 }
 

@@ -2,6 +2,7 @@
 //! pass the filter, but never fewer.
 
 use super::Compiler;
+use super::block::Block;
 use super::formulas::Constant;
 use crate::Result;
 use crate::values::{IdRange, IdRanges, Scalar};
@@ -29,12 +30,12 @@ const INSTANTS: &[Family] = &[Family::DateTime, Family::Date, Family::Other];
 type Demands<'e> = BTreeMap<&'e Variable, Vec<IdRange>>;
 
 impl Compiler<'_> {
-    pub(super) fn demands<'e>(&mut self, condition: &'e E) -> Result<Demands<'e>> {
+    pub(super) fn demands<'e>(&mut self, block: &Block, condition: &'e E) -> Result<Demands<'e>> {
         let mut all = Demands::new();
         match (condition, condition.as_call()) {
             (E::And(operands), _) => {
                 for operand in operands {
-                    for (variable, mut ranges) in self.demands(operand)? {
+                    for (variable, mut ranges) in self.demands(block, operand)? {
                         if let Some(known) = all.remove(variable) {
                             self.meter.spend(OPERAND_STEPS * known.len())?;
                             ranges =
@@ -44,13 +45,13 @@ impl Compiler<'_> {
                     }
                 }
             }
-            (E::Or(operands), _) => all = self.any_of(operands, Self::demands)?,
+            (E::Or(operands), _) => all = self.any_of(operands, |this, operand| this.demands(block, operand))?,
             (E::In(operand, list), _) => {
-                all = self.any_of(list, |this, item| this.compared(operand, Operator::Equal, item))?
+                all = self.any_of(list, |this, item| this.compared(block, operand, Operator::Equal, item))?
             }
             (E::Compare(operator, operands), _) => {
-                all = self.compared(&operands[0], *operator, &operands[1])?;
-                all.extend(self.compared(&operands[1], mirrored(*operator), &operands[0])?);
+                all = self.compared(block, &operands[0], *operator, &operands[1])?;
+                all.extend(self.compared(block, &operands[1], mirrored(*operator), &operands[0])?);
             }
             (_, Some(("sameTerm", [E::Variable(variable), other] | [other, E::Variable(variable)]))) => {
                 all.extend(self.folded(other)?.map(|constant| (variable, vec![IdRange::only(constant.term)])));
@@ -95,13 +96,17 @@ impl Compiler<'_> {
     }
 
     /// What a comparison demands, if its right side is constant, and its left side is a variable or a simple function of one.
-    fn compared<'e>(&mut self, left: &'e E, operator: Operator, right: &E) -> Result<Demands<'e>> {
+    fn compared<'e>(&mut self, block: &Block, left: &'e E, operator: Operator, right: &E) -> Result<Demands<'e>> {
         let (function, variable) = match (left, left.as_call()) {
             (E::Variable(variable), _) => (None, variable),
             (_, Some((function @ ("YEAR" | "LANG" | "STR"), [E::Variable(variable)]))) => (Some(function), variable),
             _ => return Ok(Demands::new()),
         };
-        let Some(constant) = self.folded(right)? else { return Ok(Demands::new()) };
+        let constant = match right {
+            E::Variable(other) => block.constants.get(&self.var(other)).copied(),
+            _ => self.folded(right)?,
+        };
+        let Some(constant) = constant else { return Ok(Demands::new()) };
         let ranges = match (function, operator, right) {
             (None, ..) => of_comparison(operator, &constant),
             (Some("YEAR"), ..) => of_year(operator, constant.value),

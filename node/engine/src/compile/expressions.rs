@@ -91,6 +91,7 @@ impl Compiler<'_> {
     }
 
     pub(super) fn bind(&mut self, block: &mut Block, var: Var, source: &E) -> Result<()> {
+        block.constants.extend(self.folded(source)?.map(|constant| (var, constant)));
         let expression = self.expression(block, source, Wanted::Term)?;
         self.add_expression(block, expression, Bits::from_iter([var]), |expression| Action::Bind(var, expression))
     }

@@ -21,6 +21,7 @@ const FOLDED_DEPTH_MAX: usize = 4;
 const LITERAL_BYTES_MAX: usize = 1024;
 
 /// The term that an expression has in all rows.
+#[derive(Clone, Copy)]
 pub struct Constant {
     pub id: Id,
     pub term: TermId,
@@ -58,7 +59,11 @@ impl Compiler<'_> {
             }
             _ => None,
         };
-        let Some::<oxrdf::Term>(written) = term else { return Ok(None) };
+        self.constant_of(term)
+    }
+
+    pub(super) fn constant_of(&mut self, term: Option<oxrdf::Term>) -> Result<Option<Constant>> {
+        let Some(written) = term else { return Ok(None) };
         let id = self.id(written.clone())?;
         if id == UNBOUND {
             return Ok(None);

@@ -5,7 +5,7 @@ use super::block::Block;
 use crate::Result;
 use crate::batch::Var;
 use crate::bits::Bits;
-use crate::plan::{Action, Modifier, Role, Slot, Step, Subquery, Triple};
+use crate::plan::{Action, Modifier, Node, Role, Slot, Step, Subquery, Triple};
 use crate::rewrite::Optimization;
 use crate::values::{IdRange, IdRanges};
 use beam_sparql::algebra::{Expression as E, Operator};
@@ -21,11 +21,13 @@ impl Compiler<'_> {
     /// Returns whether the estimates of the block now include the filter.
     pub(super) fn add_hints(&mut self, block: &mut Block, condition: &E) -> Result<bool> {
         let mut is_estimated = false;
-        for (variable, ranges) in self.demands(condition)? {
+        for (variable, ranges) in self.demands(block, condition)? {
             let var = self.var(variable);
             is_estimated |= self.add_demand(block, var, ranges.into_iter().collect())?;
         }
-        if let E::Compare(Operator::Less | Operator::Greater, operands) = condition {
+        if let E::Compare(Operator::Less | Operator::Greater, operands) = condition
+            && !is_estimated
+        {
             if self.optimizes(Optimization::StrictOrder) {
                 self.add_difference(block, operands.each_ref())?;
             }
@@ -73,6 +75,12 @@ impl Compiler<'_> {
                     triple.objects = Some(objects);
                     self.triples[triple.number].objects = triple.objects.clone();
                     is_estimated = true;
+                }
+                // What may be bound before a sub-select may also be filtered inside of it.
+                Action::Subquery(Subquery { node, pushable, forced, role: Role::Plain })
+                    if !step.is_hint && pushable.contains(var) && forced.is_empty() =>
+                {
+                    self.restrict(steps_below(node), var, ranges)?;
                 }
                 Action::Union(branches) => {
                     let recent = self.recent(branches.len());
@@ -135,6 +143,13 @@ impl Compiler<'_> {
 
 fn add_hint(block: &mut Block, steps: impl IntoIterator<Item = Step>) {
     block.steps.extend(steps.into_iter().map(|step| Step { is_hint: true, ..step }));
+}
+
+fn steps_below(node: &mut Node) -> &mut [Step] {
+    match node {
+        Node::Join(join) => &mut join.steps,
+        Node::Modified { input, .. } => steps_below(input),
+    }
 }
 
 fn triples(steps: &[Step]) -> impl Iterator<Item = &Triple> {

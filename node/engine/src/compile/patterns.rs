@@ -93,7 +93,14 @@ impl Compiler<'_> {
             columns.push((self.var(variable), column));
             self.settle()?;
         }
-        Ok(self.values(Batch::of_columns(values.rows, columns)))
+        let mut block = self.values(Batch::of_columns(values.rows, columns));
+        if values.rows == 1 {
+            for (variable, cell) in values.variables.iter().zip(&values.cells) {
+                let var = self.var(variable);
+                block.constants.extend(self.constant_of(cell.clone())?.map(|constant| (var, constant)));
+            }
+        }
+        Ok(block)
     }
 
     pub(super) fn triples(&mut self, patterns: &[TriplePattern]) -> Result<Block> {

@@ -17,7 +17,7 @@ use crate::context::Cx;
 use crate::expression::Expression;
 use crate::ids::{Id, UNBOUND};
 use crate::kept::{HashTable, Origin, TableKey};
-use crate::plan::{Action, Join, Place, Step};
+use crate::plan::{Action, Join, Mode, Place, Step};
 use crate::table::Table;
 use crate::terms::Slices;
 use crate::values::Scalar;
@@ -100,14 +100,12 @@ impl<'a> EquiJoin<'a> {
 fn steps_of(cx: Cx<'_>, Place { join, pending, bound, .. }: Place<'_, '_>, vars: &Bits) -> Option<Bits> {
     let mut vars = vars.clone();
     let mut steps = Bits::default();
-    let belongs = |step: &Step, vars: &Bits| match step.is_hint || step.binds.is_empty() && step.triple().is_none() {
-        true => {
-            step.mentions.meets(vars)
-                && !step.mentions.meets(bound)
-                && (&step.needs | &step.binds).is_subset(vars)
-                && !matches!(step.action, Action::Copy { .. })
-        }
-        false => step.mentions.meets(vars),
+    let belongs = |step: &Step, vars: &Bits| {
+        // A step that only drops rows may as well run for the pairs. Any other one may bind what it mentions.
+        let only_drops =
+            step.is_hint || matches!(step.action, Action::Filter(_) | Action::Correlated { mode: Mode::Exists(_), .. });
+        let is_ready = || !step.mentions.meets(bound) && (&step.needs | &step.binds).is_subset(vars);
+        step.mentions.meets(vars) && !matches!(step.action, Action::Copy { .. }) && (!only_drops || is_ready())
     };
     while let Some(i) = pending.iter().find(|i| !steps.contains(*i) && belongs(&join.steps[*i], &vars)) {
         steps.insert(i);

@@ -74,7 +74,7 @@ pub enum Routing {
 pub enum Routed {
     /// A batch, and the steps that it still needs.
     Rows(Batch, Bits),
-    /// The ids of all rows so far are released next.
+    /// All rows so far must be consumed before the join goes on, because it measures or releases their ids.
     Barrier,
 }
 
@@ -156,6 +156,10 @@ impl Join {
                 // Between two batches of the first step, only the constants are in use. So a scan of any length can forget all other ids.
                 let is_between_scans = depth == 2 && frame.is_scan;
                 if self.releases && matches!(routing, Routing::Whole | Routing::Dividing) && is_between_scans {
+                    // The size of computed texts is known only when their morsels have run.
+                    if routing == Routing::Dividing && self.computes_texts() {
+                        out.emit(Routed::Barrier).await;
+                    }
                     let bytes_max = cx.memory.max / RELEASE_FRACTION;
                     note_terms(cx, frame.returned - frame.released, bytes_max);
                     if cx.ids.bytes() > bytes_max {
@@ -186,6 +190,10 @@ impl Join {
             Ok(())
         });
         rows.boxed()
+    }
+
+    fn computes_texts(&self) -> bool {
+        self.steps.iter().any(|step| matches!(&step.action, Action::Bind(_, expression) if expression.is_slow()))
     }
 
     /// As how many rows one counts, for the work of some steps.

@@ -384,8 +384,8 @@ fn a_condition_names_what_it_read() {
         changes.reads,
         reads(&[
             AccessPath::SubjectPredicate(id("alice"), id("knows")),
-            AccessPath::SubjectPredicate(id("bob"), id("name")),
-            AccessPath::SubjectPredicate(id("carol"), id("name")),
+            AccessPath::SubjectPredicateObject(id("bob"), id("name"), TermId::of_text("Bob").unwrap()),
+            AccessPath::SubjectPredicateObject(id("carol"), id("name"), TermId::of_text("Bob").unwrap()),
         ])
     );
     // Look-ups without results are in the read set, too.

@@ -5,7 +5,7 @@ use crate::testing::values::{PREFIXES, compare, dataset, plain, terms};
 use crate::testing::{Database, Memory, run, with_plan};
 use beam_rdf::convert::from_oxrdf;
 use beam_wire::TermId;
-use oxrdf::Dataset;
+use oxrdf::{Dataset, GraphName, Literal, NamedNode, Quad};
 use std::collections::HashSet;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -25,6 +25,17 @@ fn assert_plain_rows(pattern: &str) {
     assert_eq!(found.len(), expected.len(), "{pattern}");
 }
 
+/// Counts the rows of a pattern among resources with the numbers from 1 to 8.
+fn assert_plain_count(pattern: &str) {
+    let iri = |name: &str| NamedNode::new_unchecked(format!("http://example.com/{name}"));
+    let fact = |i: i64| Quad::new(iri(&format!("n{i}")), iri("number"), Literal::from(i), GraphName::DefaultGraph);
+    let (mut memory, facts) = (Memory::default(), (1..=8).map(fact).collect());
+    memory.replace(&facts);
+    let query = format!("PREFIX : <http://example.com/> SELECT (COUNT(*) AS ?n) {{ {pattern} }} HAVING (COUNT(*) > 0)");
+    let [found, expected] = [memory, plain(&facts)].map(|database| database.query(&query, None).unwrap().1);
+    assert_eq!((expected.len(), found), (1, expected), "{pattern}");
+}
+
 #[test]
 fn kernels_have_the_results_of_the_interpreter() {
     let functions = "YEAR MONTH DAY HOURS MINUTES SECONDS - ! ABS FLOOR CEIL ROUND isNUMERIC isLITERAL isTRIPLE STRLEN LANG DATATYPE \
@@ -42,6 +53,27 @@ fn a_hash_join_finds_all_equal_values() {
         .map(|condition| format!("FILTER({condition})"))
         .iter()
         .for_each(|filter| assert_plain_rows(filter));
+}
+
+#[test]
+fn a_hash_join_waits_for_what_only_some_rows_bind() {
+    for binder in ["{ ?c :number ?z } UNION { ?a :number ?t }", "VALUES (?z ?a) { (1 UNDEF) (UNDEF :none) }"] {
+        assert_plain_count(&format!("?a :number ?x . ?c :number ?y {binder} FILTER(?x = ?y + ?z)"));
+    }
+}
+
+#[test]
+fn ranges_come_from_bound_constants_and_reach_into_sub_selects() {
+    for pattern in [
+        "BIND(2 + 3 AS ?low) ?s :number ?x FILTER(?x > ?low)",
+        "VALUES ?low { 5 } ?s :number ?x FILTER(?x > ?low)",
+        "VALUES ?low { 5 1 } ?s :number ?x FILTER(?x > ?low)",
+        "{ BIND(5 AS ?low) } UNION { BIND(1 AS ?low) } ?s :number ?x FILTER(?x > ?low)",
+        "{ SELECT ?x { ?s :number ?x } GROUP BY ?x } FILTER(?x > 5)",
+        "{ SELECT DISTINCT ?x { SELECT ?x { ?s :number ?x } ORDER BY ?x LIMIT 7 } } FILTER(?x > 5)",
+    ] {
+        assert_plain_count(pattern);
+    }
 }
 
 #[test]

@@ -2,17 +2,15 @@
 
 use super::table::Shared;
 use beam_wire::env::Task;
-use beam_wire::message::Call;
 use beam_wire::message::contain::NodeRequest;
 use beam_wire::message::node::NodeKinds;
 use beam_wire::message::query::ViewNext;
-use beam_wire::message::view::{
-    GraphChoice, Span, ViewDifference, ViewInstances, ViewInstancesReply, ViewStatus, ViewStatusReply,
-};
+use beam_wire::message::view::{ViewInstances, ViewInstancesReply, ViewStatus, ViewStatusReply};
+use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{CallOptions, Lane, NodeAddress, Peer};
 use beam_wire::resilience::Backoff;
-use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Range, Role, Version};
-use futures::future::try_join4;
+use beam_wire::{CallError, Code, Name, Role};
+use futures::future::try_join3;
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::Arc;
@@ -90,19 +88,17 @@ async fn listen_to<C: Call>(
         let runs_queries = knows(&peer, ViewNext { cursor: 0, close: true }, deadline);
         // That call came in the same release as pieces that name their query.
         let names_queries = knows(&peer, NodeRequest { trace: 0 }, deadline);
-        // And that one came with the union.
-        let knows_union = knows(&peer, NodeKinds, deadline);
-        let at = Version { epoch: Epoch(0), index: LogIndex(0) };
-        let span = Span { after: at.index, at, range: Range::ALL, graphs: GraphChoice::All, subjects: None };
-        let nothing = ViewDifference { span, inserted: None, from: None, limit: 0 };
-        let (runs_queries, names_queries, knows_union, lists_changes) =
-            try_join4(runs_queries, names_queries, knows_union, knows(&peer, nothing, deadline)).await?;
+        let (runs_queries, names_queries, kinds) =
+            try_join3(runs_queries, names_queries, kinds_of(&peer, deadline)).await?;
+        let has = |kind: Kind| kinds.contains(&(kind as u16));
         // The node may have restarted with other data.
         record.set_log(None);
         record.set_runs_queries(runs_queries);
         record.set_names_queries(names_queries);
-        record.set_knows_union(knows_union);
-        record.set_lists_changes(lists_changes);
+        // That call came with the union.
+        record.set_knows_union(has(Kind::NodeKinds));
+        record.set_lists_changes(has(Kind::ViewDifference));
+        record.set_runs_fragments(has(Kind::ViewFragment));
     }
     let mut round_trip = Duration::MAX;
     loop {
@@ -127,5 +123,13 @@ async fn knows<C: Call>(peer: &Peer, request: C, deadline: Instant) -> Result<bo
     match peer.call(&request, CallOptions { deadline: Some(deadline) }).await?.next().await {
         Err(error) if error.code == Code::UnknownKind => Ok(false),
         answer => answer.map(|_| true),
+    }
+}
+
+/// The calls that a node lists. An older version lists none.
+async fn kinds_of(peer: &Peer, deadline: Instant) -> Result<Vec<u16>, CallError> {
+    match peer.call(&NodeKinds, CallOptions { deadline: Some(deadline) }).await?.next().await {
+        Err(error) if error.code == Code::UnknownKind => Ok(Vec::new()),
+        answer => Ok(answer?.map_or_else(Vec::new, |reply| reply.kinds)),
     }
 }

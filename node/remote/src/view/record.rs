@@ -45,6 +45,7 @@ pub struct Record {
     names_queries: AtomicBool,
     knows_union: AtomicBool,
     lists_changes: AtomicBool,
+    runs_fragments: AtomicBool,
     log: Mutex<Option<LogIdentity>>,
     in_flight: AtomicU32,
     round_trip_us: AtomicU32,
@@ -60,6 +61,7 @@ impl Record {
             names_queries: AtomicBool::new(false),
             knows_union: AtomicBool::new(false),
             lists_changes: AtomicBool::new(false),
+            runs_fragments: AtomicBool::new(false),
             log: Mutex::default(),
             in_flight: AtomicU32::new(0),
             round_trip_us: AtomicU32::new(0),
@@ -99,13 +101,17 @@ impl Record {
         self.lists_changes.load(Ordering::Relaxed)
     }
 
-    /// Whether this node knows `ViewFragment` and `ViewSample`, which came in the same release as the lists of changes.
-    pub fn runs_fragments(&self) -> bool {
-        self.lists_changes()
-    }
-
     pub(super) fn set_lists_changes(&self, lists: bool) {
         self.lists_changes.store(lists, Ordering::Relaxed);
+    }
+
+    /// Whether this node knows `ViewFragment` and `ViewSample`.
+    pub fn runs_fragments(&self) -> bool {
+        self.runs_fragments.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_runs_fragments(&self, runs: bool) {
+        self.runs_fragments.store(runs, Ordering::Relaxed);
     }
 
     /// The log that its views follow, if that was asked since the node started.

@@ -20,7 +20,7 @@ pub struct Add {
     /// The machine, as DATACENTER=IP[:PORT]
     #[arg(value_name = "MACHINE", value_parser = named_machine)]
     machine: Machine,
-    /// Give it only a log node, which votes and does not lead
+    /// Give it only a log node, which votes and hands leadership on
     #[arg(long)]
     witness: bool,
     /// Give it no vote
