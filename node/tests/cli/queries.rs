@@ -147,12 +147,14 @@ fn queries_are_explained_limited_listed_and_cancelled() {
     let endless = |aggregate| {
         format!("SELECT ({aggregate} AS ?x) {{ ?a ?p ?b . ?c ?p ?d . ?e ?p ?f . ?g ?p ?h . ?i ?p ?j . ?k ?p ?l }}")
     };
+    // Matches that are only counted would be multiplied at once.
+    let sum = "SUM(?b + ?d + ?f + ?h + ?j + ?l)";
     let listed = || json(&["status", "--queries", "--output", "json"])["queries"][0].take();
     let running = || {
-        let mut command = cluster.home.command(&["query", &endless("COUNT(*)")]);
+        let mut command = cluster.home.command(&["query", &endless(sum)]);
         let mut process = command.stderr(Stdio::piped()).spawn().unwrap();
         let mut listed = std::iter::repeat_with(listed).take_while(|_| process.try_wait().unwrap().is_none());
-        let found = listed.find(|query| query["state"] == "running" && query["query"] == endless("COUNT(*)")).unwrap();
+        let found = listed.find(|query| query["state"] == "running" && query["query"] == endless(sum)).unwrap();
         (process, found)
     };
     // However a command ends, nothing of it goes on: a slow query is sent to several api nodes.

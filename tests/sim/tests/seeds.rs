@@ -78,6 +78,10 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 70551",
     // A new view waited for truncated entries that only a removed log node still had, and a repartitioning never ended.
     "--seeds 70886",
+    // The report of a backup was aged by a wall clock that had jumped, so a dead writer looked alive.
+    "--seeds 71224",
+    // The only voter had a clock that was ahead, and the check did not allow a delayed standby to wait for that time.
+    "--seeds 71912",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.
@@ -97,7 +101,7 @@ fn assert_no_violation(runs: &[&str]) {
 /// A change of the product gives seeds other stories. If these then miss a counter, `--seeds 0..200` prints others.
 #[test]
 fn a_batch_reaches_every_counter_without_a_violation() {
-    let seeds = "70672,70681,70753,70765,70788,70796,70821,70822,70846,70850,70851,70852,70855";
+    let seeds = "70681,70753,70765,70788,70796,70822,70846,70851,70852,70855,71437,71622";
     let (code, text) = simulate(&format!("--seeds {seeds} --no-shrink"));
     assert_eq!(code, 0, "{text}");
     assert!(text.contains(&format!("enough to reach every counter: {seeds}\n")), "{text}");
@@ -121,7 +125,7 @@ fn long_seeds_that_have_found_faults_pass() {
     assert_no_violation(LONG_REGRESSIONS);
 }
 
-/// Event 1 cuts the power of all nodes, and event 2 shifts the timing.
+/// Event 1 cuts the power of all nodes, and event 3 that of a log node again.
 #[test]
 fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
     let (code, text) = simulate("--seeds 159 --plant JournalNotSynced --only 1,2,3,4");
@@ -129,7 +133,7 @@ fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
     assert!(text.contains("VIOLATION of Errors") && text.contains("Timeline in seconds"), "{text}");
     let command = text.lines().last().unwrap();
     let needed = command.split_once("--seeds 159 --plant JournalNotSynced --only ").expect(command).1;
-    assert!(needed.starts_with("1,2 "), "{command}");
+    assert!(needed.starts_with("1,3 "), "{command}");
 }
 
 #[test]

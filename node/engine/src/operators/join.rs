@@ -135,6 +135,7 @@ impl Join {
                     if pending.is_empty() {
                         out.emit(Routed::Rows(batch.keep(&needed), pending)).await;
                     } else if routing == Routing::Dividing
+                        && batch.len > 1
                         && batch.len * self.row_weight(&pending) >= cx.full_rows() / MORSEL_DIVISOR
                     {
                         let rows_max = if is_gathered(cx, batch.len) {

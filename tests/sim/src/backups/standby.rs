@@ -5,7 +5,7 @@ use crate::check::Checker;
 use crate::scenario::{Event, Kind, Scenario};
 use crate::site::Site;
 use anyhow::{Result, ensure};
-use beam_backup::continuous::catalog::Goal;
+use beam_backup::continuous::catalog::{Catalog, Goal};
 use beam_backup::continuous::standby::Limit;
 use beam_certs::days;
 use beam_client::Client;
@@ -14,7 +14,7 @@ use beam_node::node::{BackupUse, FromBackup};
 use beam_testbed::{TopologyBuilder, name};
 use beam_tests::SimCluster;
 use beam_tests::backups::bucket;
-use beam_wire::{ClientRole, Position, Role, Version};
+use beam_wire::{ClientRole, Position, Role, Timestamp, Version};
 use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
@@ -25,6 +25,8 @@ const NODE: &str = "standby";
 
 pub struct Standby {
     client: Client,
+    /// It is delayed, and the only voter may have stamped entries with a clock that was ahead.
+    may_wait_for_time: bool,
 }
 
 pub async fn start(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
@@ -40,7 +42,8 @@ pub async fn start(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()
     let client = cluster.client(&name("far"), &[name("far")], ClientRole::Reader).await?;
     let has_times = !Scenario::draw(site.scenario.seed).has(Kind::Upgrade);
     if has_times || limit == Limit::Until(Goal::Latest) {
-        site.backups.standby.replace(Some(Rc::new(Standby { client })));
+        let may_wait_for_time = matches!(limit, Limit::Delay(_)) && site.scenario.has(Kind::ClockJump);
+        site.backups.standby.replace(Some(Rc::new(Standby { client, may_wait_for_time })));
     }
     let (owner, chance) = (site.clone(), Chance::new(site.scenario.seed, NODE));
     site.spawn(async move {
@@ -66,6 +69,9 @@ async fn supervise(site: &Site, cluster: &mut SimCluster, chance: &Chance) -> Re
 pub async fn has(site: &Site, version: Version) -> Result<()> {
     let Some(standby) = site.backups.standby.borrow().clone() else { return Ok(()) };
     let found = standby.client.version_of(Position::Latest).await?.version;
+    if found < version && standby.may_wait_for_time && found >= archived_until_now(site).await? {
+        return Ok(());
+    }
     ensure!(found >= version, "it is at version {found}, and the cluster at {version}");
     let facts = async |client: &Client| {
         let query = "SELECT * { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }";
@@ -79,4 +85,11 @@ pub async fn has(site: &Site, version: Version) -> Result<()> {
             .violate(Checker::Backups, format!("the standby has other facts than the cluster at version {found}"));
     }
     Ok(())
+}
+
+/// The newest version of the backup whose time is not in the future.
+async fn archived_until_now(site: &Site) -> Result<Version> {
+    let (env, bucket) = (&site.env, bucket(&site.backups.others));
+    let now = Goal::Time(Timestamp::from_unix(env.unix_time()));
+    Ok(Catalog::load(env, &bucket).await?.find(env, &bucket, now).await?.version())
 }
