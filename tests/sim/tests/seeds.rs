@@ -82,6 +82,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 71224",
     // The only voter had a clock that was ahead, and the check did not allow a delayed standby to wait for that time.
     "--seeds 71912",
+    // An older backup was restored after another restore, and the check expected a watch to reach the lost epoch.
+    "--seeds 72199",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -130,6 +130,8 @@ pub async fn restore_backup(site: &Site, event: &Event, chance: &Chance) -> Resu
     let restored = restore(&site.env, &log_in(backup), Some(to), target, |_| {}).await?;
     let origin = Origin { parent: manifest.epoch(), kept: to, lost_after: to, is_from_views: false };
     site.recorder.logs.borrow_mut().announce(restored.epoch, origin);
+    // The backup knows nothing of later epochs, which may have higher numbers. No watch can reach those.
+    site.history.borrow_mut().newest.take_if(|newest| newest.epoch > restored.epoch);
     // The other views copy from these.
     for view in topology.nodes_in(&founder.datacenter).filter(|node| !node.serves.is_empty()) {
         let directory = site.machine(&view.name).context("it has no machine")?.view_directory();
