@@ -84,6 +84,8 @@ const LONG_REGRESSIONS: &[&str] = &[
     "--seeds 71912",
     // An older backup was restored after another restore, and the check expected a watch to reach the lost epoch.
     "--seeds 72199",
+    // The operator gave up one of two logs, but kept a view of it whose epoch both had in common.
+    "--seeds 72275",
 ];
 
 /// Runs the simulator, and returns its exit code and its output.

@@ -195,10 +195,15 @@ async fn give_up_one_side(site: &Site, survey: &Survey) {
     let Some(kept) = site.recorder.logs.borrow_mut().choose(&epochs) else { return };
     // No watch can reach a version of the other side.
     site.history.borrow_mut().newest.take_if(|newest| !kept.contains(&newest.epoch));
+    // A recovery from views that had just been restored gives the log another identity.
+    let kept_log =
+        survey.views.iter().filter(|view| view.place.version.epoch == kept[0]).find_map(|view| view.place.log);
+    let is_given_up = |view: &ViewData| {
+        !kept.contains(&view.place.version.epoch) || view.place.log.zip(kept_log).is_some_and(|(own, kept)| own != kept)
+    };
     for machine in site.machines() {
         let has_other_log = logs.iter().any(|(node, epoch)| *node == machine.name && !kept.contains(epoch));
-        let is_other_view = |view: &ViewData| view.node == machine.name && !kept.contains(&view.place.version.epoch);
-        let has_other_view = survey.views.iter().any(is_other_view);
+        let has_other_view = survey.views.iter().any(|view| view.node == machine.name && is_given_up(view));
         if !has_other_log && !has_other_view {
             continue;
         }
