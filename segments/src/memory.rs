@@ -14,7 +14,7 @@ use crate::texts::TextPage;
 use foldhash::fast::FixedState;
 use quick_cache::Weighter;
 use quick_cache::sync::{Cache, DefaultLifecycle};
-use std::any::Any;
+use std::any::{Any, TypeId};
 use std::hash::Hash;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
@@ -86,6 +86,8 @@ pub(crate) enum TextKey {
 enum ListOf {
     Edges(Edges),
     Stretch(Stretch),
+    /// What a reader has made, by its type and a key.
+    Derived(TypeId, u128),
 }
 
 impl Memory {
@@ -219,6 +221,17 @@ impl Account {
 
     pub fn remove_excerpt(&self, stretch: Stretch) {
         self.memory.lists.remove(&(self.number, ListOf::Stretch(stretch)));
+    }
+
+    pub fn derived<T: Any + Send + Sync>(&self, key: u128) -> Option<Arc<T>> {
+        let (list, _) = self.memory.lists.get(&(self.number, ListOf::Derived(TypeId::of::<T>(), key)))?;
+        Some(list.downcast().expect("its type is part of the key"))
+    }
+
+    pub fn keep_derived<T: Any + Send + Sync>(&self, key: u128, list: Arc<T>, bytes: usize) {
+        self.memory
+            .lists
+            .insert((self.number, ListOf::Derived(TypeId::of::<T>(), key)), (list, self.count_cached(bytes)));
     }
 
     fn sized_list(&self, bytes: usize, list: impl Any + Send + Sync) -> (Arc<dyn Any + Send + Sync>, usize) {

@@ -11,6 +11,7 @@ use crate::table::{Table, TableIndex};
 use crate::texts::TextIndex;
 use beam_wire::TermId;
 use serde::{Deserialize, Serialize};
+use std::any::Any;
 use std::sync::{Arc, OnceLock};
 
 /// The last bytes of a segment. Another format gets others.
@@ -110,6 +111,21 @@ impl Segment {
     /// known. It must be called before anything is cached of the rows, and only the first call counts.
     pub fn set_inserted(&self, index: u64) {
         self.inserted.get_or_init(|| index);
+    }
+
+    /// What [`Segment::keep_derived`] was given for this type and key, unless it was evicted.
+    pub fn derived<T: Any + Send + Sync>(&self, key: u128) -> Option<Arc<T>> {
+        self.account.derived(key)
+    }
+
+    /// Caches something of so many bytes that a reader has computed from the segment.
+    pub fn keep_derived<T: Any + Send + Sync>(&self, key: u128, list: Arc<T>, bytes: usize) {
+        self.account.keep_derived(key, list, bytes)
+    }
+
+    /// Anything larger would not stay in that cache.
+    pub fn derived_bytes_max(&self) -> usize {
+        (self.account.limit() / 8) as usize
     }
 
     /// The index of [`Segment::set_inserted`].

@@ -5,7 +5,7 @@ use super::ids::{Id, Ids};
 use super::terms::EncodedTerms;
 use crate::dataset::Graphs;
 use crate::source::Fragments;
-use crate::values::{IdRange, IdRanges};
+use crate::values::{IdRange, IdRanges, ValueOrder};
 use beam_wire::TermId;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
@@ -81,6 +81,15 @@ pub trait Data: Send + Sync {
         _facts: usize,
     ) -> Result<Option<Vec<TermId>>> {
         Ok(None)
+    }
+
+    /// At least the objects of a predicate among [hashed values](IdRange::is_of_hashed_values). None if it has no such orders.
+    fn value_orders(
+        &self,
+        _predicate: TermId,
+        _hashes: IdRange,
+    ) -> BoxFuture<'_, Result<Option<Vec<Arc<ValueOrder>>>>> {
+        Box::pin(async { Ok(None) })
     }
 
     /// For each predicate, or for none, objects that each stand for the same share of its facts.

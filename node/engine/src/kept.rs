@@ -7,9 +7,11 @@ use crate::context::lock;
 use crate::data::Indexed;
 use crate::dataset::Graphs;
 use crate::expression::Memo;
+use crate::ids::Id;
 use crate::memory::Held;
 use crate::operators::{ChangedKeys, Gathering};
 use crate::table::Table;
+use beam_wire::TermId;
 use bytes::Bytes;
 use foldhash::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -26,6 +28,8 @@ pub struct Kept {
     pub memos: Mutex<HashMap<usize, Vec<Memo>>>,
     /// Semi-join filters, by the number of a step and a variable. None if one was given up.
     pub filters: Mutex<HashMap<(usize, Var), Option<Bytes>>>,
+    /// At an api node, the languages of the texts in the current batch.
+    pub languages: Mutex<HashMap<Id, TermId>>,
     pub gathering: Gathering,
     largest_scan: AtomicUsize,
 }
@@ -73,6 +77,7 @@ impl Kept {
         lock(&self.tables).clear();
         lock(&self.indexes).clear();
         lock(&self.memos).clear();
+        lock(&self.languages).clear();
     }
 
     pub fn table_state(&self, key: &TableKey) -> TableState {

@@ -81,7 +81,7 @@ pub use source::{BATCH_MAX, FactPages, Found, Fragments, Source, Subjects};
 pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
 pub use update::{ChangedFacts, Changes, FactMap, Large, Reads, plan_update};
-pub use values::{IdRange, IdRanges};
+pub use values::{IdRange, IdRanges, ValueOrder, digest};
 
 use beam_wire::env::Control;
 use tokio::time::Instant;

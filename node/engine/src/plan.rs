@@ -102,6 +102,10 @@ pub enum Consumer {
         skip: usize,
         take: usize,
     },
+    /// So many distinct rows are enough.
+    Distinct {
+        limit: usize,
+    },
     Group {
         partials: Vec<Partial>,
         /// The variables that its keys and its other aggregates read.

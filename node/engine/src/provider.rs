@@ -40,6 +40,11 @@ pub trait RowProvider: Send + Sync {
     /// At least its rows that agree with one of the [keys](Table::keys) of the input, including their columns of the key.
     fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a>;
 
+    /// All its rows, if they are written in the query.
+    fn table(&self) -> Option<&Batch> {
+        None
+    }
+
     /// None if its rows are exact. Otherwise they are candidates, and only those count that pass this condition on its own variables.
     fn recheck(&self) -> Option<&Expression> {
         None
@@ -67,6 +72,10 @@ pub struct Values {
 }
 
 impl RowProvider for Values {
+    fn table(&self) -> Option<&Batch> {
+        Some(&self.rows)
+    }
+
     fn cost(&self, _: Cx<'_>, bound: &Bits, rows: f64) -> Cost {
         let size = self.rows.len as f64;
         let fanout = if self.certain.meets(bound) { size.min(SELECTIVITY) } else { size };

@@ -60,6 +60,9 @@ pub trait Fragments: Send + Sync {
     /// See [`Data::samples`](crate::Data::samples).
     fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>, CallError>>;
 
+    /// The language of each of some distinct texts, as an inline string. It needs views that take options.
+    fn languages(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Option<TermId>>, CallError>>;
+
     /// Whether each view holds the same points as subjects and as objects.
     fn can_traverse(&self) -> bool;
 

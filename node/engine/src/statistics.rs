@@ -119,6 +119,25 @@ impl Statistics {
         };
         let estimates: Vec<Estimate> = patterns.iter().map(estimate).collect();
         let mut statistics = Statistics::new(&triples, &estimates);
+        statistics.correlate(cx, &triples, &patterns, &estimates).await?;
+        for (counts, graph) in statistics.counts.iter_mut().zip(graphs) {
+            if let Some(of_graph) = graph.and_then(|graph| known.get(&whole(graph))) {
+                counts.limit_to(of_graph.facts.max(1) as f64);
+            }
+        }
+        statistics.all_facts = known.get(&all).map_or(f64::MAX, |all| all.facts as f64);
+        statistics.narrow(cx, estimated, &patterns).await?;
+        Ok(statistics)
+    }
+
+    /// Corrects the facts of a subject by the statistics of pairs of predicates.
+    async fn correlate(
+        &mut self,
+        cx: &Context<'_>,
+        triples: &[[Slot; 3]],
+        patterns: &[Pattern],
+        estimates: &[Estimate],
+    ) -> Result<()> {
         // The subjects of a star most likely come from its smallest pattern.
         let is_in_star = |i: &usize| patterns[*i].subject.is_none() && patterns[*i].predicate.is_some();
         let in_stars: Vec<usize> = (0..triples.len()).filter(is_in_star).take(PAIRS_MAX).collect();
@@ -139,17 +158,10 @@ impl Statistics {
                     || joint.subjects as f64 * estimates[i].facts as f64 / estimates[i].subjects.max(1) as f64;
                 let facts = if pair.object == patterns[i].object { joint.facts as f64 } else { with_object() };
                 let fanout = facts.max(1.0) / estimates[first].subjects.max(1) as f64;
-                statistics.counts[i].divisors[0] = (estimates[i].facts as f64 / fanout).max(1.0);
+                self.counts[i].divisors[0] = (estimates[i].facts as f64 / fanout).max(1.0);
             }
         }
-        for (counts, graph) in statistics.counts.iter_mut().zip(graphs) {
-            if let Some(of_graph) = graph.and_then(|graph| known.get(&whole(graph))) {
-                counts.limit_to(of_graph.facts.max(1) as f64);
-            }
-        }
-        statistics.all_facts = known.get(&all).map_or(f64::MAX, |all| all.facts as f64);
-        statistics.narrow(cx, estimated, &patterns).await?;
-        Ok(statistics)
+        Ok(())
     }
 
     /// Leaves the facts whose objects a filter allows, by their share in a sample.
@@ -190,7 +202,7 @@ impl Statistics {
 
 /// The share of a sample in some ranges. If none of it is, a few facts may still be.
 fn share(sample: &[TermId], ranges: &IdRanges) -> f64 {
-    let chance = |object: &TermId| if object.family().has_values() && !object.is_inline() { SELECTIVITY } else { 1.0 };
+    let chance = |object: &TermId| if object.is_hashed_value() { SELECTIVITY } else { 1.0 };
     let hits: f64 = sample.iter().filter(|object| ranges.contains(object)).map(chance).sum();
     hits.max(SELECTIVITY) / sample.len().max(1) as f64
 }

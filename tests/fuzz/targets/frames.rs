@@ -109,6 +109,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
         Kind::ApiProgress => call::<beam_wire::message::contain::ApiProgress>,
         Kind::ApiQuarantine => call::<beam_wire::message::contain::ApiQuarantine>,
         Kind::ViewFragment => call::<beam_wire::message::fragment::ViewFragment>,
+        Kind::ViewLanguages => call::<beam_wire::message::fragment::ViewLanguages>,
         Kind::ViewSample => call::<beam_wire::message::fragment::ViewSample>,
         Kind::ViewPieceOf => call::<beam_wire::message::contain::ViewPieceOf>,
         Kind::ClientClaim => call::<beam_wire::message::contain::ClientClaim>,

@@ -21,6 +21,8 @@ use std::time::Duration;
 const PREFIX: &str = "PREFIX : <urn:x:>";
 /// As the first command of a script, it spreads the data over named graphs, and turns `union-default-graph` on.
 const SPREAD: &str = "spread";
+/// As the first command of a script, it gives each person literals whose ids are hashes.
+const HASHED: &str = "hashed";
 const PATIENCE: Duration = Duration::from_secs(300);
 
 /// More than the 128 facts that a traversal reads in one step, and than the 128 keys of a look-up.
@@ -66,8 +68,8 @@ impl Runner for Script {
     type Command = Command;
 
     fn run(&mut self, command: &Command, context: &Context) -> Result<String, Box<dyn std::error::Error>> {
-        if command.name == SPREAD {
-            self.0.iter().try_for_each(|cluster| cluster.queries.send(SPREAD.into()))?;
+        if [SPREAD, HASHED].contains(&&*command.name) {
+            self.0.iter().try_for_each(|cluster| cluster.queries.send(command.name.clone()))?;
             return Ok(String::new());
         }
         let [one, two] = self.0.each_ref().map(|cluster| cluster.run(&command.name));
@@ -152,6 +154,12 @@ async fn serve(
     if queries.next_if_eq(SPREAD).is_some() {
         client = cluster.client_within(&home, std::slice::from_ref(&home), ClientRole::Admin, PATIENCE).await?;
         facts = spread(data()) + "GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:union-default-graph> true }";
+    }
+    if queries.next_if_eq(HASHED).is_some() {
+        let language = |i: usize| ["en", "de", "fr"][i % 3];
+        facts.extend(
+            (0..PEOPLE).map(|i| format!(":p{i} :badge {i:05} ; :motto 'The motto of person {i}'@{} .", language(i))),
+        );
     }
     client.update(&format!("{PREFIX} INSERT DATA {{ {facts} }}")).await?;
     cluster.env().sleep(Duration::from_secs(10)).await;

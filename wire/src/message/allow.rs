@@ -51,7 +51,7 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // For backups.
         ViewSave => (&[], Some(ClientRole::Admin)),
         // For the change feed, the history and reverts.
-        ViewDifference | ViewEffects | ViewMarks | LogStamps | ViewFragment | ViewSample => {
+        ViewDifference | ViewEffects | ViewMarks | LogStamps | ViewFragment | ViewSample | ViewLanguages => {
             (&[Api], Some(ClientRole::Admin))
         }
         LogClock => (&[Log], None),
@@ -193,6 +193,7 @@ mod tests {
         ApiBackups     - - -  r w a
         ViewFragment   - - A  - - a
         ViewSample     - - A  - - a
+        ViewLanguages  - - A  - - a
     ";
 
     fn identity(uri: &str) -> Identity {

@@ -2,6 +2,7 @@
 
 use super::contain::ViewPieceOf;
 use super::query::PieceRows;
+use super::view::{TermsChunk, ViewTerms};
 use crate::{Range, Space, TermId, Version};
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -25,7 +26,7 @@ pub struct FragmentOptions {
     pub rechecked: Vec<String>,
     /// Variables, each with a Bloom filter. Rows whose term is not in it may be left out.
     pub filters: Vec<(String, Bytes)>,
-    /// No more decided rows are needed.
+    /// No more decided rows are needed. If the piece is counted, these are distinct rows, each with the count 1.
     pub limit: Option<u64>,
 }
 
@@ -115,3 +116,12 @@ pub struct ObjectSample {
 }
 
 call!(ViewSample -> ObjectSample);
+
+/// As [`ViewTerms`], but in place of each term comes its language, as a string. That is empty if it has none.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewLanguages {
+    /// The terms.
+    pub terms: ViewTerms,
+}
+
+call!(ViewLanguages -> TermsChunk);

@@ -154,6 +154,7 @@ kinds! {
     ApiBackups = 153,
     ViewFragment = 154,
     ViewSample = 155,
+    ViewLanguages = 156,
 }
 
 impl Kind {

@@ -102,6 +102,12 @@ impl TermId {
         Family::of(self.0[0])
     }
 
+    /// Whether it is of a boolean, a number or a time that only its text shows, as one that is not in canonical form.
+    #[inline]
+    pub fn is_hashed_value(&self) -> bool {
+        self.family().has_values() && !self.is_inline()
+    }
+
     /// The name of its datatype in the namespace of XML Schema, if that has a type byte.
     pub fn datatype_name(&self) -> Option<&'static str> {
         DATATYPES.iter().find(|(kind, _)| *kind == self.0[0] & !1).map(|(_, name)| *name)

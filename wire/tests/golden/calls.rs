@@ -7,7 +7,7 @@ use beam_wire::message::api::*;
 use beam_wire::message::backup;
 use beam_wire::message::condition::*;
 use beam_wire::message::contain::*;
-use beam_wire::message::fragment::{FragmentOptions, FragmentRows, ObjectSample, ViewFragment, ViewSample};
+use beam_wire::message::fragment::*;
 use beam_wire::message::health::*;
 use beam_wire::message::hello::*;
 use beam_wire::message::history;
@@ -457,6 +457,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
                 PieceRows { keys: vec![7], columns: vec![vec![u32::MAX]], counts: vec![300], ..PieceRows::default() };
             samples.add("one", FragmentRows { rows, are_undecided: true });
             names::<ViewFragment>(kind)
+        }
+        Kind::ViewLanguages => {
+            samples.add("one", ViewLanguages { terms: ViewTerms { at: piece().at, ids: vec![TermId([1; 17])] } });
+            names::<ViewLanguages>(kind)
         }
         Kind::ViewSample => {
             let ViewPiece { at, range, .. } = piece();

@@ -54,7 +54,10 @@ impl Compiler<'_> {
                 all.extend(self.compared(block, &operands[1], mirrored(*operator), &operands[0])?);
             }
             (_, Some(("sameTerm", [E::Variable(variable), other] | [other, E::Variable(variable)]))) => {
-                all.extend(self.folded(other)?.map(|constant| (variable, vec![IdRange::only(constant.term)])));
+                let forms = |constant: Constant| constant.value.id().into_iter().chain([constant.term]);
+                all.extend(
+                    self.folded(other)?.map(|constant| (variable, forms(constant).map(IdRange::only).collect())),
+                );
             }
             (_, Some(("STRSTARTS", [E::Variable(variable), E::Literal(start)]))) => {
                 let bounds = around(start.value().as_bytes());

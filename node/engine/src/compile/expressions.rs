@@ -167,6 +167,9 @@ impl Compiler<'_> {
         {
             return Ok(code);
         }
+        if let Some(("LANG", [E::Variable(variable)])) = expression.as_call() {
+            uses.languages.insert(self.var(variable));
+        }
         if let Some(("STR", [E::Variable(variable)])) = expression.as_call() {
             let var = self.used(uses, variable);
             uses.terms.insert(var);

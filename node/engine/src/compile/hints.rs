@@ -5,7 +5,7 @@ use super::block::Block;
 use crate::Result;
 use crate::batch::Var;
 use crate::bits::Bits;
-use crate::plan::{Action, Modifier, Node, Role, Slot, Step, Subquery, Triple};
+use crate::plan::{Action, Join, Modifier, Node, Role, Slot, Step, Subquery, Triple};
 use crate::rewrite::Optimization;
 use crate::values::{IdRange, IdRanges};
 use beam_sparql::algebra::{Expression as E, Operator};
@@ -106,13 +106,16 @@ impl Compiler<'_> {
         }
         // The views decide how to begin a fragment.
         let is_in_star = |own: &Triple| triples(&block.steps).any(|outer| outer.slots[0] == own.slots[0]);
-        if self.cx.site.combines_patterns() && triples(&inner.steps).all(is_in_star) {
+        let branches = || inner.steps.iter().flat_map(few_branches);
+        let mut all = triples(&inner.steps).chain(branches().flat_map(|branch| triples(&branch.steps)));
+        if self.cx.site.combines_patterns() && all.all(is_in_star) {
             return Ok(());
         }
-        let mut patterns = Block::default();
-        for triple in triples(&inner.steps) {
-            self.pay_for_graphs(&triple.graphs)?;
-            self.add(&mut patterns, Action::Triple(triple.clone()), triple.vars());
+        let mut patterns = self.patterns_and_tables(&inner.steps)?;
+        for branches in inner.steps.iter().map(few_branches).filter(|branches| !branches.is_empty()) {
+            let copies =
+                branches.iter().map(|branch| self.patterns_and_tables(&branch.steps)).collect::<Result<_>>()?;
+            patterns.append(self.union(copies));
         }
         let vars: Bits = patterns.certain.iter().filter(|var| block.may_bind_early(*var)).collect();
         if !vars.is_empty() {
@@ -122,6 +125,23 @@ impl Compiler<'_> {
             add_hint(block, [self.step(Action::Subquery(values), vars.clone(), vars)]);
         }
         Ok(())
+    }
+
+    /// A copy of some steps, which has at least their rows.
+    fn patterns_and_tables(&mut self, steps: &[Step]) -> Result<Block> {
+        let mut copy = Block::default();
+        for step in steps.iter().take(LEADING_STEPS_MAX) {
+            if let Some(triple) = step.triple() {
+                self.pay_for_graphs(&triple.graphs)?;
+                self.add(&mut copy, Action::Triple(triple.clone()), triple.vars());
+            } else if let Action::Provider(provider) = &step.action
+                && let Some(rows) = provider.table()
+            {
+                self.meter.take(rows.bytes())?;
+                copy.append(self.values(rows.clone()));
+            }
+        }
+        Ok(copy)
     }
 
     fn add_difference(&mut self, block: &mut Block, operands: [&E; 2]) -> Result<()> {
@@ -143,6 +163,13 @@ impl Compiler<'_> {
 
 fn add_hint(block: &mut Block, steps: impl IntoIterator<Item = Step>) {
     block.steps.extend(steps.into_iter().map(|step| Step { is_hint: true, ..step }));
+}
+
+fn few_branches(step: &Step) -> &[Join] {
+    match &step.action {
+        Action::Union(branches) if branches.len() <= LEADING_STEPS_MAX => branches,
+        _ => &[],
+    }
 }
 
 fn steps_below(node: &mut Node) -> &mut [Step] {

@@ -87,6 +87,12 @@ impl Compiler<'_> {
             if let Node::Join(join) = &mut input {
                 join.set_consumer(Consumer::Slice { skip, take });
             }
+            if let Node::Modified { modifier: Modifier::Distinct { ordered: false, .. }, input, .. } = &mut input
+                && let Node::Join(join) = &mut **input
+                && skip.saturating_add(take) <= this.cx.full_rows()
+            {
+                join.set_consumer(Consumer::Distinct { limit: skip + take });
+            }
             // A fragment has no limit, because it also returns the rows whose terms its view lacks for sorting.
             if this.cx.site.lacks_terms() { input } else { this.modified(input, Modifier::Slice { skip, take }) }
         }))

@@ -66,6 +66,8 @@ pub struct Uses {
     /// The variables whose terms it reads, and those of which it reads only literals and triple terms.
     pub terms: Bits,
     pub values: Bits,
+    /// The variables of which it reads the language.
+    pub languages: Bits,
     /// It has another result each time.
     pub volatile: bool,
     /// How many of its operands can differ between rows.
@@ -198,6 +200,9 @@ impl Expression {
         evaluate: fn(&Formula, Cx<'_>, &Batch) -> Result<Vec<T>>,
     ) -> Result<Vec<T>> {
         let Some((formula, operators)) = self.formula.as_deref() else { return Ok(vec![unknown; batch.len]) };
+        if !self.uses.languages.is_empty() {
+            Box::pin(cx.fetch_languages(batch, &self.uses.languages)).await?;
+        }
         let columns = self.uses.vars.iter().filter_map(|var| Some((var, batch.get(var)?.to_vec())));
         let input = Batch { len: batch.len, columns: columns.collect() };
         let mut results = Vec::with_capacity(batch.len);

@@ -15,7 +15,7 @@ use crate::dataset::Graphs;
 use crate::ids::UNBOUND;
 use crate::kept::{HashTable, Origin, TableKey};
 use crate::operators::join_with;
-use crate::plan::{Action, Slot};
+use crate::plan::{Slot, Step};
 use crate::source::Subjects;
 use crate::table::Table;
 use crate::tuning::{
@@ -26,7 +26,7 @@ use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::Piece;
 use beam_wire::{CallError, Code, Space, TermId};
 use bytes::Bytes;
-use futures::TryStreamExt;
+use futures::stream::{self, StreamExt, TryStreamExt};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The most full replies for one range: six times what is wanted.
@@ -119,7 +119,7 @@ impl<'a> Star<'a> {
                     }
                     // The rows of one subject cannot be split.
                     let is_one =
-                        shares.width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_)) || self.centre != SUBJECT;
+                        self.centre == SUBJECT && (shares.width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_)));
                     let chunks_max =
                         CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / cx.full_rows() } else { 0 });
                     let Some(chunks) =
@@ -128,8 +128,18 @@ impl<'a> Star<'a> {
                         if is_one {
                             return Err(cx.memory.exceeded("the rows of a single subject"));
                         }
-                        shares.width /= WIDTH_DIVISOR;
-                        continue;
+                        if self.centre == SUBJECT {
+                            shares.width /= WIDTH_DIVISOR;
+                            continue;
+                        }
+                        // The objects have far more rows than expected, so their patterns are joined here.
+                        let needed = &vars | &self.arms.iter().fold(self.first.vars(), |all, arm| &all | &arm.mentions);
+                        let mut rows =
+                            run_here(cx, &self.arms, self.first.join(cx, keys.clone(), needed.clone()), needed);
+                        while let Some(batch) = rows.try_next().await? {
+                            out.emit(batch.keep(&(&vars | &keys.vars()))).await;
+                        }
+                        break;
                     };
                     let rows: usize = chunks.iter().map(|chunk| chunk.rows.keys.len()).sum();
                     let mut held = cx.memory.hold("the rows of a fragment");
@@ -169,6 +179,7 @@ impl<'a> Star<'a> {
     fn columns(&self, given: &Bits, wanted: &Bits) -> Columns {
         let aggregated = self.partials.iter().fold(Bits::default(), |all, partial| &all | &partial.reads);
         let evaluated = self.expressions.iter().fold(aggregated.clone(), |all, step| &all | &step.mentions);
+        let evaluated = &evaluated & &self.vars;
         let mut returned = &(&(wanted & &self.vars) - given) - &aggregated;
         if !self.has_options {
             returned |= &(&evaluated - given);
@@ -176,7 +187,7 @@ impl<'a> Star<'a> {
         Columns {
             rechecked: (&(&evaluated - given) - &returned).iter().collect(),
             partials: self.partials.iter().map(|partial| partial.var).collect(),
-            is_counted: wanted.contains(WEIGHT) && !self.vars.is_subset(&(&returned | given)),
+            is_counted: wanted.contains(WEIGHT) && (self.limit.is_some() || !self.vars.is_subset(&(&returned | given))),
             returned: returned.iter().collect(),
         }
     }
@@ -235,7 +246,7 @@ impl<'a> Star<'a> {
     }
 
     /// Evaluates the expressions for undecided rows.
-    async fn decode(&self, cx: Cx<'_>, chunk: FragmentRows, keys: &Batch, columns: &Columns) -> Result<Batch> {
+    async fn decode(&self, cx: Cx<'a>, chunk: FragmentRows, keys: &Batch, columns: &Columns) -> Result<Batch> {
         let FragmentRows { rows, are_undecided } = chunk;
         let further = if are_undecided { &columns.rechecked } else { &columns.partials };
         if rows.columns.len() != columns.returned.len() + further.len() {
@@ -252,14 +263,18 @@ impl<'a> Star<'a> {
         if columns.is_counted {
             batch = batch.with(WEIGHT, rows.counts);
         }
-        for step in if are_undecided { &self.expressions[..] } else { &[] } {
-            batch = match &step.action {
-                Action::Bind(var, expression) => expression.bind(cx, batch, *var).await?,
-                Action::Filter(condition) => condition.filter(cx, batch).await?,
-                _ => unreachable!("no other step is an expression"),
-            };
+        if !are_undecided {
+            return Ok(batch);
         }
-        Ok(batch)
+        let needed = &batch.vars() | &self.vars;
+        let mut rows = run_here(cx, &self.expressions, batch.into_rows(cx), needed);
+        let mut held = cx.memory.hold("the rows of a fragment");
+        let mut decided = Batch::default();
+        while let Some(batch) = rows.try_next().await? {
+            decided.append(batch);
+            held.resize(decided.bytes())?;
+        }
+        Ok(decided)
     }
 
     fn fragment(&self, cx: Cx<'_>, keys: &Batch, returned: &[Var], counted: bool) -> Result<(Piece, Subjects)> {
@@ -285,6 +300,15 @@ impl<'a> Star<'a> {
         };
         Ok((fragment, subjects))
     }
+}
+
+/// Runs some steps of a star at the api node, one after the other.
+fn run_here<'a>(cx: Cx<'a>, steps: &[&'a Step], input: Rows<'a>, needed: Bits) -> Rows<'a> {
+    steps.iter().fold(input, |rows, &step| {
+        let needed = needed.clone();
+        let parts = rows.map_ok(|batch| stream::iter(batch.split(&step.mentions)).map(Result::Ok)).try_flatten();
+        parts.map_ok(move |part| step.run(cx, part, needed.clone())).try_flatten().boxed()
+    })
 }
 
 /// The number of the rows of a fragment.

@@ -103,7 +103,11 @@ impl<'a> Output<'a> {
         self.aggregates.iter().for_each(|aggregation| needed |= &aggregation.reads());
         let consume = |rows: Rows<'a>| {
             let rows = rows.map(move |batch| without_filtered(cx, batch?, &self.filters)).boxed();
-            let rows = if self.is_counted { reduce(cx, rows, [decided, undecided], &self.aggregates) } else { rows };
+            let rows = match self.is_counted {
+                true if !cx.reads_all => distinct(rows, &decided),
+                true => reduce(cx, rows, [decided, undecided], &self.aggregates),
+                false => rows,
+            };
             coalesce(cx, rows, if cx.reads_all { cx.full_rows() } else { 1 })
         };
         match root {
@@ -121,6 +125,19 @@ impl<'a> Output<'a> {
         let parts = Vec::from_iter(self.aggregates.iter().map(|aggregation| aggregation.result));
         [&self.returned[..], if are_undecided { &self.rechecked } else { &parts }].concat()
     }
+}
+
+/// Passes on each decided row when it first comes, so that a limit ends the fragment early.
+fn distinct<'a>(rows: Rows<'a>, vars: &Bits) -> Rows<'a> {
+    let mut seen = KeySet::new(vars);
+    let unseen = move |batch: Batch| {
+        let [decided, mut rows] = batch.by_decision();
+        rows.append(seen.unseen(&decided));
+        let once = vec![1; rows.len];
+        let vars = rows.vars().without(WEIGHT);
+        rows.keep(&vars).with(WEIGHT, once)
+    };
+    rows.map_ok(unseen).boxed()
 }
 
 fn invalid() -> QueryError {

@@ -75,6 +75,13 @@ pub fn name(var: Var) -> String {
     format!("v{var}")
 }
 
+/// A group within a fragment.
+#[derive(Default)]
+pub struct Nested<'a> {
+    pub triples: Vec<&'a Triple>,
+    pub filters: Vec<&'a FilterText>,
+}
+
 /// The text of a fragment. It refuses what would make it too large, and the caller then keeps that step at the api node.
 #[derive(Clone, Default)]
 pub struct FragmentText {
@@ -92,11 +99,12 @@ impl FragmentText {
     }
 
     /// Adds a group of patterns after a keyword, or the union of several groups.
-    pub fn add_groups(&mut self, ids: &Ids<'_>, keyword: &str, groups: &[Vec<&Triple>]) -> Result<bool> {
+    pub fn add_groups(&mut self, ids: &Ids<'_>, keyword: &str, groups: &[Nested<'_>]) -> Result<bool> {
         let printer = Printer { ids, names: None };
-        let group = |triples: &Vec<&Triple>| {
-            let patterns = triples.iter().map(|triple| printer.pattern(triple)).collect::<Result<Vec<_>>>()?;
-            Ok(format!("{{ {} }}", patterns.join(" . ")))
+        let group = |Nested { triples, filters }: &Nested<'_>| {
+            let mut lines = triples.iter().map(|triple| printer.pattern(triple)).collect::<Result<Vec<_>>>()?;
+            lines.extend(filters.iter().map(|filter| format!("FILTER({})", filter.text)));
+            Ok(format!("{{ {} }}", lines.join(" . ")))
         };
         Ok(self.add(format!("{keyword}{}", groups.iter().map(group).collect::<Result<Vec<_>>>()?.join(" UNION "))))
     }

@@ -4,9 +4,9 @@
 //! chosen at an api node outside of transactions, whenever more than a pattern can travel.
 //!
 //! The *centre* of a star is its subject. An *arm* is a pattern with that centre. An arm that multiplies the rows waits while a step
-//! outside the star may still drop them. If only the number of subjects matters, the centre may be an object instead.
+//! outside the star may still drop them. If no other step needs the subjects, the centre may be an object instead.
 
-use super::sparql::{FragmentText, STEPS_MAX};
+use super::sparql::{FragmentText, Nested, STEPS_MAX};
 use crate::Result;
 use crate::access::can_begin_star;
 use crate::batch::{Var, WEIGHT};
@@ -16,7 +16,7 @@ use crate::dataset::Graphs;
 use crate::expression::Expression;
 use crate::plan::{Action, Consumer, Join, Mode, Partial, Place, Slot, Sort, Step, Triple};
 use crate::rewrite::Optimization;
-use crate::tuning::{BATCH_ROWS_PER_LOOKUP_KEY, FANOUT_MIN};
+use crate::tuning::{BATCH_ROWS_PER_LOOKUP_KEY, FANOUT_MIN, KEY_WITHOUT_SUBJECT, RANGE_BATCHES};
 
 /// The positions of the centre.
 pub const SUBJECT: usize = 0;
@@ -47,7 +47,9 @@ pub struct Star<'a> {
     /// The variables that some of its rows bind, and those that all do.
     pub(super) vars: Bits,
     pub(super) certain: Bits,
-    /// Its filters and BINDs, in an order in which they can run.
+    /// Its steps that read facts, after the first pattern.
+    pub(super) arms: Vec<&'a Step>,
+    /// Its steps with expressions, in an order in which they can run. Running one again for a row changes nothing.
     pub(super) expressions: Vec<&'a Step>,
     pub(super) partials: Vec<&'a Partial>,
     /// Other stars, each with its first step's number and a variable. Rows whose term for that they lack will be dropped.
@@ -79,6 +81,7 @@ impl<'a> Star<'a> {
             has_graph_variable: first.has_graph_variable(),
             vars: first.vars(),
             certain: first.vars(),
+            arms: Vec::new(),
             expressions: Vec::new(),
             partials: Vec::new(),
             filters: Vec::new(),
@@ -129,6 +132,11 @@ impl<'a> Star<'a> {
         Ok(Some(builder.star).filter(|star| star.has_options))
     }
 
+    /// Whether it holds no ids between its batches.
+    pub fn is_scan(&self) -> bool {
+        self.centre == SUBJECT
+    }
+
     /// What its views do beside its steps, for EXPLAIN.
     pub fn notes(&self) -> Vec<&'static str> {
         let notes = [
@@ -171,37 +179,36 @@ impl<'p, 'a> Builder<'p, 'a> {
         }))
     }
 
-    /// Such a star returns a few rows for each key, so it needs no id ranges.
+    /// Such a star has no id ranges, so its rows must fit into one.
     fn around_object(&self) -> Result<Option<Star<'a>>> {
-        let Place { chosen, bound, needed, .. } = self.place;
-        let first = self.star.first;
-        if !self.star.has_options
-            || !needed.contains(WEIGHT)
-            || !self.star.steps.contains(chosen)
-            || !self.only_counts_subjects(first, chosen)
-        {
+        let Place { chosen, bound, needed, rows, .. } = self.place;
+        let (cx, first) = (self.cx, self.star.first);
+        if !self.star.has_options || !self.star.steps.contains(chosen) || !self.is_leaf(first, chosen) {
             return Ok(None);
         }
         let mut builder = self.clone();
         builder.star.centre = OBJECT;
         builder.add_patterns()?;
         let has_arms = !builder.star.text.is_single_pattern();
+        let keys = bound | &first.slots[1].var().into_iter().collect();
+        let is_counted = needed.contains(WEIGHT) && !(&builder.star.vars - &keys).meets(&builder.needed());
+        let fits = has_arms && !cx.has_limit && builder.rows() <= RANGE_BATCHES * cx.full_rows() as f64;
         let pays = match first.slots[OBJECT] {
             Slot::Var(object) if !bound.contains(object) => {
-                let are_many = first.distinct(self.cx, OBJECT) * SCANNED_PER_SENT >= self.cx.statistics.all_facts;
-                has_arms && are_many && !builder.needed().contains(object) && !builder.star.vars.meets(bound)
+                let are_many = first.distinct(cx, OBJECT) * SCANNED_PER_SENT >= cx.statistics.all_facts;
+                has_arms && are_many && (is_counted || fits) && !builder.star.vars.meets(bound)
             }
-            _ => has_arms || first.slots[1].var().is_some(),
+            _ if is_counted => has_arms || first.slots[1].var().is_some(),
+            // For more keys, a table of each pattern is cheaper.
+            _ => fits && rows * KEY_WITHOUT_SUBJECT <= first.facts(cx),
         };
         Ok(pays.then_some(builder.star))
     }
 
-    /// Whether nothing but a pattern of some step looks at its subject and its graph.
-    fn only_counts_subjects(&self, triple: &Triple, step: usize) -> bool {
-        let Place { join, pending, bound, needed, .. } = self.place;
-        let is_private = |var| {
-            !bound.contains(var) && !needed.contains(var) && !join.mentioned_by(&pending.without(step)).contains(var)
-        };
+    /// Whether no other step than a pattern's own looks at its subject and its graph.
+    fn is_leaf(&self, triple: &Triple, step: usize) -> bool {
+        let Place { join, pending, bound, .. } = self.place;
+        let is_private = |var| !bound.contains(var) && !join.mentioned_by(&pending.without(step)).contains(var);
         triple.slots[SUBJECT].var().is_some_and(is_private) && !triple.has_graph_variable()
     }
 
@@ -225,7 +232,9 @@ impl<'p, 'a> Builder<'p, 'a> {
         // An arm that multiplies may become the next step once the others have run.
         for _ in 0..2 {
             self.add_each(|this, i, step| match &step.action {
-                Action::Triple(triple) => this.add_arms(i, None, vec![vec![triple]]),
+                Action::Triple(triple) => {
+                    this.add_arms(i, None, vec![Nested { triples: vec![triple], filters: Vec::new() }])
+                }
                 Action::Union(branches) if this.star.has_options => this.add_nested(i, "", branches),
                 _ => Ok(false),
             })?;
@@ -266,21 +275,52 @@ impl<'p, 'a> Builder<'p, 'a> {
         // A table of the star is built without its keys, which must not change what the step finds.
         let has_other_keys = (&step.mentions - &self.star.certain).meets(self.place.bound);
         let is_short = groups.iter().map(|group| group.steps.len().max(1)).sum::<usize>() <= STEPS_MAX;
-        let triples = groups.iter().map(|group| group.steps.iter().map(Step::triple).collect());
-        match (is_short && !has_other_keys).then(|| triples.collect()).flatten() {
-            Some(triples) => self.add_arms(position, Some(keyword), triples),
+        let may_filter = self.star.has_options && matches!(step.action, Action::Correlated { .. });
+        let nested = groups.iter().map(|group| self.nested(group, may_filter));
+        match (is_short && !has_other_keys && !step.mentions.meets(&self.tentative()))
+            .then(|| nested.collect())
+            .flatten()
+        {
+            Some(nested) => self.add_arms(position, Some(keyword), nested),
             None => Ok(false),
         }
     }
 
+    /// None unless the group has only patterns, and filters that need no texts. Most texts are on other views.
+    fn nested(&self, group: &'a Join, may_filter: bool) -> Option<Nested<'a>> {
+        let mut nested = Nested::default();
+        let mut certain = self.star.certain.clone();
+        for step in group.steps.iter().filter(|step| !step.is_hint) {
+            match &step.action {
+                Action::Triple(triple) => {
+                    certain |= &triple.vars();
+                    nested.triples.push(triple);
+                }
+                Action::Filter(Expression { formula: Some(_), for_views: Some(text), uses, .. })
+                    if may_filter && uses.languages.is_empty() && uses.vars.is_subset(&certain) =>
+                {
+                    nested.filters.push(text)
+                }
+                _ => return None,
+            }
+        }
+        Some(nested)
+    }
+
+    /// The variables that an undecided row may lack. Only expressions can wait for them.
+    fn tentative(&self) -> Bits {
+        &self.star.expressions.iter().fold(Bits::default(), |all, step| &all | &step.mentions) - &self.star.certain
+    }
+
     /// Adds the patterns of a step: one, or groups after a keyword.
-    fn add_arms(&mut self, position: usize, keyword: Option<&str>, groups: Vec<Vec<&'a Triple>>) -> Result<bool> {
+    fn add_arms(&mut self, position: usize, keyword: Option<&str>, groups: Vec<Nested<'a>>) -> Result<bool> {
         let (cx, step) = (self.cx, &self.place.join.steps[position]);
+        let triples = || groups.iter().flat_map(|group| &group.triples);
         let mut default_graphs = self.star.default_graphs;
         let mut has_graphs = |triple: &'a Triple| {
             !triple.travels_without_name() || **default_graphs.get_or_insert(&triple.graphs) == triple.graphs
         };
-        if !groups.iter().flatten().all(|triple| self.is_arm(triple, position) && has_graphs(triple)) {
+        if !triples().all(|triple| self.is_arm(triple, position) && has_graphs(triple)) {
             return Ok(false);
         }
         let fanout = step.cost(cx, &self.bound(), 1.0).rows;
@@ -290,13 +330,15 @@ impl<'p, 'a> Builder<'p, 'a> {
         let star = &mut self.star;
         let fits = match keyword {
             Some(keyword) => star.text.add_groups(&cx.ids, keyword, &groups)?,
-            None => star.text.add_pattern(&cx.ids, groups[0][0])?,
+            None => star.text.add_pattern(&cx.ids, groups[0].triples[0])?,
         };
         if fits {
             star.fanout *= fanout.max(FANOUT_MIN);
             star.facts *= step.cost(cx, &star.certain, 1.0).rows.max(1.0);
             star.default_graphs = default_graphs;
-            star.has_graph_variable |= groups.iter().flatten().any(|triple| triple.has_graph_variable());
+            star.expressions.extend(groups.iter().any(|group| !group.filters.is_empty()).then_some(step));
+            star.arms.push(step);
+            star.has_graph_variable |= triples().any(|triple| triple.has_graph_variable());
             if !matches!(step.action, Action::Correlated { mode: Mode::Exists(_), .. }) {
                 star.vars |= &step.mentions;
             }
@@ -314,7 +356,7 @@ impl<'p, 'a> Builder<'p, 'a> {
         triple.slots[centre] == first.slots[centre]
             && is_understood
             && can_send(self.cx, triple)
-            && (centre == SUBJECT || self.only_counts_subjects(triple, step))
+            && (centre == SUBJECT || self.is_leaf(triple, step))
     }
 
     /// Whether the rows that a step adds are few, or only counted, or would be made before any is dropped anyway.
@@ -336,8 +378,7 @@ impl<'p, 'a> Builder<'p, 'a> {
         position == chosen
             || is_counted
             || self.are_few(self.rows() * fanout)
-            || join.keeps_rows(&outside, &self.bound())
-            || is_next()
+            || self.star.centre == SUBJECT && (join.keeps_rows(&outside, &self.bound()) || is_next())
     }
 
     fn add_expression(&mut self, position: usize, expression: &Expression, var: Option<Var>) -> bool {
@@ -368,6 +409,9 @@ impl<'p, 'a> Builder<'p, 'a> {
                 self.star.limit = Some(skip.saturating_add(*take));
                 self.star.skipped =
                     if is_start && rest.is_empty() && self.star.expressions.is_empty() { *skip } else { 0 };
+            }
+            Consumer::Distinct { limit } if is_start && rest.is_empty() && self.place.needed.contains(WEIGHT) => {
+                self.star.limit = Some(*limit)
             }
             Consumer::Group { partials, others, counts_rows } => self.add_partials(partials, others, *counts_rows),
             _ => {}

@@ -242,7 +242,8 @@ impl Join {
         let pending =
             taken.map_or_else(|| self.unspent(&pending.without(chosen), &step.binds), |steps| pending - steps);
         let needed = needed | &self.mentioned_by(&pending);
-        let is_scan = !is_prefetched && equi_join.is_none() && step.triple().is_some();
+        let is_scan =
+            !is_prefetched && equi_join.is_none() && step.triple().is_some() && star.as_ref().is_none_or(Star::is_scan);
         let number = equi_join.as_ref().map_or(step.number, EquiJoin::number);
         let (rows, input) = match (star, equi_join) {
             (_, Some(equi_join)) => (equi_join.run(cx, batch, needed), None),
@@ -305,7 +306,8 @@ impl Step {
         }
     }
 
-    fn run<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
+    /// Each variable that it mentions is bound in all rows of the batch, or has no column.
+    pub fn run<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
         let on = &batch.vars() & &self.mentions;
         match &self.action {
             Action::Triple(triple) => triple.join(cx, batch, needed),

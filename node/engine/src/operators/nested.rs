@@ -8,11 +8,12 @@
 use super::gather::is_gathered;
 use crate::Result;
 use crate::access::Access;
-use crate::batch::{Batch, Rows, Var, WEIGHT};
+use crate::batch::{Batch, Rows, UNDECIDED, Var, WEIGHT};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::ids::UNBOUND;
 use crate::kept::{HashTable, Origin, TableKey};
+use crate::memory::Held;
 use crate::plan::{Join, Mode, Role, Step, Subquery};
 use crate::rewrite::Optimization;
 use crate::table::{KeySet, Table};
@@ -55,7 +56,12 @@ pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode
         if cx.optimizes(Optimization::Weights) && (!is_optional || needed.contains(WEIGHT)) {
             added.insert(WEIGHT);
         }
-        let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), &added.with(tag));
+        let mut rows = pattern.run(cx, keys.with(tag, (0..missing as u32).collect()), &added.with(tag).with(UNDECIDED));
+        let mut undecided = vec![false; missing];
+        let mut waiting = cx.memory.hold("the rows between its steps");
+        if cx.site.lacks_terms() && pattern.steps.iter().any(Step::is_expression) {
+            rows = of_decided_keys(rows, tag, &mut undecided, &mut waiting).await?.into_rows(cx);
+        }
         while (is_optional || missing > 0)
             && let Some(batch) = rows.try_next().await?
         {
@@ -67,21 +73,38 @@ pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode
                 }
             }
         }
-        let mut exists = vec![false; table.rows.len];
-        for key in (0..matched.len()).filter(|key| matched[*key]) {
-            table.rows_of(key).iter().for_each(|row| exists[*row as usize] = true);
-        }
+        let [exists, undecided] = [matched, undecided].map(|of_keys| {
+            let mut of_rows = vec![false; table.rows.len];
+            for key in (0..of_keys.len()).filter(|key| of_keys[*key]) {
+                table.rows_of(key).iter().for_each(|row| of_rows[*row as usize] = true);
+            }
+            of_rows
+        });
+        let input = if undecided.contains(&true) { table.rows.undecided(|row| undecided[row]) } else { table.rows };
         let rest = match mode {
-            Mode::Optional => table.rows.filter(|row| !exists[row]),
-            Mode::Exists(wanted) => table.rows.filter(|row| exists[row] == wanted),
+            Mode::Optional => input.filter(|row| !exists[row]),
+            Mode::Exists(wanted) => input.filter(|row| exists[row] == wanted || undecided[row]),
             Mode::BindExists(var) => {
                 let ids = [cx.ids.add(Literal::from(false))?, cx.ids.add(Literal::from(true))?];
-                table.rows.with(var, exists.into_iter().map(|exists| ids[usize::from(exists)]).collect())
+                input.with(var, exists.into_iter().map(|exists| ids[usize::from(exists)]).collect())
             }
         };
         out.emit(rest.keep(&needed)).await;
         Ok(())
     }))
+}
+
+/// In a fragment, a key with an undecided match gets none of its matches. It is marked, and the api node runs the step for its rows.
+async fn of_decided_keys(mut rows: Rows<'_>, tag: Var, undecided: &mut [bool], held: &mut Held) -> Result<Batch> {
+    let mut matches = Batch::default();
+    while let Some(batch) = rows.try_next().await? {
+        let [decided, others] = batch.by_decision();
+        others.column(tag).iter().for_each(|key| undecided[*key as usize] = true);
+        matches.append(decided);
+        held.resize(matches.bytes())?;
+    }
+    let keys = matches.column(tag).into_owned();
+    Ok(matches.filter(|row| !undecided[keys[row] as usize]))
 }
 
 /// Runs some steps of a long join on the columns that they mention. The other columns wait, and rejoin the rows by their numbers.

@@ -2,7 +2,7 @@
 //!
 //! For `?p :price ?x ; :kind :Book` in the order of ?x with LIMIT 5, the join runs with ?x bound to the lowest prices, and then to more
 //! and more of the next ones, until it has returned five rows. Ids ascend by value only within a datatype, so that is done for each
-//! *lane* of ids with one type byte. The operator above sorts what all lanes have returned. A lane of hashes is sorted here first.
+//! *lane* of ids with one type byte. The operator above sorts what all lanes have returned. Hashes have a [`ValueOrder`].
 //!
 //! An api node has the views send the first objects instead, unless one fragment is the whole join.
 //!
@@ -20,13 +20,14 @@ use crate::plan::{Aggregation, Join, Modifier, Node, Slot, Sort, Step, Triple};
 use crate::rewrite::Optimization;
 use crate::table::KeySet;
 use crate::tuning::{EXPRESSION, LOCAL_KEY};
-use crate::values::{IdRange, Scalar, order_keys};
+use crate::values::{IdRange, Scalar, ValueOrder, Valued};
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
 use beam_segments::numbering::ABSENT;
 use beam_wire::TermId;
 use beam_wire::term::Family;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::cmp::Ordering;
+use std::sync::Arc;
 
 /// Each round reads this many times the facts of the one before.
 const GROWTH: usize = 4;
@@ -75,8 +76,8 @@ struct Scan<'a> {
 /// The objects of a lane that are left.
 enum Lane {
     Inline(IdRange),
-    /// The next one is last.
-    Listed(Vec<Id>),
+    /// Hashed values, of which so many are done.
+    Hashed(Vec<Arc<ValueOrder>>, usize),
 }
 
 type Out = TryStreamEmitter<Batch, crate::QueryError>;
@@ -182,8 +183,7 @@ impl<'a> Scan<'a> {
 
     /// Returns false if it has given up.
     async fn all_lanes(&mut self, needed: &Bits, out: &Out) -> Result<bool> {
-        let ranges = self.triple.objects.as_ref().map(|ranges| ranges.coarsened(RANGES_MAX));
-        for mut rest in ranges.map_or_else(|| vec![IdRange::ALL], |ranges| ranges.iter().collect()) {
+        for mut rest in self.ranges() {
             loop {
                 let Some(next) = self.objects(rest, 1)? else { return Ok(false) };
                 let Some(first) = next.first() else { break };
@@ -203,23 +203,33 @@ impl<'a> Scan<'a> {
         Ok(true)
     }
 
-    /// Sorts the objects of a lane whose ids are in no order, and tries those that have no values. None if they are too many.
+    fn ranges(&self) -> Vec<IdRange> {
+        let ranges = self.triple.objects.as_ref().map(|ranges| ranges.coarsened(RANGES_MAX));
+        ranges.map_or_else(|| vec![IdRange::ALL], |ranges| ranges.iter().collect())
+    }
+
+    /// The lane of ids that are in no order. Its objects without values are all tried first. None if those are too many.
     async fn list(&mut self, range: IdRange, needed: &Bits, out: &Out) -> Result<Option<Lane>> {
-        let facts_max = if range.first.family().has_values() { self.budget } else { self.first_facts * GROWTH };
-        let Some(objects) = self.objects(range, facts_max)? else { return Ok(None) };
+        let orders = match range.is_of_hashed_values() {
+            true => self.cx.data.value_orders(self.predicate()?, range).await?,
+            false => None,
+        };
+        let others = match &orders {
+            Some(orders) => {
+                Some(orders.iter().flat_map(|order| order.others()).copied().take(self.budget + 1).collect())
+            }
+            None => self.few_objects(range)?,
+        };
+        let Some(others) = others.filter(|others| others.len() <= self.budget) else { return Ok(None) };
+        self.try_objects(self.cx.ids.number(others)?, usize::MAX, needed, out).await?;
+        Ok(Some(Lane::Hashed(orders.unwrap_or_default(), 0)))
+    }
+
+    /// All objects in a range, if they are few.
+    fn few_objects(&self, range: IdRange) -> Result<Option<Vec<TermId>>> {
+        let Some(objects) = self.objects(range, self.first_facts * GROWTH)? else { return Ok(None) };
         let rest = objects.last().map_or(range, |last| range.beyond(*last, self.goal.descends));
-        if self.objects(rest, 1)?.is_none_or(|more| !more.is_empty()) {
-            return Ok(None);
-        }
-        let ids = self.cx.ids.number(objects)?;
-        // An object may be of no fact of this version, and have no text.
-        let values = self.cx.values_at_hand(&ids)?;
-        let (valued, others): (Vec<usize>, _) = (0..ids.len()).partition(|i| matches!(values[*i], Scalar::Value(_)));
-        let Some(keys) = order_keys(&Vec::from_iter(valued.iter().map(|i| values[*i]))) else { return Ok(None) };
-        let mut sorted = Vec::from_iter(keys.into_iter().zip(valued));
-        sorted.sort_unstable_by_key(|(key, i)| (if self.goal.descends { *key } else { !key }, *i));
-        self.try_objects(others.into_iter().map(|i| ids[i]).collect(), usize::MAX, needed, out).await?;
-        Ok(Some(Lane::Listed(sorted.into_iter().map(|(_, i)| ids[i]).collect())))
+        Ok(self.objects(rest, 1)?.is_some_and(|more| more.is_empty()).then_some(objects))
     }
 
     /// Returns the first rows of a lane, or false if the budget is used up.
@@ -228,8 +238,9 @@ impl<'a> Scan<'a> {
         let mut missing = self.goal.rows;
         let mut last = Scalar::Unknown;
         while missing > 0 || self.goal.has_more_keys {
-            let mut ids = self.next_of(&mut lane, facts)?;
-            let values = self.cx.values_at_hand(&ids)?;
+            let next = self.next_of(&mut lane, facts)?;
+            let mut ids = self.cx.ids.number(next.iter().map(|valued| valued.object))?;
+            let values = Vec::from_iter(next.iter().map(|valued| Scalar::of_id(valued.canonical)));
             let are_tied = |value: &&Scalar| value.order(last).is_none_or(Ordering::is_eq);
             if missing == 0 {
                 ids.truncate(values.iter().take_while(are_tied).count());
@@ -248,15 +259,35 @@ impl<'a> Scan<'a> {
         Ok(true)
     }
 
-    fn next_of(&self, lane: &mut Lane, facts: usize) -> Result<Vec<Id>> {
+    fn next_of(&self, lane: &mut Lane, facts: usize) -> Result<Vec<Valued>> {
         match lane {
-            Lane::Listed(ids) => Ok(ids.drain(ids.len().saturating_sub(facts)..).rev().collect()),
+            Lane::Hashed(orders, done) => {
+                let next = self.outermost_values(orders, *done + facts).split_off(*done);
+                *done += next.len();
+                Ok(next)
+            }
             Lane::Inline(range) => {
                 let objects = self.objects(*range, facts)?.expect("the data has listed the first object");
                 *range = objects.last().map_or(*range, |last| range.beyond(*last, self.goal.descends));
-                self.cx.ids.number(objects)
+                Ok(objects.into_iter().map(|object| Valued { canonical: object, object }).collect())
             }
         }
+    }
+
+    /// So many first objects of all orders together.
+    fn outermost_values(&self, orders: &[Arc<ValueOrder>], count: usize) -> Vec<Valued> {
+        let mut first = Vec::new();
+        for sorted in self.ranges().into_iter().flat_map(|range| orders.iter().map(move |order| order.within(range))) {
+            let start = if self.goal.descends { sorted.len().saturating_sub(count) } else { 0 };
+            first.extend(sorted[start..].iter().take(count));
+        }
+        first.sort();
+        first.dedup();
+        if self.goal.descends {
+            first.reverse();
+        }
+        first.truncate(count);
+        first
     }
 
     /// Emits the rows with some objects, until they are enough. Returns how many are certain.
@@ -292,8 +323,11 @@ impl<'a> Scan<'a> {
     }
 
     fn objects(&self, range: IdRange, facts: usize) -> Result<Option<Vec<TermId>>> {
-        let predicate = self.triple.slots[1].term_id(&self.cx.ids)?.expect("it is a constant");
-        self.cx.data.outermost_objects(predicate, range, self.goal.descends, facts)
+        self.cx.data.outermost_objects(self.predicate()?, range, self.goal.descends, facts)
+    }
+
+    fn predicate(&self) -> Result<TermId> {
+        Ok(self.triple.slots[1].term_id(&self.cx.ids)?.expect("it is a constant"))
     }
 }
 

@@ -47,6 +47,8 @@ const QUERIES: &[&str] = &[
     "SELECT (COUNT(*) AS ?n) { { SELECT * { #G } #L } }",
     "SELECT ?p (COUNT(*) AS ?n) { ?s ?p #K } GROUP BY ?p",
     "SELECT (COUNT(*) AS ?n) { ?a #P ?x . ?b #P ?x }",
+    "SELECT * { ?a :other ?x OPTIONAL { ?b :kind ?x } FILTER NOT EXISTS { ?c :number ?x } }",
+    "SELECT (COUNT(*) AS ?n) { { SELECT DISTINCT ?x { #G } #L } }",
     "SELECT ?o (COUNT(*) AS ?n) { ?o :kind :n0 . ?a :link ?o OPTIONAL { ?b :other ?o } } GROUP BY ?o",
 ];
 
@@ -71,6 +73,11 @@ const GRAMMAR: &Grammar<'_> = &[
             "OPTIONAL { ?s #P ?y ; :link ?o FILTER(?y > #K) }",
             "{ ?s #P ?y } UNION { ?s :link ?o }",
             "MINUS { ?s :link ?o ; :kind :n0 }",
+            "OPTIONAL { ?s #P ?y FILTER(?y #O ?x) } OPTIONAL { ?s :other ?y FILTER(?y #O #K) }",
+            "OPTIONAL { ?s :other ?y FILTER(?y < 'b') } FILTER(!BOUND(?y) || ?y != #K)",
+            "FILTER NOT EXISTS { ?s #P ?v FILTER(?v #O ?x) }",
+            "MINUS { ?s :other ?v FILTER(?v #O #K) }",
+            "FILTER EXISTS { { ?o :link ?s } UNION { ?s :link ?o } ?o :kind ?v FILTER(?v = :n2) }",
             "FILTER EXISTS { ?o :link ?s ; :kind :n2 }",
             "?s :link ?o . ?o :kind :n2 ; #P ?y .",
             "BIND(#F AS ?y) FILTER(?y != #K)",
@@ -93,6 +100,7 @@ const GRAMMAR: &Grammar<'_> = &[
             "!(?x #O #K)",
             "YEAR(?x) #O 2020",
             "sameTerm(?x, #K)",
+            "sameTerm(?x, 01) || ?x > 7",
             "STRSTARTS(?x, 'a')",
             "LANG(?x) = 'en'",
             "isNUMERIC(?x)",

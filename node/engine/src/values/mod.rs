@@ -7,12 +7,15 @@
 mod arithmetic;
 mod compare;
 mod functions;
+mod order;
 mod ranges;
 mod read;
 
 pub use compare::order_keys;
 pub use functions::{language_matches, unary};
+pub use order::{ValueOrder, Valued};
 pub use ranges::{IdRange, IdRanges};
+pub use read::digest;
 
 use beam_functions::Value;
 use beam_rdf::convert::{from_oxrdf, to_oxrdf};

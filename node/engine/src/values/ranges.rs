@@ -2,6 +2,7 @@
 //!
 //! The inline ids of one datatype ascend by value. So the numbers from 5 to 9 are one range for each numeric datatype. A literal that is
 //! not in canonical form has a hash as its id, so all hashes of those datatypes belong to the set, too, and a filter decides about them.
+//! A set that has a term for a filter also has its canonical form, so a [`ValueOrder`](super::ValueOrder) finds the hashes that matter.
 
 use beam_wire::TermId;
 use beam_wire::term::Family;
@@ -23,6 +24,11 @@ impl IdRange {
     /// One id.
     pub fn only(id: TermId) -> IdRange {
         IdRange { first: id, last: id }
+    }
+
+    /// Whether it has exactly the hashes of one datatype of numbers or times.
+    pub fn is_of_hashed_values(&self) -> bool {
+        self.first.is_hashed_value() && *self == IdRange::of_type(self.first.0[0])
     }
 
     /// All ids with a type byte.

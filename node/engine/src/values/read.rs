@@ -4,10 +4,11 @@ use super::Scalar;
 use crate::Result;
 use crate::batch::{Batch, KEY};
 use crate::bits::Bits;
-use crate::context::Context;
+use crate::context::{Context, lock};
 use crate::ids::{Id, UNBOUND};
 use crate::table::KeySet;
 use crate::terms::{Slices, borrow};
+use crate::tuning::BATCH_ROWS_PER_LOOKUP_KEY;
 use beam_wire::TermId;
 use beam_wire::term::Family;
 use foldhash::HashMap;
@@ -27,7 +28,30 @@ impl Context<'_> {
         let language = |term: TermId| {
             if term.is_literal() { term.language().map_or(Scalar::Unknown, Scalar::Term) } else { Scalar::Error }
         };
-        self.derived(ids, language, |family| family == Family::LangString)
+        let mut languages = self.derived(ids, language, |family| family == Family::LangString)?;
+        let fetched = lock(&self.kept.languages);
+        for (language, id) in languages.iter_mut().zip(ids).filter(|(language, _)| matches!(language, Scalar::Unknown))
+        {
+            *language = fetched.get(id).copied().map_or(Scalar::Unknown, Scalar::Term);
+        }
+        Ok(languages)
+    }
+
+    /// Asks the views for the languages in some columns. A few texts cost no more than their languages, and the result may need them.
+    pub async fn fetch_languages(&self, batch: &Batch, vars: &Bits) -> Result<()> {
+        let Some(views) = self.data.fragments().filter(|views| views.take_options()) else { return Ok(()) };
+        let mut ids = Vec::from_iter(vars.iter().filter_map(|var| batch.get(var)).flatten().copied());
+        ids.sort_unstable();
+        ids.dedup();
+        let terms = self.ids.term_ids(&ids)?;
+        let (ids, terms): (Vec<_>, Vec<_>) =
+            ids.into_iter().zip(terms).filter(|(_, term)| term.language().is_none()).unzip();
+        if ids.len() > self.full_rows().div_ceil(BATCH_ROWS_PER_LOOKUP_KEY) {
+            let languages = ids.into_iter().zip(views.languages(terms).await?);
+            *lock(&self.kept.languages) = languages.filter_map(|(id, language)| Some((id, language?))).collect();
+            self.note("languages");
+        }
+        Ok(())
     }
 
     /// A function of the id of each term. Where that is unknown for a family that `has_digests`, the result is the term's digest.
@@ -104,7 +128,7 @@ fn parse(encoded: &[u8]) -> Scalar {
 }
 
 /// What a view remembers of a literal whose id is a hash: its language, or the canonical form of its value.
-fn digest(encoded: &[u8]) -> Option<TermId> {
+pub fn digest(encoded: &[u8]) -> Option<TermId> {
     let TermRef::Literal(literal) = borrow(encoded)? else { return None };
     literal.language().map_or_else(|| parse(encoded).id(), TermId::of_text)
 }

@@ -1,6 +1,7 @@
 //! Looks up facts and terms for one query at one version, by asking views.
 
 mod facts;
+mod languages;
 mod pieces;
 pub(crate) mod scan;
 mod statistics;

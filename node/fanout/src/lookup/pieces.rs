@@ -122,6 +122,10 @@ impl<V: Views> Fragments for Lookups<'_, V> {
         Box::pin(self.ask_for_samples(predicates))
     }
 
+    fn languages(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Option<TermId>>, CallError>> {
+        Box::pin(self.ask_for_languages(ids))
+    }
+
     fn take_options(&self) -> bool {
         self.exposure.is_some() && self.fanout.views().table().iter().all(|view| view.record.runs_fragments())
     }

@@ -35,6 +35,13 @@ impl TermWriter {
             let pins = self.pins_of(transaction);
             for (position, (id, point)) in transaction.ids.iter().zip(&transaction.points).enumerate() {
                 if id.is_inline() || !self.held.contains(Space::Term, *point) {
+                    // With its own copy, a view computes with the value in fragments. No reader depends on such a copy.
+                    if id.is_hashed_value()
+                        && batch.lacks_term(id)
+                        && let Some(term) = transaction.terms.get(position)
+                    {
+                        batch.put_term(id, &codec::encode(term));
+                    }
                     continue;
                 }
                 let cached = &mut self.pinned[point.0 as usize % PINNED_MAX];

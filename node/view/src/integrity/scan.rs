@@ -150,7 +150,9 @@ impl Scan {
             },
             Rows::Terms(terms) => {
                 let Some((id, text)) = terms.next().transpose()? else { return Ok(None) };
-                self.ranges.find(Space::Term, id.point()).ok_or_else(|| part.outside_ranges())?;
+                if !id.is_hashed_value() {
+                    self.ranges.find(Space::Term, id.point()).ok_or_else(|| part.outside_ranges())?;
+                }
                 check_term(&id, &text)
                     .map_err(|_| StorageError::Damaged(format!("the term {id} is not as it was written")))?;
                 Ok(Some(keys::ID_BYTES + text.len()))

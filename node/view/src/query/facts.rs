@@ -6,7 +6,7 @@
 use super::graphs::Picker;
 use super::objects::WantedObjects;
 use super::route::Route;
-use super::{Result, ViewData};
+use super::{Result, ViewData, value_orders};
 use crate::lookup::facts_at;
 use crate::storage::{Deletions, Versions};
 use async_fn_stream::try_fn_stream;
@@ -32,8 +32,11 @@ pub fn count<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<
     items(data, ids, read, true)
 }
 
-fn items<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read, only_counts: bool) -> BoxStream<'a, Result<Facts>> {
+fn items<'a>(data: &'a ViewData, ids: &'a Ids<'a>, mut read: Read, only_counts: bool) -> BoxStream<'a, Result<Facts>> {
     Box::pin(try_fn_stream(move |out| async move {
+        if read.objects.is_some() {
+            Box::pin(value_orders::narrow(data, ids, &mut read)).await?;
+        }
         let (mut reader, keys) = Reader::new(data, ids, &read, only_counts)?;
         let has_rest = reader.has_rest()?;
         let mut blocks = data.base().map(|base| base.blocks(Table::Live(reader.order), &[]));

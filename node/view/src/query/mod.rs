@@ -12,6 +12,7 @@ mod objects;
 mod route;
 mod setting;
 mod statistics;
+mod value_orders;
 
 pub use counts::Counts;
 pub use indexed::KnownChanges;
@@ -22,7 +23,7 @@ use crate::lookup::{LookupError, check_version, facts_at};
 use crate::serve::service::ViewService;
 use crate::storage::{Layer, Selection, Snapshot, StorageError};
 use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, Facts, GraphSizes, Graphs, Id, Ids, Indexed, Read};
-use beam_engine::{IdRange, ListScan, Property, QueryError};
+use beam_engine::{IdRange, ListScan, Property, QueryError, ValueOrder};
 use beam_segments::{Order, Segment};
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
@@ -138,7 +139,7 @@ impl ViewData {
                 })?;
             }
             for ((id, term), _) in wanted.iter().zip(in_base).filter(|(_, in_base)| !in_base) {
-                if self.service.held.contains(Space::Term, term.point())
+                if (term.is_hashed_value() || self.service.held.contains(Space::Term, term.point()))
                     && let Some(text) = self.snapshot.term(term)?
                 {
                     found.add(*id, &text);
@@ -231,6 +232,10 @@ impl Data for ViewData {
         let is_possible = self.snapshot.has_graph_order() && self.space != Some(Space::Object);
         let read = || objects::outermost(&self.snapshot, self.at.index, predicate, range, descends, facts);
         self.checked(is_possible.then(read).transpose())
+    }
+
+    fn value_orders(&self, predicate: TermId, hashes: IdRange) -> BoxFuture<'_, Result<Option<Vec<Arc<ValueOrder>>>>> {
+        value_orders::all(self, predicate, hashes).boxed()
     }
 
     fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>> {

@@ -2,7 +2,7 @@
 
 use crate::lookup::facts_at;
 use crate::storage::{Snapshot, StorageError};
-use beam_engine::{Id, IdRange, IdRanges};
+use beam_engine::{Id, IdRange, IdRanges, digest};
 use beam_segments::{Order, Segment, Table};
 use beam_wire::{LogIndex, TermId};
 use std::ops::Range;
@@ -100,7 +100,7 @@ fn end_of<T>(mut ascending: Vec<T>, descends: bool, count: usize) -> Vec<T> {
     ascending
 }
 
-/// The objects of evenly spaced facts of a predicate.
+/// The objects of evenly spaced facts of a predicate, in canonical form.
 pub fn sample(snapshot: &Snapshot, predicate: TermId) -> Result<Vec<TermId>> {
     let distance = snapshot.rows_with(Order::Posg, &[predicate])?.div_ceil(SAMPLED_OBJECTS);
     let mut objects = Vec::new();
@@ -111,7 +111,9 @@ pub fn sample(snapshot: &Snapshot, predicate: TermId) -> Result<Vec<TermId>> {
         while let Some(block) = blocks.read()? {
             let next = position.get_or_insert(block.first + distance / 2);
             while let Some(object) = block.ids[1].get((*next - block.first) as usize) {
-                objects.push(segment.term_id(*object as Id)?);
+                let term = segment.term_id(*object as Id)?;
+                let text = if term.is_hashed_value() { segment.term_at(*object as Id)? } else { None };
+                objects.push(text.and_then(|text| digest(&text)).unwrap_or(term));
                 *next += distance;
             }
             blocks.skip_to_position(*next);

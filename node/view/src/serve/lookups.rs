@@ -4,7 +4,9 @@ use super::inline;
 use super::service::{ViewService, not_held};
 use crate::lookup::{At, Lookup, LookupError, Request, Slice, TermLookup};
 use crate::refusal::Refusal;
+use beam_wire::Term;
 use beam_wire::fact::Pattern;
+
 use beam_wire::message::Call;
 use beam_wire::message::query::ViewScan;
 use beam_wire::message::view::{Counts, KEYS_MAX, LookupChunk, TermsChunk, ViewCount, ViewLookup, ViewTerms};
@@ -70,8 +72,13 @@ impl ViewService {
         }
     }
 
-    pub(super) async fn terms(self, mut call: Handle<ViewTerms>) -> Result<(), CallError> {
-        let ViewTerms { at, ids } = call.request.clone();
+    /// Replies with a `part` of each term.
+    pub(super) async fn terms<C: Call<Reply = TermsChunk>>(
+        self,
+        mut call: Handle<C>,
+        ViewTerms { at, ids }: ViewTerms,
+        part: fn(Term) -> Term,
+    ) -> Result<(), CallError> {
         check_keys(ids.len())?;
         if let Some(id) = not_held(&self.held, &ids) {
             return Err(Refusal::TermNotHeld(*id).into());
@@ -86,6 +93,7 @@ impl ViewService {
         loop {
             let (terms, done) = slices.next(&self).await?;
             if !terms.is_empty() {
+                let terms = terms.into_iter().map(|(number, term)| (number, part(term))).collect();
                 call.reply(&TermsChunk { terms }).await?;
             }
             if done {
@@ -160,4 +168,9 @@ impl<S: Send + 'static> Slices<S> {
         self.read = Some(read);
         slice.map_err(|error| service.refuse(error))
     }
+}
+
+/// The part of a term that `ViewLanguages` asks for.
+pub(super) fn language_of(term: Term) -> Term {
+    Term::string(if let Term::LangLiteral { language, .. } = term { language } else { String::new() })
 }

@@ -24,7 +24,7 @@ use beam_quarantine::query_text;
 use beam_wire::env::Env;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::ViewPieceOf;
-use beam_wire::message::fragment::{FragmentOptions, ViewFragment, ViewSample};
+use beam_wire::message::fragment::{FragmentOptions, ViewFragment, ViewLanguages, ViewSample};
 use beam_wire::message::options::{ViewQueryWith, ViewTraverseWith};
 use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
 use beam_wire::message::view::{
@@ -94,7 +94,14 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
         Kind::ViewTerms => {
             let call: Handle<ViewTerms> = call.open()?;
             let service = best(instances, call.request.at, |held| not_held(held, &call.request.ids).is_none())?;
-            service.counted(Box::pin(service.clone().terms(call))).await
+            let request = call.request.clone();
+            service.counted(Box::pin(service.clone().terms(call, request, |term| term))).await
+        }
+        Kind::ViewLanguages => {
+            let call: Handle<ViewLanguages> = call.open()?;
+            let request = call.request.terms.clone();
+            let service = best(instances, request.at, |held| not_held(held, &request.ids).is_none())?;
+            service.counted(Box::pin(service.clone().terms(call, request, lookups::language_of))).await
         }
         Kind::ViewVerdict => {
             let call: Handle<ViewVerdict> = call.open()?;
