@@ -35,6 +35,7 @@ mod repartition;
 mod restart;
 mod segments;
 mod shared_scan;
+mod text;
 mod traffic;
 mod turns;
 mod upgrade;
@@ -83,6 +84,8 @@ enum Bench {
     Dr(dr::Args),
     /// Read, list, replace and drop small graphs among many, compared with single facts
     Graphs(graphs::Args),
+    /// Search texts, compared with tantivy, and load them with and without an index
+    Text(text::Args),
     /// Query and write while a cluster of an earlier release is upgraded node by node
     Upgrade(upgrade::Args),
     /// Commit, read and fail over with datacenters far apart, compared with the round trips between them
@@ -131,6 +134,7 @@ fn bench() -> anyhow::Result<()> {
         Bench::Large(args) => large::run(args)?,
         Bench::Dr(args) => dr::run(args)?,
         Bench::Graphs(args) => graphs::run(args)?,
+        Bench::Text(args) => text::run(args)?,
         Bench::Upgrade(args) => upgrade::run(args)?,
         Bench::Http(args) => http::run(args)?,
         Bench::Segments(args) => segments::run(args)?,

@@ -83,6 +83,8 @@ pub struct Client {
     timeout: Duration,
     /// The size of the query or update that the calls of this clone send.
     pub(crate) text_bytes: usize,
+    /// Whether that may have SERVICE or LOAD.
+    pub(crate) calls_out: bool,
     /// The deadline of the call that the calls of this clone belong to.
     ends: Option<Instant>,
     /// The query or update that the calls of this clone belong to.
@@ -157,7 +159,15 @@ impl Client {
             certificate: Mutex::default(),
             topology_file: Mutex::default(),
         };
-        Ok(Client { inner: Arc::new(inner), timeout, text_bytes: 0, ends: None, request: None, user: None })
+        Ok(Client {
+            inner: Arc::new(inner),
+            timeout,
+            text_bytes: 0,
+            calls_out: false,
+            ends: None,
+            request: None,
+            user: None,
+        })
     }
 
     /// The same client with another timeout per call, which includes all retries. It shares the connections.
@@ -204,7 +214,7 @@ impl Client {
     /// A clone for the calls that send this text, if it is not too long.
     pub(crate) fn for_text(&self, sparql: &str) -> Result<Client, ClientError> {
         crate::TextTooLong::check(sparql.len())?;
-        Ok(Client { text_bytes: sparql.len(), ..self.clone() })
+        Ok(Client { text_bytes: sparql.len(), calls_out: crate::statement::may_call_out(sparql), ..self.clone() })
     }
 
     /// The deadline of a call that starts now.

@@ -69,6 +69,7 @@ mod elsewhere;
 mod error;
 mod exposure;
 mod history;
+mod indexes;
 mod load;
 mod nodes;
 mod pace;
@@ -85,6 +86,8 @@ mod watch;
 mod write;
 
 pub use answer::{Answer, QueryResult, Row, Summary};
+pub use beam_wire::message::search::{IndexProgress, Indexes};
+pub use beam_wire::settings::Analyzer;
 pub use bulk::BulkTransaction;
 pub use client::{Client, ClientOptions};
 pub use config::{ClientBuilder, ClientConfig};

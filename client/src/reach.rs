@@ -224,6 +224,10 @@ impl Client {
 
     /// How long to wait for a node before the request is also sent to another one.
     fn hedge_delay(&self, node: &Name, changes: Changes) -> Duration {
+        // A second copy would call the other servers again. The next node is asked only after a failure.
+        if self.calls_out {
+            return self.deadline().saturating_duration_since(self.env().now());
+        }
         let usual = lock(&self.inner().pace).hedge_delay(changes.any());
         if lock(&self.inner().nodes).is_ejected(node) { usual.min(PROBE_HEDGE_DELAY) } else { usual }
     }

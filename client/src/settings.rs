@@ -6,7 +6,7 @@ use crate::reach::Changes;
 use beam_wire::message::Kind;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::settings::{
-    PREFIX, PREFIXES_MAX, RESERVED, SETTINGS_GRAPH, UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name,
+    Analyzer, PREFIX, PREFIXES_MAX, RESERVED, SETTINGS_GRAPH, UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name,
 };
 use beam_wire::{Position, Term, TermId, Version};
 use std::collections::BTreeMap;
@@ -19,6 +19,8 @@ pub struct Settings {
     pub union_default_graph: bool,
     /// Namespaces by their names, which have no colon. They serve people: the text of a query must still declare its prefixes.
     pub prefixes: BTreeMap<String, String>,
+    /// The predicates that have a text index.
+    pub text_indexes: BTreeMap<String, Analyzer>,
 }
 
 impl Settings {
@@ -36,6 +38,12 @@ impl Settings {
                 }
                 (_, value) if predicate == UNION_DEFAULT_GRAPH => {
                     settings.union_default_graph |= TermId::of(&value) == RESERVED.union_is_on.object;
+                }
+                (_, Term::Iri(indexed)) => {
+                    if let Some(analyzer) = Analyzer::ALL.into_iter().find(|own| own.setting() == predicate) {
+                        let known = settings.text_indexes.entry(indexed).or_insert(analyzer);
+                        *known = analyzer.min(*known);
+                    }
                 }
                 _ => {}
             }
@@ -133,6 +141,6 @@ impl Client {
 }
 
 /// The pattern of the settings with a predicate and an object.
-fn setting(predicate_and_object: &str) -> String {
+pub(crate) fn setting(predicate_and_object: &str) -> String {
     format!("GRAPH <{SETTINGS_GRAPH}> {{ <{SETTINGS_GRAPH}> {predicate_and_object} }}")
 }

@@ -37,7 +37,15 @@ pub struct Statement {
 impl Statement {
     /// The text alone.
     pub fn new(sparql: impl Into<String>) -> Statement {
-        Statement { sparql: sparql.into(), base_iri: None, scope: Scope::default(), options: RequestOptions::default() }
+        let sparql = sparql.into();
+        let options = RequestOptions { federates: may_call_out(&sparql), ..RequestOptions::default() };
+        Statement { sparql, base_iri: None, scope: Scope::default(), options }
+    }
+
+    /// Refuses its SERVICE and LOAD. For a client that runs the text of a user without that right.
+    pub fn forbid_federation(mut self) -> Statement {
+        self.options.federates = false;
+        self
     }
 
     /// Sets the base for relative IRIs.
@@ -101,4 +109,26 @@ impl Statement {
     pub(crate) fn is_scoped(&self) -> bool {
         self.scope != Scope::default()
     }
+}
+
+/// Whether a text seems to have SERVICE or LOAD. In a string or a comment, that costs only the hedging of its request.
+pub(crate) fn may_call_out(sparql: &str) -> bool {
+    let is_in_name = |byte: &u8| byte.is_ascii_alphabetic() || b":/_-".contains(byte);
+    let bytes = sparql.as_bytes();
+    let mut start = 0;
+    bytes.split(|byte| !is_in_name(byte)).any(|word| {
+        let is_keyword = word.eq_ignore_ascii_case(b"SERVICE") || word.eq_ignore_ascii_case(b"LOAD");
+        let is_name = matches!(bytes[..start].last(), Some(b'?' | b'$' | b'#'));
+        start += word.len() + 1;
+        is_keyword && !is_name && may_begin_url(&bytes[start - 1..])
+    })
+}
+
+/// Whether SILENT, an IRI, a variable or a comment comes next.
+fn may_begin_url(rest: &[u8]) -> bool {
+    let rest = rest.trim_ascii_start();
+    let is_in_prefix = |byte: &&u8| byte.is_ascii_alphanumeric() || !byte.is_ascii() || b"_-.".contains(byte);
+    let (word, after) = rest.split_at(rest.iter().take(256).take_while(is_in_prefix).count());
+    matches!((word, after), ([], [b'<' | b'?' | b'$' | b'#', ..]) | (_, [b':', ..]))
+        || word.eq_ignore_ascii_case(b"SILENT")
 }

@@ -342,13 +342,15 @@ impl Transaction {
 
     async fn read_once(client: Client, sparql: &str, position: Position) -> Result<(QueryResult, Reads), ClientError> {
         let (client, statement) = (client.for_text(sparql)?, Statement::new(sparql));
-        let answer = if statement.needs_union() {
+        if statement.needs_union() || statement.has_options() {
             let request = ApiQueryWith { in_transaction: true, ..statement.as_query(position) };
-            Box::pin(client.answer(&request, position, Replies::With)).await?
-        } else {
-            let request = ApiRead { sparql: statement.sparql, base_iri: None, position };
-            client.answer(&request, position, Replies::Read).await?
-        };
+            match Box::pin(client.answer(&request, position, Replies::With)).await {
+                Err(ClientError::NodeTooOld { .. }) if !statement.needs_union() => {}
+                answer => return answer?.all_and_reads().await,
+            }
+        }
+        let request = ApiRead { sparql: statement.sparql, base_iri: None, position };
+        let answer = client.answer(&request, position, Replies::Read).await?;
         answer.all_and_reads().await
     }
 

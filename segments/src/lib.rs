@@ -69,7 +69,7 @@ pub use page::ReadAt;
 pub use pieces::{Packed, Pieces};
 pub use segment::Segment;
 pub use table::{Block, Table};
-pub use texts::{Terms, Text};
+pub use texts::{Terms, Text, TextReader};
 pub use tombstones::{Target, Tombstone, TombstoneGroup, Tombstones};
 
 /// The highest number in a column.

@@ -258,7 +258,7 @@ impl Segment {
 
 /// Reads the terms of one segment in ascending order, past the cache.
 #[derive(Default)]
-pub(crate) struct TextReader {
+pub struct TextReader {
     reader: PageReader,
     page: Arc<TextPage>,
 }

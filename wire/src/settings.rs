@@ -9,8 +9,9 @@
 //!
 //! Views apply these facts like all others. Only queries and api nodes treat them differently.
 
-use crate::fact::Fact;
+use crate::fact::{Fact, GraphPattern, Pattern};
 use crate::term::{Term, TermId, XSD};
+use serde::{Deserialize, Serialize};
 use std::sync::LazyLock;
 
 /// The graph of the settings, and the subject of each setting.
@@ -55,6 +56,73 @@ pub static RESERVED: LazyLock<Reserved> = LazyLock::new(|| {
     let union_is_on = Fact { subject: settings, predicate: id(UNION_DEFAULT_GRAPH), object, graph: settings };
     Reserved { settings, union: id(UNION_GRAPH), default: id(DEFAULT_GRAPH), union_is_on }
 });
+
+/// How a text index turns literals into words.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Analyzer {
+    /// Words, without case and accents. A predicate without an index is searched so, too.
+    #[default]
+    Words,
+    /// A word also matches those with the same stem, in the language of their literal.
+    Stemmed,
+    /// The whole literal is one word.
+    Keyword,
+}
+
+impl Analyzer {
+    /// All analyzers. If the settings give a predicate several, the first counts.
+    pub const ALL: [Analyzer; 3] = [Analyzer::Words, Analyzer::Stemmed, Analyzer::Keyword];
+
+    /// Its name on the command line.
+    pub fn name(self) -> &'static str {
+        match self {
+            Analyzer::Words => "words",
+            Analyzer::Stemmed => "stemmed",
+            Analyzer::Keyword => "keyword",
+        }
+    }
+
+    /// The predicate of the setting whose objects are the predicates with such an index.
+    pub fn setting(self) -> String {
+        format!("urn:beam:text-index:{}", self.name())
+    }
+}
+
+/// The definition of a text index.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct TextIndex {
+    /// The predicate whose literals it has.
+    pub predicate: TermId,
+    /// Its analyzer.
+    pub analyzer: Analyzer,
+}
+
+impl TextIndex {
+    /// The patterns of all definitions, one for each analyzer.
+    pub fn patterns() -> [Pattern; 3] {
+        static SETTINGS: LazyLock<[TermId; 3]> =
+            LazyLock::new(|| Analyzer::ALL.map(|own| TermId::of(&Term::Iri(own.setting()))));
+        let graph = GraphPattern::Named(RESERVED.settings);
+        SETTINGS.map(|setting| Pattern {
+            subject: Some(RESERVED.settings),
+            predicate: Some(setting),
+            object: None,
+            graph,
+        })
+    }
+
+    /// The indexes that some facts define, by ascending predicate.
+    pub fn defined_by(facts: &[Fact]) -> Vec<TextIndex> {
+        let mut indexes = Vec::new();
+        for (analyzer, pattern) in Analyzer::ALL.into_iter().zip(TextIndex::patterns()) {
+            let defining = facts.iter().filter(|fact| pattern.matches(fact) && fact.object.is_iri());
+            indexes.extend(defining.map(|fact| TextIndex { predicate: fact.object, analyzer }));
+        }
+        indexes.sort_unstable();
+        indexes.dedup_by_key(|index| index.predicate);
+        indexes
+    }
+}
 
 /// Why a prefix cannot be stored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

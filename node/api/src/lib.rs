@@ -7,6 +7,7 @@
 //! was committed ([`committed`]).
 //! [`settings`] reads and guards the settings of the database. [`watch`] streams the changes of each version, [`graph`] a whole graph.
 //! [`history`] finds versions by their time, says who changed what, and undoes it. [`backups`] waits until a write is archived.
+//! [`federation`] calls other servers, and [`indexes`] tells the views which text indexes there are.
 //!
 //! The way in is [`ApiRole::start`]. It shows which parts each operation gets; [`serve`] hands each call to its operation.
 //!
@@ -26,9 +27,11 @@ mod admit;
 mod backups;
 mod bulk;
 mod committed;
+mod federation;
 mod format;
 mod graph;
 mod history;
+mod indexes;
 mod query;
 mod serve;
 mod settings;
@@ -54,6 +57,7 @@ use beam_wire::Name;
 use beam_wire::env::{Env, Task};
 use beam_wire::message::api::ApiLoadReply;
 use beam_wire::quic::{Directory, Peers};
+use beam_wire::topology::LiveTopology;
 use std::sync::Arc;
 
 /// Concurrent inquiries about requests: each of them asks up to all views. The loss of a node causes one for each request that it had hedged.
@@ -72,13 +76,15 @@ pub struct ApiOptions {
     pub limits: Limits,
     /// How much of the log is retained.
     pub truncate: TruncateOptions,
+    /// It has the URLs that SERVICE and LOAD may call.
+    pub topology: Option<LiveTopology>,
 }
 
 impl ApiOptions {
     /// With all defaults, in this cluster.
     pub fn new(truncate: TruncateOptions) -> Self {
         let (admit, limits) = (AdmitOptions::default(), Limits::default());
-        Self { admit, hedging: true, term_cache_bytes: 64 << 20, limits, truncate }
+        Self { admit, hedging: true, term_cache_bytes: 64 << 20, limits, truncate, topology: None }
     }
 }
 
@@ -99,6 +105,8 @@ pub struct ApiRole {
     backups: backups::BackupCalls,
     status_calls: Limit,
     inquiries: Limit,
+    indexes: indexes::Announcer,
+    _announcing: Task,
     _truncation: Task,
 }
 
@@ -117,6 +125,7 @@ impl ApiRole {
         let views = RemoteViews::for_queries(env, peers.clone(), directory.clone(), datacenter.clone());
         let quarantine = guard.quarantine.clone();
         let requests = Requests::new(env, peers.clone(), directory.clone(), guard);
+        let outside = federation::Outside::new(env, options.topology, options.admit.running_max);
         let admission = Arc::new(Admission::new(env, options.admit));
         let fanout = Arc::new(Fanout::new(env.clone(), views.clone(), options.hedging).on(node.clone()));
         let log_keep = options.truncate.keep;
@@ -130,7 +139,9 @@ impl ApiRole {
             estimates: Default::default(),
             harmless: Default::default(),
             limits: options.limits,
+            outside,
         });
+        let indexes = indexes::Announcer { env: env.clone(), versions: versions.clone(), sources: sources.clone() };
         let settings = Arc::new(settings::Settings {
             env: env.clone(),
             node: node.clone(),
@@ -210,6 +221,8 @@ impl ApiRole {
             admission,
             status_calls: status::limit(),
             inquiries: Limit::new(INQUIRIES_MAX, "inquiries about requests already run on this node", 250),
+            _announcing: env.tasks().serve("api.indexes", indexes.clone().announce_regularly()),
+            indexes,
             _truncation: truncation,
         })
     }

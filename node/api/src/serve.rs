@@ -21,8 +21,9 @@ use beam_wire::message::metrics::ApiMetrics;
 use beam_wire::message::options::{ApiAddPrefixes, ApiExplainWith, ApiQueryWith, ApiUpdateWith, RequestOptions};
 use beam_wire::message::query::ApiExplain;
 use beam_wire::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
+use beam_wire::message::search::ApiIndexes;
 use beam_wire::quic::Incoming;
-use beam_wire::{CallError, Code};
+use beam_wire::{CallError, Code, Position};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
@@ -171,6 +172,10 @@ impl ApiRole {
                     let backups = Box::pin(api.backups.answer(call.request.archived, deadline)).await?;
                     call.reply(&backups).await
                 }
+                Kind::ApiIndexes => {
+                    let mut call = call.open::<ApiIndexes>()?;
+                    call.reply(&Box::pin(api.indexes.announce(Position::Latest, deadline)).await?).await
+                }
                 Kind::ApiMetrics => {
                     let mut call = call.open::<ApiMetrics>()?;
                     call.reply(&Box::pin(api.status.metrics()).await).await
@@ -195,7 +200,9 @@ impl ApiRole {
             ApiTransact | ApiTransactFor | ApiCommitted => self.admission.write().map(Some),
             ApiPlace | ApiVersionAt => self.admission.version().map(Some),
             ApiProgress => self.inquiries.enter().map(Some),
-            ApiQueries | ApiLoad | ApiStatus | ApiHealth | ApiMetrics | ApiPast => self.status_calls.enter().map(Some),
+            ApiQueries | ApiLoad | ApiStatus | ApiHealth | ApiMetrics | ApiPast | ApiIndexes => {
+                self.status_calls.enter().map(Some)
+            }
             _ => Ok(None),
         }
     }

@@ -17,13 +17,14 @@ pub(crate) struct Sources {
     pub estimates: Estimates,
     pub harmless: HarmlessPieces,
     pub limits: Limits,
+    pub outside: crate::federation::Outside,
 }
 
 impl Sources {
     /// The facts of one version.
     pub fn at(&self, at: Version, deadline: Instant) -> Lookups<'_, RemoteViews> {
         let runs_pieces = self.fanout.views().table().iter().all(|view| view.record.runs_queries());
-        let Sources { fanout, terms, estimates, harmless, limits } = self;
+        let Sources { fanout, terms, estimates, harmless, limits, .. } = self;
         Lookups {
             fanout,
             terms,

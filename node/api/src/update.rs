@@ -16,7 +16,7 @@ use crate::source::Sources;
 use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
-use beam_engine::{ChangedFacts, DefaultGraph, Large, Limits, QueryError, Text, Update, plan_update};
+use beam_engine::{ChangedFacts, DefaultGraph, Large, Limits, QueryError, Text, Update, Web, plan_update};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
@@ -48,6 +48,8 @@ struct Asked<'a> {
     request: &'a ApiUpdateWith,
     writer: &'a Writer,
     may_write_settings: bool,
+    /// None unless it has SERVICE or LOAD.
+    web: Option<&'a Arc<dyn Web>>,
     exposure: &'a Exposure,
     deadline: Instant,
 }
@@ -76,7 +78,14 @@ impl Updates {
         let may_write_settings = *is_admin && !request.options.protects_settings;
         let work = self.requests.work(exposure);
         match work
-            .polling(Box::pin(self.change(Asked { request, writer, may_write_settings, exposure, deadline })))
+            .polling(Box::pin(self.change(Asked {
+                request,
+                writer,
+                may_write_settings,
+                web: None,
+                exposure,
+                deadline,
+            })))
             .await
         {
             Ok(outcome) => {
@@ -94,8 +103,16 @@ impl Updates {
         } = asked;
         exposure.set_evaluating(true);
         let text = Text { sparql: &request.sparql, base: request.base_iri.as_deref(), dataset: scope.dataset.as_ref() };
-        let update = text.update(&self.sources.limits_of(scope, exposure, deadline)?, &self.env).await?;
+        let limits = self.sources.limits_of(scope, exposure, deadline)?;
+        let update = text.update(&limits, &self.env).await?;
         exposure.set_evaluating(false);
+        let web = match update.calls_out {
+            true => {
+                Some(Box::pin(self.sources.outside.enter(asked.request.options.federates, &limits, deadline)).await?)
+            }
+            false => None,
+        };
+        let asked = Asked { web: web.as_ref(), ..asked };
         self.versions.hold_back().await?;
         let mut pause = AFTER_CONFLICT;
         for attempts in 1.. {
@@ -143,8 +160,8 @@ impl Updates {
             Some(since) => Position::AtLeast(since),
             None => Position::Recent,
         };
-        // A conflict with a condition is final, so it must not come from a wrong guess.
-        let may_guess = position == Position::Latest && since.is_none();
+        // A conflict with a condition is final, so it must not come from a wrong guess. Other servers would be called twice for one.
+        let may_guess = position == Position::Latest && since.is_none() && !update.calls_out;
         let snapshot = match may_guess.then(|| self.versions.guess_latest()).flatten() {
             Some(version) => Snapshot { version, is_guess: true },
             None => Snapshot::certain(self.versions.resolve(position, deadline).await?),
@@ -254,7 +271,8 @@ impl Updates {
         let entry_facts_max = (self.transactions.format.takes_bulks().await != Some(false)).then_some(ENTRY_FACTS_MAX);
         let _admitted = self.versions.admit_for(read, options.tenant.as_ref(), deadline).await?;
         exposure.set_evaluating(true);
-        let mut limits = Limits { entry_facts_max, ..self.sources.limits_of(scope, exposure, deadline)? };
+        let mut limits =
+            Limits { entry_facts_max, web: asked.web.cloned(), ..self.sources.limits_of(scope, exposure, deadline)? };
         if !may_write_settings {
             limits.rights = limits.rights.protecting_settings();
         }

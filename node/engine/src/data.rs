@@ -9,6 +9,8 @@ use crate::values::{IdRange, IdRanges, ValueOrder};
 use beam_wire::TermId;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
 use beam_wire::message::query::Estimate;
+use beam_wire::message::search::{Search, SearchReply};
+use beam_wire::settings::TextIndex;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use std::sync::Arc;
@@ -91,6 +93,12 @@ pub trait Data: Send + Sync {
     ) -> BoxFuture<'_, Result<Option<Vec<Arc<ValueOrder>>>>> {
         Box::pin(async { Ok(None) })
     }
+
+    /// The text indexes that the settings define, whatever the caller may read. Unless `is_exact`, those of another version will do.
+    fn text_indexes(&self, is_exact: bool) -> BoxFuture<'_, Result<Vec<TextIndex>>>;
+
+    /// The replies of all partitions to one round of a search.
+    fn search_texts<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>>>;
 
     /// For each predicate, or for none, objects that each stand for the same share of its facts.
     fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>>;

@@ -53,6 +53,7 @@ impl DefaultGraph {
 }
 
 /// The graphs of one query.
+#[derive(Clone)]
 pub struct Dataset {
     pub default: Graphs,
     pub named: Graphs,

@@ -21,8 +21,8 @@
 //! with the access paths that it has read. The engine writes nothing itself.
 //!
 //! A result is that of all facts of one version, or ends with an error. [`Limits`] bound the memory and the time of a query from its first
-//! token on; work that cannot pause is counted by a [`meter`]. The only clock is that of the `Env`. The engine opens no connections, so
-//! SERVICE and LOAD are rejected.
+//! token on; work that cannot pause is counted by a [`meter`]. The only clock is that of the `Env`. The engine opens no connections:
+//! [SERVICE](service) and LOAD go through a [`Web`]. [`search`] is `text:query`.
 
 mod access;
 mod batch;
@@ -48,6 +48,8 @@ mod provider;
 mod remote;
 mod rewrite;
 mod rights;
+mod search;
+mod service;
 mod site;
 mod source;
 mod spill;
@@ -62,8 +64,9 @@ mod traversal;
 mod tuning;
 mod update;
 mod values;
+mod web;
 
-pub use beam_sparql::words;
+pub use beam_sparql::{calls_out, words};
 pub use context::Options;
 pub use data::{Data, Dictionary, Facts, GraphSizes, Indexed, ListScan, Property, Read};
 pub use dataset::{DefaultGraph, Graphs, includes};
@@ -77,11 +80,13 @@ pub use parse::{Emptied, Query, Request, Text, Update, Written, decode};
 pub use remote::Remote;
 pub use rewrite::Optimization;
 pub use rights::{Rights, graph_name};
+pub use search::{TEXT_QUERY, literal_text};
 pub use source::{BATCH_MAX, FactPages, Found, Fragments, Source, Subjects};
 pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
 pub use update::{ChangedFacts, Changes, FactMap, Large, Reads, plan_update};
 pub use values::{IdRange, IdRanges, ValueOrder, digest};
+pub use web::{Solutions, Web};
 
 use beam_wire::env::Control;
 use tokio::time::Instant;
@@ -114,6 +119,8 @@ pub struct Limits {
     pub pool: Pool,
     /// How the caller stops the query.
     pub control: Control,
+    /// The other servers that it may call.
+    pub web: Option<std::sync::Arc<dyn Web>>,
 }
 
 impl Default for Limits {
@@ -124,6 +131,7 @@ impl Default for Limits {
             pool: Pool::default(),
             control: Control::default(),
             entry_facts_max: None,
+            web: None,
             deadline: None,
             rights: Rights::default(),
             default_graph: DefaultGraph::default(),

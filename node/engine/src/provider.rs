@@ -1,19 +1,22 @@
-//! The door for new sources of rows, such as a text index or SERVICE. VALUES and property paths come through it.
+//! The door for sources of rows: VALUES, property paths, text search and SERVICE.
 //!
 //! A provider is joined by a bind join: it gets the keys of a batch, and its rows probe a hash table of that batch, which is all that the
 //! join holds in memory. The join orders it among the other steps by [`RowProvider::needs`] and [`RowProvider::cost`].
 
-use crate::batch::{Batch, Rows, later};
+use crate::batch::{Batch, KEY, Rows, later};
 use crate::bits::Bits;
 use crate::context::Cx;
 use crate::cost::Cost;
 use crate::expression::Expression;
 use crate::fragment::Printer;
 use crate::operators::join_with;
+use crate::plan::Slot;
 use crate::table::Table;
+use crate::terms::Slices;
 use crate::tuning::SELECTIVITY;
 use crate::{QueryError, Result};
 use futures::stream::{self, StreamExt, TryStreamExt};
+use oxrdf::Term;
 
 /// Rows that are not simply the facts of a triple pattern.
 ///
@@ -54,7 +57,9 @@ pub trait RowProvider: Send + Sync {
 /// Joins a batch with a provider, on the variables that both have.
 pub fn join<'a>(cx: Cx<'a>, provider: &'a dyn RowProvider, batch: Batch, on: &Bits, needed: Bits) -> Rows<'a> {
     if !provider.needs().is_subset(on) {
-        return later(async { Err(QueryError::Invalid("a pattern needs a variable that no other one binds".into())) });
+        return later(async {
+            Err(QueryError::Invalid("a pattern needs a variable that no other one binds: give the arguments of text:query, and the endpoint of SERVICE, a value in every row".into()))
+        });
     }
     let input = Table::new(batch, on);
     let mut rows = provider.rows(cx, &input);
@@ -64,11 +69,25 @@ pub fn join<'a>(cx: Cx<'a>, provider: &'a dyn RowProvider, batch: Batch, on: &Bi
     join_with(cx, rows, input, needed)
 }
 
+/// The terms of some slots in a single row, which binds them.
+pub async fn terms_of(cx: Cx<'_>, slots: &[Slot], row: &Batch) -> Result<Vec<Term>> {
+    let ids = Batch::of(slots.len()).with(KEY, slots.iter().flat_map(|slot| slot.column(row)).collect());
+    let mut slices = Slices::new(&ids, ids.vars());
+    let mut all = Vec::new();
+    while let Some((rows, terms)) = slices.next(cx).await? {
+        for row in rows {
+            all.push(terms.term(ids.cell(KEY, row))?);
+        }
+    }
+    Ok(all)
+}
+
 /// Inline data: VALUES, and the constants that a filter allows.
 pub struct Values {
     pub rows: Batch,
     /// The variables that are nowhere UNDEF.
     pub certain: Bits,
+    pub label: &'static str,
 }
 
 impl RowProvider for Values {
@@ -83,7 +102,7 @@ impl RowProvider for Values {
     }
 
     fn label(&self, printer: &Printer<'_>) -> Result<String> {
-        Ok(format!("values{}", printer.vars(self.rows.vars().iter())))
+        Ok(format!("{}{}", self.label, printer.vars(self.rows.vars().iter())))
     }
 
     fn rows<'a>(&'a self, cx: Cx<'a>, _: &Table) -> Rows<'a> {

@@ -10,6 +10,8 @@ use async_fn_stream::try_fn_stream;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::{Fact, Pattern};
 use beam_wire::message::query::Estimate;
+use beam_wire::message::search::{Search, SearchReply};
+use beam_wire::settings::TextIndex;
 use beam_wire::{TermId, codec};
 use bytes::BytesMut;
 use foldhash::{HashMap, HashSet};
@@ -124,6 +126,17 @@ impl Data for Remote<'_> {
                 }
             }
             Ok(())
+        })
+    }
+
+    fn text_indexes(&self, is_exact: bool) -> BoxFuture<'_, Result<Vec<TextIndex>>> {
+        Box::pin(async move { Ok(self.source.text_indexes(is_exact).await?) })
+    }
+
+    fn search_texts<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>>> {
+        Box::pin(async move {
+            let Some(views) = self.fragments() else { return Ok(vec![SearchReply::Unready]) };
+            Ok(views.search(search).await?)
         })
     }
 

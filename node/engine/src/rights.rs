@@ -6,6 +6,7 @@ use super::source::{BATCH_MAX, Found, Fragments, Source};
 use beam_sparql::algebra::{Operation, Transfer};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::scope::{GRAPHS_MAX, GraphSet, Scope};
+use beam_wire::settings::TextIndex;
 use beam_wire::settings::{DEFAULT_GRAPH, RESERVED};
 use beam_wire::{CallError, Code, Term, TermId};
 use futures::future::BoxFuture;
@@ -146,6 +147,10 @@ impl Source for Restricted<'_> {
     /// An id is a hash, known only from a fact that was read or from the term itself.
     fn terms(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<(TermId, Term)>, CallError>> {
         self.source.terms(ids)
+    }
+
+    fn text_indexes(&self, is_exact: bool) -> BoxFuture<'_, Result<Vec<TextIndex>, CallError>> {
+        self.source.text_indexes(is_exact)
     }
 
     /// The engine names only readable graphs in its fragments.

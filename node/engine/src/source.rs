@@ -5,7 +5,9 @@ use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, Pattern};
 use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, Traffic, Traversal};
+use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::message::view::KEYS_MAX;
+use beam_wire::settings::TextIndex;
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -36,6 +38,13 @@ pub trait Source: Send + Sync {
     /// Gives `found` the position and the encoding of each term that is at hand without a call.
     fn cached_terms(&self, _ids: &[TermId], _found: &mut dyn FnMut(usize, &[u8])) {}
 
+    /// See [`Data::text_indexes`](crate::Data::text_indexes).
+    fn text_indexes(&self, _is_exact: bool) -> BoxFuture<'_, Result<Vec<TextIndex>, CallError>> {
+        Box::pin(async {
+            Ok(TextIndex::defined_by(&self.lookup(TextIndex::patterns().into(), usize::MAX).await?.facts))
+        })
+    }
+
     /// The views behind it, if they run fragments and have exactly its facts.
     fn fragments(&self) -> Option<&dyn Fragments> {
         None
@@ -62,6 +71,9 @@ pub trait Fragments: Send + Sync {
 
     /// The language of each of some distinct texts, as an inline string. It needs views that take options.
     fn languages(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Option<TermId>>, CallError>>;
+
+    /// See [`Data::search_texts`](crate::Data::search_texts).
+    fn search<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>, CallError>>;
 
     /// Whether each view holds the same points as subjects and as objects.
     fn can_traverse(&self) -> bool;

@@ -58,6 +58,7 @@ pub(super) struct Caller {
     pub role: ClientRole,
     pub read: Option<GraphSet>,
     pub write: Option<GraphSet>,
+    pub federate: bool,
     pub limits: Limits,
     usage: Arc<Usage>,
 }
@@ -120,7 +121,7 @@ impl Drop for Spooled {
 
 impl Caller {
     fn of(token: Token, defaults: Limits, usage: Arc<Usage>) -> Caller {
-        let Token { name, role, read, write, limits: own, .. } = token;
+        let Token { name, role, read, write, federate, limits: own, .. } = token;
         let duration = |ms: NonZero<u32>| Duration::from_millis(ms.get().into());
         let limits = Limits {
             queries: own.queries.map_or(defaults.queries, NonZero::get),
@@ -129,7 +130,7 @@ impl Caller {
             memory_bytes: own.memory_bytes.map(NonZero::get).or(defaults.memory_bytes),
             body_bytes: own.body_bytes.map_or(defaults.body_bytes, NonZero::get),
         };
-        Caller { token: Some(name), role, read, write, limits, usage }
+        Caller { token: Some(name), role, read, write, federate, limits, usage }
     }
 
     /// Admits a request, or refuses it at once.
@@ -156,6 +157,7 @@ impl Caller {
     pub fn own(&self, statement: Statement) -> Statement {
         let Some(token) = &self.token else { return statement };
         let statement = statement.tenant(token.clone());
+        let statement = if self.federate { statement } else { statement.forbid_federation() };
         if self.role < ClientRole::Admin { statement.protect_settings() } else { statement }
     }
 
@@ -224,6 +226,7 @@ impl Access {
                 role,
                 read: None,
                 write: None,
+                federate: true,
                 limits,
                 usage: Arc::default(),
             })));

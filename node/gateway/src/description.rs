@@ -29,6 +29,11 @@ pub async fn respond(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     properties.push((sd("defaultEntailmentRegime"), "http://www.w3.org/ns/entailment/Simple".to_owned()));
     properties.extend(is_union.then(|| (sd("feature"), sd("UnionDefaultGraph"))));
 
+    properties.push((sd("propertyFeature"), beam_engine::TEXT_QUERY.to_owned()));
+    if exchange.caller.federate && exchange.cluster.topology().is_some_and(|own| !own.federation.allow.is_empty()) {
+        properties.push((sd("feature"), sd("BasicFederatedQuery")));
+        properties.extend(RDF_FORMATS.map(|name| (sd("inputFormat"), format!("http://www.w3.org/ns/formats/{name}"))));
+    }
     let (media_type, format) = negotiate::graph(exchange)?;
     let mut triples = Triples::start(format, Vec::new());
     for (predicate, object) in properties {

@@ -169,7 +169,7 @@ fn no_operation() -> Problem {
 /// Answers with the result of a query.
 pub async fn query(exchange: &Exchange<'_>, text: &str, slot: Slot) -> Result<Response, Problem> {
     let statement = statement(exchange, Request::Query, text)?;
-    let may_be_cached = text.len() <= SHORT_BYTES_MAX && !is_volatile(text);
+    let may_be_cached = text.len() <= SHORT_BYTES_MAX && !is_volatile(text) && !beam_engine::calls_out(text);
     let asked = (text, &statement.scope.dataset, statement.options.union_default_graph);
     let mut reading = Reading::of(exchange, may_be_cached.then_some(asked)).await?;
     if let Some(response) = reading.not_modified(exchange).await? {

@@ -28,6 +28,9 @@ pub struct Token {
     pub read: Option<GraphSet>,
     /// The graphs that it may write, if it may read them; none for all.
     pub write: Option<GraphSet>,
+    /// It may use SERVICE and LOAD. Earlier releases refuse a file with this key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub federate: bool,
     /// Limits instead of those of the gateway.
     pub limits: TokenLimits,
 }

@@ -102,6 +102,8 @@ pub struct Options {
     pub graph: Option<Term>,
     /// Files that stand for JSON-LD contexts, by the URL of the context.
     pub contexts: BTreeMap<String, PathBuf>,
+    /// By URL: a downloaded file, and what its response has said about it. The options above take precedence.
+    pub downloads: BTreeMap<PathBuf, (PathBuf, Options)>,
     /// The limits of a fact and of a part of the text.
     pub sizes: Sizes,
 }
@@ -153,18 +155,27 @@ impl Options {
         let error = |error: io::Error| failure(&name(path), error.to_string());
         let labels = || match load {
             Some(load) => Labels::new(load.into()),
-            None => Labels::of_content(path.to_owned(), format!("{:?}", self.graph)),
+            None => Labels::of_content(self.file_of(path).to_owned(), format!("{:?}", self.graph)),
         };
         if is_stdin(path) {
             return self.read(io::stdin(), &name(path), format, Origin::Stream, labels());
         }
-        let input = File::open(path).map_err(error)?;
+        let input = File::open(self.file_of(path)).map_err(error)?;
         let metadata = input.metadata().map_err(error)?;
         if metadata.is_dir() {
             return Err(failure(&name(path), "is a directory".into()));
         }
-        let mut quads =
-            self.read(input, &name(path), format, Origin::File(absolute(path).map_err(error)?), labels())?;
+        let mut quads = match self.downloads.get(path) {
+            Some((_, said)) => {
+                let options = Options {
+                    encoding: self.encoding.or(said.encoding),
+                    base: self.base.clone().or(said.base.clone()),
+                    ..self.clone()
+                };
+                options.read(input, &name(path), format, Origin::Stream, labels())?
+            }
+            None => self.read(input, &name(path), format, Origin::File(absolute(path).map_err(error)?), labels())?,
+        };
         quads.size = metadata.is_file().then_some(metadata.len());
         Ok(quads)
     }
@@ -184,19 +195,26 @@ impl Options {
         self.read(input, name, format, Origin::Body(allowance), Labels::new(load.into()))
     }
 
+    /// The file that has the content of a path or of a downloaded URL.
+    pub fn file_of<'p>(&'p self, path: &'p Path) -> &'p Path {
+        self.downloads.get(path).map_or(path, |(file, _)| file)
+    }
+
     /// The format of a file, by the options or its name.
     ///
     /// # Errors
     /// If neither shows it.
     pub fn format_of(&self, path: &Path) -> Result<Format, ReadError> {
-        self.format.or_else(|| Format::of_path(path)).ok_or_else(|| {
-            let names = Format::NAMES.join(", ");
-            let unknown = match is_stdin(path) {
-                true => "the format of standard input is unknown",
-                false => "the format can't be recognised by the file's name",
-            };
-            failure(&name(path), format!("{unknown}: add --format ({names})"))
-        })
+        self.format
+            .or_else(|| self.downloads.get(path).map_or_else(|| Format::of_path(path), |(_, said)| said.format))
+            .ok_or_else(|| {
+                let names = Format::NAMES.join(", ");
+                let unknown = match is_stdin(path) {
+                    true => "the format of standard input is unknown",
+                    false => "the format can't be recognised by the file's name",
+                };
+                failure(&name(path), format!("{unknown}: add --format ({names})"))
+            })
     }
 
     fn read(

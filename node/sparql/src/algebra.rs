@@ -59,8 +59,8 @@ pub enum Pattern {
     Filter(Box<Pattern>, Vec<Expression>),
     /// GRAPH.
     Graph(Name, Box<Pattern>),
-    /// SERVICE, and whether it is SILENT.
-    Service(Name, Box<Pattern>, bool),
+    /// SERVICE.
+    Service(Name, Box<Pattern>, Box<Service>),
     /// One row for each value of the keys, with the aggregates of its rows. Without keys, one row in all.
     Group(Box<Pattern>, Vec<Variable>, Vec<(Variable, Aggregate)>),
     /// ORDER BY.
@@ -73,6 +73,19 @@ pub enum Pattern {
     Reduced(Box<Pattern>),
     /// OFFSET and LIMIT.
     Slice(Box<Pattern>, usize, Option<usize>),
+}
+
+/// What is sent for a SERVICE clause. One that is inside of another has no texts of its own.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Service {
+    /// SILENT.
+    pub is_silent: bool,
+    /// The declarations that its group needs.
+    pub prologue: String,
+    /// Its group as it was written, with the braces.
+    pub group: String,
+    /// The variables that its rows may bind, and whether all rows do. The parser leaves this empty.
+    pub variables: Vec<(Variable, bool)>,
 }
 
 /// A part of a group.

@@ -38,4 +38,5 @@ pub mod words;
 pub use error::Error;
 pub use parser::{DEPTH_MAX, Options, parse_query, parse_update};
 pub use prefixes::{PrefixUse, prefix_use};
+pub use tokens::calls_out;
 pub use walk::Child;

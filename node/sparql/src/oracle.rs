@@ -108,8 +108,8 @@ pub fn pattern(ours: &Pattern) -> P {
             P::Filter { expr: nested(conditions.iter().map(expression), E::And), inner: boxed(inner) }
         }
         Pattern::Graph(graph, inner) => P::Graph { name: name(graph), inner: boxed(inner) },
-        Pattern::Service(endpoint, inner, silent) => {
-            P::Service { name: name(endpoint), inner: boxed(inner), silent: *silent }
+        Pattern::Service(endpoint, inner, service) => {
+            P::Service { name: name(endpoint), inner: boxed(inner), silent: service.is_silent }
         }
         Pattern::Group(inner, keys, aggregates) => {
             let aggregates = aggregates.iter().map(|(result, ours)| (result.clone(), aggregate(ours))).collect();

@@ -348,6 +348,21 @@ fn stray(text: &str, at: usize) -> Fault {
     Fault::new(at..at + c.len_utf8(), message)
 }
 
+/// The tokens of a text, up to its first mistake.
+pub fn tokens(text: &str) -> impl Iterator<Item = Token<'_>> {
+    let mut lexer = Lexer::new(text);
+    let first = lexer.token(0).ok();
+    std::iter::successors(first, move |last| lexer.token(last.end()).ok()).take_while(|token| token.kind != Kind::End)
+}
+
+/// Whether a text has the keyword SERVICE or LOAD. It does not parse the text.
+pub fn calls_out(text: &str) -> bool {
+    let has_letters =
+        |keyword: &str| text.as_bytes().windows(keyword.len()).any(|own| own.eq_ignore_ascii_case(keyword.as_bytes()));
+    let has_token = |keyword| tokens(text.trim_start_matches('\u{FEFF}')).any(|token| token.is_word(keyword));
+    ["SERVICE", "LOAD"].into_iter().any(|keyword| has_letters(keyword) && has_token(keyword))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -54,6 +54,12 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("config get", "beam config get union-default-graph\nbeam config get prefix.ex"),
     ("config set", "beam config set union-default-graph true\nbeam config set prefix.ex http://example.org/"),
     ("config unset", "beam config unset prefix.ex"),
+    (
+        "index add",
+        "beam index add text --predicate rdfs:label\nbeam index add text --predicate skos:prefLabel --analyzer keyword",
+    ),
+    ("index list", "beam index list\nbeam index list --output json"),
+    ("index drop", "beam index drop text --predicate rdfs:label"),
     ("status", "beam status\nbeam status --output json\nbeam status --queries"),
     ("cancel", "beam cancel 5f0c9a1e7b3d2c48"),
     ("allow", "beam allow 9b1d6e0c44a7f352"),

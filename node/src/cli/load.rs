@@ -1,5 +1,6 @@
 //! `beam load`: loads RDF files, with many transactions in flight.
 
+mod download;
 mod found;
 mod journal;
 mod replace;
@@ -32,7 +33,7 @@ const HOW_TO_SKIP: &str = "Correct it, or skip what is invalid with `beam load -
 #[derive(clap::Args)]
 #[command(mut_arg("timeout", |timeout| timeout.default_value(PATIENCE_SECONDS).help("How long to wait while the cluster can't commit")))]
 pub struct Args {
-    /// RDF files, or directories of them: .nt .nq .ttl .trig .rdf .jsonld, also .gz .zst .bz2 .xz; - reads stdin
+    /// RDF files, directories of them, or URLs: .nt .nq .ttl .trig .rdf .jsonld, also .gz .zst .bz2 .xz; - reads stdin
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// The format, if the file name does not show it: nt, nq, ttl, trig, rdf or jsonld
@@ -47,7 +48,7 @@ pub struct Args {
     /// The encoding, if it is not UTF-8 and the file does not declare it, such as windows-1252
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
-    /// Read the JSON-LD context at URL from FILE; Beam fetches nothing. Repeat it for each context
+    /// Read the JSON-LD context at URL from FILE; Beam fetches no contexts. Repeat it for each context
     #[arg(long, value_name = "URL=FILE", value_parser = context)]
     context: Vec<(String, PathBuf)>,
     /// Skip what is invalid, and list it in a file
@@ -95,12 +96,17 @@ fn context(text: &str) -> Result<(String, PathBuf), String> {
 
 pub fn run(args: Args) -> Result<()> {
     // Find all files first: a missing one or an unknown format fails before anything is loaded.
-    let options = options(&args)?;
-    let files = files(&args.files, &options)?;
+    let mut options = options(&args)?;
+    files(&Vec::from_iter(args.files.iter().filter(|path| download::url_of(path).is_none()).cloned()), &options)?;
     let runtime = runtime()?;
     let result = runtime.block_on(async {
         let (client, _) = args.connection.open().await?;
-        let mut load = Load::new(&args, options, &files, &client);
+        let _downloads = tokio::select! {
+            signal = stop_signal() => return signal.and(Err(Exit { code: INTERRUPTED, why: "interrupted".into() }.into())),
+            downloads = download::all(client.env(), &args, &mut options) => downloads?,
+        };
+let files = files(&args.files, &options)?;
+let mut load = Load::new(&args, options, &files, &client);
         let done = tokio::select! { biased;
             signal = stop_signal() => signal.map(|()| None),
             done = load.all() => done.map(Some),
@@ -149,7 +155,8 @@ pub fn check_files(paths: &[PathBuf]) -> Result<()> {
 }
 
 async fn count_loaded(args: &Args, client: &Client) -> Result<u64> {
-    let options = options(args)?;
+    let mut options = options(args)?;
+    let _downloads = download::all(client.env(), args, &mut options).await?;
     let files = files(&args.files, &options)?;
     let mut load = Load::new(args, options, &files, client);
     let done = load.all().await;
@@ -319,7 +326,7 @@ impl<'a> Load<'a> {
 
     fn open_at(&self, path: &Path, number: Option<u64>) -> Result<Open> {
         // Only a regular file can be read a second time, to hash its content.
-        let is_regular = std::fs::metadata(path).is_ok_and(|metadata| metadata.is_file());
+        let is_regular = std::fs::metadata(self.options.file_of(path)).is_ok_and(|metadata| metadata.is_file());
         let number = number.or_else(|| (!is_regular).then(|| self.client.env().random_u64()));
         let quads = self.options.open(path, number)?;
         let (name, progress, number) = (quads.file().to_owned(), quads.progress(), quads.number());

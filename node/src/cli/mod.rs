@@ -22,6 +22,7 @@ mod export;
 mod from_backup;
 mod history;
 mod http;
+mod index;
 mod json;
 mod load;
 mod local;
@@ -94,7 +95,7 @@ enum Command {
     Node(node::Args),
     /// Serve SPARQL over HTTP, the web page and metrics
     Http(Box<http::Args>),
-    /// Load RDF files
+    /// Load RDF files or URLs
     Load(load::Args),
     /// Run a SPARQL query
     Query(query::Args),
@@ -110,6 +111,8 @@ enum Command {
     Revert(revert::Args),
     /// Show and change the settings of the database: the default graph, and prefixes
     Config(config::Args),
+    /// Add, list and drop indexes for full-text search
+    Index(index::Args),
     /// Show the health of the cluster, and how to fix what is wrong
     Status(status::Args),
     /// End a running query
@@ -167,6 +170,7 @@ pub fn run() -> ExitCode {
         Command::History(args) => history::run(args),
         Command::Revert(args) => revert::run(args),
         Command::Config(args) => config::run(args),
+        Command::Index(args) => index::run(args),
         Command::Status(args) => status::run(args),
         Command::Cancel(args) => queries::cancel(args),
         Command::Allow(args) => allow::run(args),

@@ -56,6 +56,9 @@ struct Create {
     /// Only this graph can be written, instead of all that can be read; may be repeated
     #[arg(long, value_name = "GRAPH")]
     write: Vec<String>,
+    /// It may use SERVICE and LOAD, with the URLs that topology.toml allows
+    #[arg(long)]
+    federate: bool,
     /// Accept this client certificate, in PEM, instead of a secret
     #[arg(long, value_name = "FILE")]
     certificate: Option<PathBuf>,
@@ -90,7 +93,7 @@ pub fn run(Args { tokens: file, command }: Args) -> Result<()> {
 }
 
 fn create(file: &Path, args: Create) -> Result<()> {
-    let Create { name, role, mut read, write, certificate, limits, timeout_ms, transfer_timeout_ms } = args;
+    let Create { name, role, mut read, write, federate, certificate, limits, timeout_ms, transfer_timeout_ms } = args;
     ensure!(write.is_empty() || role >= ClientRole::Writer, "a reader writes no graph: add --role writer");
     if !read.is_empty() {
         read.extend(write.clone());
@@ -105,7 +108,8 @@ fn create(file: &Path, args: Create) -> Result<()> {
     };
     let LimitArgs { queries, memory_bytes, body_bytes } = limits;
     let limits = TokenLimits { queries, timeout_ms, transfer_timeout_ms, memory_bytes, body_bytes };
-    let token = Token { name: name.clone(), credential, role, read: graphs(read)?, write: graphs(write)?, limits };
+    let token =
+        Token { name: name.clone(), credential, role, read: graphs(read)?, write: graphs(write)?, federate, limits };
     tokens::change(file, |tokens| {
         if let Some(Token { name, .. }) =
             tokens.iter().find(|other| other.name == name || other.credential == token.credential)
@@ -148,10 +152,10 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
         return Ok(());
     }
     let mut table = Table::new();
-    table
-        .load_style(presets::NOTHING)
-        .set_header(["TOKEN", "KIND", "ROLE", "READS", "WRITES", "QUERIES", "TIMEOUT", "MEMORY", "BODY", "TRANSFER"]);
-    for Token { name, credential, role, read, write, limits } in tokens {
+    table.load_style(presets::NOTHING).set_header([
+        "TOKEN", "KIND", "ROLE", "READS", "WRITES", "QUERIES", "TIMEOUT", "MEMORY", "BODY", "TRANSFER", "FEDERATE",
+    ]);
+    for Token { name, credential, role, read, write, federate, limits } in tokens {
         let kind = if matches!(credential, Credential::SecretHash(_)) { "secret" } else { "certificate" };
         let writes = if *role == ClientRole::Reader { "none".into() } else { listed(write.as_ref().or(read.as_ref())) };
         let size = |bytes: NonZero<u64>| HumanBytes(bytes.get()).to_string();
@@ -162,6 +166,7 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
             limits.memory_bytes.map(size),
             limits.body_bytes.map(size),
             limits.transfer_timeout_ms.map(time),
+            federate.then(|| "yes".into()),
         ];
         let rights = [name.to_string(), kind.into(), role.to_string(), listed(read.as_ref()), writes];
         table.add_row(rights.into_iter().chain(limits.map(|limit| limit.unwrap_or("-".into()))));

@@ -24,7 +24,7 @@ pub struct Files {
 pub fn find(paths: &[PathBuf], options: &Options) -> Result<Files, ReadError> {
     let (mut files, mut visited) = (Files::default(), HashSet::new());
     for path in paths {
-        if is_stdin(path) || !fs::metadata(path).map_err(|error| failed(path, &error))?.is_dir() {
+        if is_stdin(path) || !fs::metadata(options.file_of(path)).map_err(|error| failed(path, &error))?.is_dir() {
             options.format_of(path)?;
             files.found.push(path.clone());
         } else {
@@ -35,16 +35,11 @@ pub fn find(paths: &[PathBuf], options: &Options) -> Result<Files, ReadError> {
 }
 
 fn failed(path: &Path, error: &io::Error) -> ReadError {
-    let name = path.to_string_lossy();
-    let is_url = ["http://", "https://", "ftp://"].iter().any(|scheme| name.to_ascii_lowercase().starts_with(scheme));
-    if !is_url {
-        return ReadError::of_file(path, error.to_string());
-    }
-    let (file, _) = name.split_once(['?', '#']).unwrap_or((&name, ""));
-    let format = Format::of_path(Path::new(file)).map_or("FORMAT", Format::name);
-    let url = format!("'{}'", name.replace('\'', r"'\''"));
-    let command = format!("curl -fsSL {url} | beam load --format {format} --base {url} -");
-    ReadError::of_file(path, format!("Beam reads files, and fetches no URLs. Download it, or pipe it in: {command}"))
+    let is_url = path.to_string_lossy().contains("://");
+    ReadError::of_file(
+        path,
+        if is_url { "only `beam load` takes URLs, and only those of http and https".into() } else { error.to_string() },
+    )
 }
 
 impl Files {
@@ -90,10 +85,7 @@ mod tests {
         assert_eq!(files.others, [at("data/b/notes.txt")]);
         assert!(find(&[at("one.dat")], &Options::default()).unwrap_err().message.contains("--format"));
         assert!(find(&[at("none.nt")], &Options::default()).unwrap_err().to_string().contains("none.nt: No such file"));
-        let error = find(&["https://example.org/it's.ttl.gz?v=1".into()], &Options::default()).unwrap_err();
-        assert!(
-            error.message.contains(r"'https://example.org/it'\''s.ttl.gz?v=1' | beam load --format ttl "),
-            "{error}"
-        );
+        let error = find(&["ftp://example.org/a.ttl".into()], &Options::default()).unwrap_err();
+        assert!(error.message.contains("only those of http and https"), "{error}");
     }
 }

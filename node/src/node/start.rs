@@ -118,7 +118,7 @@ impl Start {
         if self.node.has_role(Role::Api) {
             let names = (self.node.name.clone(), self.node.datacenter.clone());
             let (guard, peers, directory) = (self.guard.clone(), self.peers.clone(), self.directory.clone());
-            let options = api_options(&self.topology);
+            let options = ApiOptions { topology: Some(self.live.clone()), ..api_options(&self.topology) };
             let api = ApiRole::start(&self.env, options, names, guard, peers, directory, self.log.clone());
             self.roles.start(|running| running.api = Some(api));
         }

@@ -81,6 +81,12 @@ impl Home {
         self.0.path().join(file)
     }
 
+    /// Adds to its topology.toml.
+    pub fn configure(&self, settings: &str) {
+        let mut file = std::fs::File::options().append(true).open(self.path("topology.toml")).unwrap();
+        writeln!(file, "{settings}").unwrap();
+    }
+
     pub fn command(&self, line: &str) -> Command {
         let mut command = self.0.command(&[]);
         command.env_clear().args(line.split_whitespace());

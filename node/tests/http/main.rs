@@ -5,7 +5,10 @@
 mod access;
 mod cluster;
 mod external;
+mod federation;
 mod history;
+mod manual;
+mod other_store;
 mod page;
 mod protocol;
 mod proxies;

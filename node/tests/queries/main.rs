@@ -2,6 +2,7 @@
 
 mod cluster;
 mod differential;
+mod search;
 mod union;
 
 use beam_engine::testing::w3c::run_suites;

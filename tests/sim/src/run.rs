@@ -70,6 +70,12 @@ async fn story(site: &Rc<Site>, healed_in: &mut Duration) {
     if let Err(why) = repair::until_healthy(site).await {
         return site.recorder.violate(Checker::Healing, format!("the new cluster {why}"));
     }
+    // With the other seeds, searches scan.
+    if site.scenario.seed.is_multiple_of(2)
+        && let Err(why) = site.operator.client.set_text_index("urn:says", beam_client::Analyzer::Words).await
+    {
+        site.recorder.note("operator", format!("the text index may be missing: {why}"));
+    }
     let began = site.env.now();
     site.heals_at.set(began + site.scenario.length);
     let events = site.scenario.events.iter().map(|event| async move {

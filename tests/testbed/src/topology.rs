@@ -24,6 +24,7 @@ impl TopologyBuilder {
     /// These datacenters, without nodes and links, and with default settings.
     pub fn new(datacenters: &[&str]) -> Self {
         Self(Topology {
+            federation: Default::default(),
             datacenters: datacenters.iter().copied().map(name).collect(),
             log: Default::default(),
             verdicts: Default::default(),
@@ -111,8 +112,21 @@ pub fn partition(i: u32, n: u32) -> Vec<Served> {
 /// # Errors
 /// If the topology is invalid, or has a setting that this function does not write yet.
 pub fn to_toml(topology: &Topology) -> Result<String> {
-    let Topology { cluster, zone, dns, log, verdicts, view, query, links, datacenters, witnesses, read_regions, nodes } =
-        topology;
+    let Topology {
+        cluster,
+        zone,
+        dns,
+        log,
+        verdicts,
+        view,
+        query,
+        links,
+        datacenters,
+        witnesses,
+        read_regions,
+        nodes,
+        ..
+    } = topology;
     let mut text = format!("cluster = \"{cluster}\"\nzone = \"{zone}\"\n[dns]\nservers = {}\n", list(&dns.servers));
     writeln!(text, "[verdicts]\nslots_log2 = {}\nwindow = {}", verdicts.slots_log2, verdicts.window)?;
     text += "[log]\n";

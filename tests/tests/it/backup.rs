@@ -105,6 +105,8 @@ async fn under_load(world: SimWorld, directory: std::path::PathBuf) -> Result<(V
     let clients = cluster.clients(PATIENCE).await?;
     let datacenters = cluster.topology.datacenters.clone();
     let here = &clients[&datacenters[0]];
+    let admin = cluster.client(&datacenters[0], &datacenters[..1], ClientRole::Admin).await?;
+    admin.set_text_index("urn:says", beam_client::Analyzer::Words).await?;
     let written = Written::default();
     for i in 0..70 {
         let version = write(here, i).await?;
@@ -240,6 +242,7 @@ async fn restore_with_other_partitions(
     // The content is complete, also at earlier versions since the base.
     for (datacenter, client) in &clients {
         is_as_after(client, last, Position::Latest).await.with_context(|| format!("in {datacenter}"))?;
+        crate::search::search_in_index(client).await?;
         let before = written.iter().position(|version| version.index > base.index).context("a write")?;
         for i in [before, (before + last) / 2] {
             let at = Version { epoch: made.epoch, index: written[i].index };

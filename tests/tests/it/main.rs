@@ -27,6 +27,7 @@ mod refusals;
 mod repartition;
 mod retries;
 mod sdk;
+mod search;
 mod sessions;
 mod sizes;
 mod small_graphs;

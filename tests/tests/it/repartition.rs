@@ -35,7 +35,7 @@ const KILLS: u32 = 16;
 const CALLS: u64 = 15;
 
 /// Two replicas of each partition in two datacenters. The third has no views, and queries the others.
-fn partition_into(topology: &mut Topology, n: u32) {
+pub fn partition_into(topology: &mut Topology, n: u32) {
     topology.verdicts.slots_log2 = 12;
     topology.view.checkpoint = Some(CHECKPOINT);
     topology.nodes.retain(|node| !node.has_role(Role::View));
@@ -52,13 +52,13 @@ fn partition_into(topology: &mut Topology, n: u32) {
 }
 
 /// Truncates the log, so that new views must bootstrap from replicas.
-async fn truncate_log(cluster: &mut SimCluster, clients: &BTreeMap<Name, Client>) -> Result<()> {
+pub async fn truncate_log(cluster: &mut SimCluster, clients: &BTreeMap<Name, Client>) -> Result<()> {
     let here = cluster.topology.datacenters[0].clone();
     cluster.truncate_log(&clients[&here], CHECKPOINT + 1, PATIENCE).await.map(drop)
 }
 
 /// Connections of an administrator to all nodes.
-async fn operator(cluster: &mut SimCluster) -> Result<Nodes> {
+pub async fn operator(cluster: &mut SimCluster) -> Result<Nodes> {
     let datacenter = cluster.topology.datacenters[0].clone();
     let (peers, directory, _) = cluster.nodes(&datacenter)?;
     let env = cluster.env();
@@ -74,7 +74,7 @@ async fn accepted_plan(nodes: &Nodes, wanted: Layout) -> Result<Plan> {
 }
 
 /// Plans and executes a repartitioning, and prints its progress.
-async fn carry_out(nodes: &Nodes, wanted: Layout) -> Result<()> {
+pub async fn carry_out(nodes: &Nodes, wanted: Layout) -> Result<()> {
     let plan = accepted_plan(nodes, wanted).await?;
     let began = nodes.env.now();
     let with_large_stack = |progress: &Progress| {

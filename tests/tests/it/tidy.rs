@@ -57,8 +57,8 @@ fn the_checks_find_violations() {
 /// The crates of the product, from the ground up. A crate depends only on those of lower floors.
 const FLOORS: [&[&str]; 8] = [
     &["wire", "node/functions"],
-    &["certs", "segments", "node/disk", "node/rdf", "node/sparql"],
-    &["client", "node/quarantine", "node/remote"],
+    &["certs", "segments", "node/disk", "node/rdf", "node/sparql", "node/text"],
+    &["client", "node/quarantine", "node/remote", "node/web"],
     &["node/control", "node/engine"],
     &["node/fanout"],
     &["node/log", "node/view", "node/api", "node/gateway"],

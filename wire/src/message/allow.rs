@@ -51,14 +51,13 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // For backups.
         ViewSave => (&[], Some(ClientRole::Admin)),
         // For the change feed, the history and reverts.
-        ViewDifference | ViewEffects | ViewMarks | LogStamps | ViewFragment | ViewSample | ViewLanguages => {
-            (&[Api], Some(ClientRole::Admin))
-        }
+        ViewDifference | ViewEffects | ViewMarks | LogStamps | ViewFragment | ViewSample | ViewIndexes | ViewSearch
+        | ViewLanguages => (&[Api], Some(ClientRole::Admin)),
         LogClock => (&[Log], None),
         LogBackups => (&[Api], Some(ClientRole::Admin)),
         // A false report would let the log be truncated, and acknowledge writes that no bucket has.
         LogBackupNote => (&[], Some(ClientRole::Admin)),
-        ApiBackups => (&[], Some(ClientRole::Reader)),
+        ApiBackups | ApiIndexes => (&[], Some(ClientRole::Reader)),
         ApiVersionAt | ApiPast | ApiHistory | ApiDifference => (&[], Some(ClientRole::Reader)),
         // A writer could make the changes of a revert by an update, too.
         ApiTransactFor | ApiRevert => (&[], Some(ClientRole::Writer)),
@@ -194,6 +193,9 @@ mod tests {
         ViewFragment   - - A  - - a
         ViewSample     - - A  - - a
         ViewLanguages  - - A  - - a
+        ViewSearch     - - A  - - a
+        ViewIndexes    - - A  - - a
+        ApiIndexes     - - -  r w a
     ";
 
     fn identity(uri: &str) -> Identity {

@@ -34,6 +34,7 @@ pub mod options;
 pub mod query;
 pub mod raft;
 pub mod scope;
+pub mod search;
 pub mod view;
 
 use serde::{Serialize, de::DeserializeOwned};
@@ -155,6 +156,9 @@ kinds! {
     ViewFragment = 154,
     ViewSample = 155,
     ViewLanguages = 156,
+    ViewSearch = 157,
+    ViewIndexes = 158,
+    ApiIndexes = 159,
 }
 
 impl Kind {

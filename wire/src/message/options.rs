@@ -18,6 +18,8 @@ pub struct RequestOptions {
     pub protects_settings: bool,
     /// The requests of one tenant get only a share of the slots of an api node.
     pub tenant: Option<Name>,
+    /// SERVICE and LOAD may call the URLs that the operator has listed. Older gateways know no such right, so it must be asked for.
+    pub federates: bool,
 }
 
 /// As [`ApiQuery`], within a scope and with options.

@@ -15,6 +15,7 @@
 mod check;
 mod dns;
 mod fault;
+mod federation;
 mod file;
 mod live;
 mod read;
@@ -26,6 +27,7 @@ mod tests;
 
 pub use dns::TopologyDns;
 pub use fault::{Fault, TopologyError};
+pub use federation::{Credential, Federation};
 pub use file::TopologyFile;
 pub use live::LiveTopology;
 pub use records::{AddressRecord, SrvRecord, TTL, host_name, node_of_host, service_name};
@@ -59,6 +61,8 @@ pub struct Topology {
     pub view: View,
     /// Settings of queries.
     pub query: Query,
+    /// What SERVICE and LOAD may call.
+    pub federation: Federation,
     /// The networks between datacenters.
     pub links: Vec<Link>,
     /// The datacenters, in the order of the file.

@@ -44,6 +44,7 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
     let verdicts = root.section("verdicts").map(verdicts).unwrap_or_default();
     let view = root.section("view").map(view).unwrap_or_default();
     let query = root.section("query").map(query).unwrap_or_default();
+    let federation = root.section("federation").map(super::federation::read).unwrap_or_default();
     let links = links(faults, &mut root, &datacenters);
     let nodes = nodes(faults, &mut root, &datacenters);
     root.end();
@@ -83,6 +84,7 @@ fn topology(faults: &Faults<'_>, mut root: Section<'_>) -> Option<Topology> {
         verdicts,
         view,
         query,
+        federation,
         links,
         datacenters: datacenters.into_iter().map(|dc| dc.value).collect(),
         witnesses: witnesses.into_iter().map(|dc| dc.value).collect(),

@@ -1,6 +1,6 @@
 //! What a running process takes over from a changed file, and what needs a restart. Pure: two topologies in, one out.
 //!
-//! Datacenters, links, other nodes, partitions, `[log] preferred` and `[view] spare_after` change at once. The other settings keep
+//! Datacenters, links, other nodes, partitions, `[federation]`, `[log] preferred` and `[view] spare_after` change at once. The other settings keep
 //! their values until a restart. If the process itself would be another one, with another address or in another cluster, it takes over
 //! nothing: it would otherwise look for itself where it does not listen.
 
@@ -124,6 +124,7 @@ fn changes(old: &Topology, new: &Topology) -> Vec<String> {
     changes.extend(differences("node", &nodes(old), &nodes(new)));
     let settings = [
         ("[[link]]", old.links != new.links),
+        ("[federation]", old.federation != new.federation),
         ("[log] preferred", old.log.preferred != new.log.preferred),
         ("[view] spare_after", old.view.spare_after != new.view.spare_after),
     ];

@@ -18,6 +18,7 @@ use beam_wire::message::options::*;
 use beam_wire::message::query::*;
 use beam_wire::message::raft::*;
 use beam_wire::message::scope::*;
+use beam_wire::message::search;
 use beam_wire::message::view::*;
 use beam_wire::message::{Call, Kind};
 use beam_wire::*;
@@ -537,6 +538,9 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         }
         Kind::LogBackups => names::<backup::LogBackups>(kind),
         Kind::LogBackupNote => names::<backup::LogBackupNote>(kind),
+        Kind::ViewSearch => names::<search::ViewSearch>(kind),
+        Kind::ViewIndexes => names::<search::ViewIndexes>(kind),
+        Kind::ApiIndexes => names::<search::ApiIndexes>(kind),
         Kind::ApiBackups => names::<backup::ApiBackups>(kind),
         Kind::LogClock => names::<LogClock>(kind),
         Kind::LogStamps => names::<LogStamps>(kind),
@@ -708,7 +712,7 @@ fn piece() -> ViewPiece {
     ViewPiece { at: version(), range: Range::ALL, piece }
 }
 
-fn query_text() -> QueryText {
+pub fn query_text() -> QueryText {
     QueryText { fingerprint: 300, beginning: "ASK {}".into() }
 }
 
@@ -728,6 +732,11 @@ fn base() -> Base {
 
 fn query_with() -> ApiQueryWith {
     let query = ApiQuery { sparql: "ASK {}".into(), base_iri: None, position: Position::Recent };
-    let options = RequestOptions { union_default_graph: Some(false), protects_settings: true, tenant: Some(name("a")) };
+    let options = RequestOptions {
+        union_default_graph: Some(false),
+        protects_settings: true,
+        tenant: Some(name("a")),
+        federates: true,
+    };
     ApiQueryWith { query, scope: Scope::default(), options, in_transaction: true }
 }

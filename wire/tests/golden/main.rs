@@ -7,6 +7,7 @@ mod backups;
 mod calls;
 mod nouns;
 mod past;
+mod search;
 mod values;
 
 use beam_wire::codec;
@@ -64,6 +65,7 @@ fn encodings_have_not_changed() {
     nouns::nouns(&mut samples);
     past::add(&mut samples);
     backups::add(&mut samples);
+    search::add(&mut samples, calls::query_text());
     let mut sent = BTreeSet::new();
     for kind in Kind::ALL {
         sent.extend(calls::of_kind(&mut samples, kind));
@@ -106,7 +108,10 @@ fn encodings_have_not_changed() {
 #[test]
 fn every_type_of_a_message_has_golden_bytes() {
     /// Types that are part of the samples of other types.
-    const PARTS: [&str; 59] = [
+    const PARTS: [&str; 62] = [
+        "Search",
+        "TextStatistics",
+        "Hit",
         "FragmentOptions",
         "Span",
         "GraphChoice",

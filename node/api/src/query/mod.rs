@@ -178,7 +178,10 @@ impl Queries {
     }
 
     fn events<'a>(&'a self, asked: Asked, exposure: &'a Exposure, deadline: Instant) -> Events<'a> {
-        let is_whole = !asked.reads && asked.sparql.len() <= FORWARDED_BYTES_MAX && self.has_whole_views();
+        let is_whole = !asked.reads
+            && asked.sparql.len() <= FORWARDED_BYTES_MAX
+            && self.has_whole_views()
+            && !beam_engine::calls_out(&asked.sparql);
         let is_evaluated = asked.wanted != Wanted::Plan;
         let mut events = self.evaluate(asked, is_whole, exposure, deadline);
         Box::pin(try_fn_stream(move |out| async move {
@@ -207,12 +210,15 @@ impl Queries {
     fn evaluate<'a>(&'a self, asked: Asked, is_whole: bool, exposure: &'a Exposure, deadline: Instant) -> Events<'a> {
         Box::pin(try_fn_stream(move |out| async move {
             exposure.set_evaluating(true);
-            let limits = self.sources.limits_of(&asked.scope, exposure, deadline)?;
+            let mut limits = self.sources.limits_of(&asked.scope, exposure, deadline)?;
             let parsed =
                 if is_whole { None } else { Some(Box::pin(asked.text().cached_query(&limits, &self.env)).await?) };
             let Asked { sparql, base_iri, position, scope, options, wanted, reads } = asked;
             // The version comes first: calls that wait for the log hold no slot.
             exposure.set_evaluating(false);
+            if parsed.as_ref().is_some_and(|query| query.calls_out) {
+                limits.web = Some(Box::pin(self.sources.outside.enter(options.federates, &limits, deadline)).await?);
+            }
             let at = match reads {
                 true => self.versions.resolve_snapshot(position, deadline).await?,
                 false => self.versions.resolve(position, deadline).await?,

@@ -3,10 +3,11 @@
 use super::Compiler;
 use super::block::Block;
 use crate::Result;
-use crate::batch::Var;
+use crate::batch::{Batch, Var};
 use crate::bits::Bits;
 use crate::plan::{Action, Join, Modifier, Node, Role, Slot, Step, Subquery, Triple};
 use crate::rewrite::Optimization;
+use crate::search::filters::{PROBES_MAX, Probe, tested};
 use crate::values::{IdRange, IdRanges};
 use beam_sparql::algebra::{Expression as E, Operator};
 
@@ -40,7 +41,34 @@ impl Compiler<'_> {
         if self.optimizes(Optimization::EqualVariables) {
             self.add_copies(block, condition);
         }
+        if self.optimizes(Optimization::TextFilters) && !self.cx.site.lacks_terms() && !self.cx.site.has_read_set() {
+            self.add_candidates(block, condition)?;
+        }
         Ok(is_estimated)
+    }
+
+    /// Notes a filter that a [text index](crate::search::filters) may serve, and adds what that has found.
+    fn add_candidates(&mut self, block: &mut Block, condition: &E) -> Result<()> {
+        let Some((variable, query)) = tested(condition).filter(|_| self.probes.len() < PROBES_MAX) else {
+            return Ok(());
+        };
+        let var = self.var(variable);
+        self.meter.spend(VISIT_STEPS * block.steps.len())?;
+        let has_object =
+            |triple: &&Triple| matches!(triple.slots, [Slot::Var(_), Slot::Constant(_), Slot::Var(own)] if own == var);
+        let Some(triple) = triples(&block.steps).find(has_object).filter(|_| block.may_bind_early(var)) else {
+            return Ok(());
+        };
+        let predicate = triple.slots[1].term_id(&self.cx.ids)?.expect("it is a constant");
+        let found = self.candidates.get(self.probes.len());
+        self.probes.push(Probe { triple: triple.number, predicate, graphs: triple.graphs.clone(), query });
+        if let Some(Some(objects)) = found {
+            let mut ids = self.cx.ids.number(objects.iter().copied())?;
+            ids.sort_unstable();
+            ids.dedup();
+            add_hint(block, self.labelled_values(Batch::of(ids.len()).with(var, ids), "text index for").steps);
+        }
+        Ok(())
     }
 
     fn add_demand(&mut self, block: &mut Block, var: Var, mut ranges: IdRanges) -> Result<bool> {

@@ -12,6 +12,7 @@ mod modifiers;
 mod parts;
 mod paths;
 mod patterns;
+mod providers;
 
 use super::Result;
 use super::batch::{UNDECIDED, Var, rows_for};
@@ -24,7 +25,9 @@ use super::site::Site;
 use super::statistics::{Estimated, Statistics};
 use crate::meter::Meter;
 use crate::rewrite::Optimization;
+use crate::search::filters::Probe;
 use beam_sparql::algebra::{Element, Expression, Form, Pattern, Query, TermPattern, TriplePattern};
+use beam_wire::TermId;
 use beam_wire::message::api::Shape;
 use beam_wire::message::query::Wanted;
 use block::{Block, Outer};
@@ -48,15 +51,34 @@ pub struct Compiled {
     pub columns: Vec<Var>,
     /// The name of each variable; empty for those that the compiler has made.
     pub names: Vec<String>,
+    probes: Vec<Probe>,
     /// The memory of the plan.
     _held: Option<Held>,
 }
 
 /// Compiles a query, and gives the context its statistics.
 pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
+    let mut compiled = compile_with(cx, query, &[]).await?;
+    let mut candidates = Vec::new();
+    for probe in std::mem::take(&mut compiled.probes) {
+        let work = compiled.root.cost(cx, &Bits::default(), 1.0).work;
+        candidates.push(Box::pin(probe.candidates(cx, work)).await?);
+    }
+    if candidates.iter().all(Option::is_none) {
+        return Ok(compiled);
+    }
+    drop(compiled);
+    Box::pin(compile_with(cx, query, &candidates)).await
+}
+
+/// What a text index has found for each probe.
+type Candidates = [Option<Vec<TermId>>];
+
+async fn compile_with(cx: &mut Context<'_>, query: &Query, candidates: &Candidates) -> Result<Compiled> {
     cx.base = query.base.clone();
     let mut meter = cx.meter("the steps of its plan");
-    let (mut compiled, mut triples) = meter.run(|meter| Compiler::new(cx, query, meter).compile()).await?;
+    let (mut compiled, mut triples) =
+        meter.run(|meter| Compiler { candidates, ..Compiler::new(cx, query, meter) }.compile()).await?;
     cx.work_steps(meter.take_steps()).await;
     compiled._held = Some(meter.into_held());
     cx.batch_rows = rows_for(cx, compiled.names.len());
@@ -90,6 +112,9 @@ struct Compiler<'a> {
     beside: Bits,
     /// All triple patterns so far, for their statistics.
     triples: Vec<Estimated>,
+    /// The filters so far that a text index may serve.
+    probes: Vec<Probe>,
+    candidates: &'a Candidates,
     /// The value of NOW, once the query has called it.
     now: Option<oxrdf::Literal>,
     operators: usize,
@@ -113,6 +138,8 @@ impl<'a> Compiler<'a> {
             outer: Outer::default(),
             beside: Bits::default(),
             triples: Vec::new(),
+            probes: Vec::new(),
+            candidates: &[],
             now: None,
             operators: 0,
             nested_joins: 0,
@@ -164,7 +191,7 @@ impl<'a> Compiler<'a> {
             }
         }
         self.settle()?;
-        Ok((Compiled { root, shape, columns, names: self.names, _held: None }, self.triples))
+        Ok((Compiled { root, shape, columns, names: self.names, probes: self.probes, _held: None }, self.triples))
     }
 
     /// The rows of DESCRIBE. The resources that it names are described whatever its pattern finds.

@@ -2,7 +2,7 @@
 
 use super::Compiler;
 use super::block::Block;
-use crate::QueryError;
+
 use crate::Result;
 use crate::batch::{Batch, Var};
 use crate::bits::Bits;
@@ -41,7 +41,7 @@ impl Compiler<'_> {
             Pattern::OrderBy(inner, keys) => self.pattern(inner).and_then(|block| self.sort(block, keys)),
             Pattern::Slice(inner, offset, limit) => self.slice(inner, *offset, limit.unwrap_or(usize::MAX)),
             Pattern::Group(inner, keys, aggregates) => self.group(inner, keys, aggregates),
-            Pattern::Service(..) => Err(QueryError::Unsupported("SERVICE is not supported".into())),
+            Pattern::Service(name, local, clause) => self.service(name, local, clause),
         }?;
         self.owe(size_of::<Block>());
         self.owed_steps += block.maybe.heap_bytes() + PASSING_STEPS * block.steps.len();
@@ -55,7 +55,12 @@ impl Compiler<'_> {
             Element::Join(pattern) => {
                 let right = self.pattern(pattern)?;
                 let is_first = block.steps.is_empty();
-                return Ok(if is_first { right } else { self.join_blocks(block, right) });
+                block = if is_first { right } else { self.join_blocks(block, right) };
+                // Nothing is known of an endpoint, so the text decides which bindings it gets.
+                if let (Pattern::Service(..), Some((last, before))) = (pattern, block.steps.split_last_mut()) {
+                    let always_runs = |i: &usize| !before[*i].is_hint;
+                    last.after = self.recent(before.len()).filter(always_runs).collect();
+                }
             }
             Element::Optional(pattern, conditions) => self.optional(&mut block, pattern, conditions)?,
             Element::Minus(pattern) => self.minus(&mut block, pattern)?,
@@ -105,7 +110,7 @@ impl Compiler<'_> {
 
     pub(super) fn triples(&mut self, patterns: &[TriplePattern]) -> Result<Block> {
         let mut block = Block { reads_graph: !patterns.is_empty(), ..Block::default() };
-        for pattern in patterns {
+        for pattern in self.searches(&mut block, patterns)? {
             let first = block.steps.len();
             let slots = self.slots(&mut block, pattern)?;
             let triple = self.triple(slots)?;
@@ -122,7 +127,7 @@ impl Compiler<'_> {
         Ok([self.slot(block, &pattern.subject)?, self.name(&pattern.predicate)?, self.slot(block, &pattern.object)?])
     }
 
-    fn name(&mut self, name: &Name) -> Result<Slot> {
+    pub(super) fn name(&mut self, name: &Name) -> Result<Slot> {
         match name {
             Name::Iri(iri) => self.constant(iri.clone()),
             Name::Variable(variable) => Ok(Slot::Var(self.var(variable))),
@@ -145,12 +150,7 @@ impl Compiler<'_> {
 
     pub(super) fn triple(&mut self, slots: [Slot; 3]) -> Result<Triple> {
         let name = self.graph.map_or(Ok(None), |graph| graph.term_id(&self.cx.ids))?;
-        let graphs = match (self.graph, name) {
-            (None, _) => self.cx.dataset.default.clone(),
-            (Some(_), None) => self.cx.dataset.named.clone(),
-            (Some(_), Some(name)) => self.cx.dataset.graph(name),
-        };
-        self.pay_for_graphs(&graphs)?;
+        let graphs = self.current_graphs()?;
         self.triples.push(Estimated::new(slots, &graphs));
         let has_reserved_name = name.is_some_and(|name| is_alias(&name) || name == RESERVED.settings);
         Ok(Triple {
@@ -161,6 +161,18 @@ impl Compiler<'_> {
             has_reserved_name,
             objects: None,
         })
+    }
+
+    /// The graphs that a pattern reads here.
+    pub(super) fn current_graphs(&self) -> Result<Graphs> {
+        let name = self.graph.map_or(Ok(None), |graph| graph.term_id(&self.cx.ids))?;
+        let graphs = match (self.graph, name) {
+            (None, _) => self.cx.dataset.default.clone(),
+            (Some(_), None) => self.cx.dataset.named.clone(),
+            (Some(_), Some(name)) => self.cx.dataset.graph(name),
+        };
+        self.pay_for_graphs(&graphs)?;
+        Ok(graphs)
     }
 
     /// Each triple pattern has a copy of the graphs of FROM.
@@ -177,9 +189,13 @@ impl Compiler<'_> {
     }
 
     pub(super) fn values(&mut self, values: Batch) -> Block {
+        self.labelled_values(values, "values")
+    }
+
+    pub(super) fn labelled_values(&mut self, values: Batch, label: &'static str) -> Block {
         let certain: Bits = values.columns.iter().filter(|(_, ids)| !ids.contains(&UNBOUND)).map(|c| c.0).collect();
         let maybe = values.vars();
-        let provider = Box::new(provider::Values { rows: values, certain: certain.clone() });
+        let provider = Box::new(provider::Values { rows: values, certain: certain.clone(), label });
         let steps = vec![self.step(Action::Provider(provider), maybe.clone(), certain.clone())];
         Block { steps, certain, maybe, ..Block::default() }
     }

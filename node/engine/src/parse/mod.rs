@@ -24,6 +24,8 @@ const IRI_BYTE_STEPS: usize = 8;
 /// A query that can be evaluated.
 #[derive(Debug)]
 pub struct Query {
+    /// Whether it has SERVICE.
+    pub calls_out: bool,
     pub(super) algebra: algebra::Query,
     /// The hash of the text and the base. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
     pub(super) hash: blake3::Hash,
@@ -33,6 +35,8 @@ pub struct Query {
 /// An update that can be planned.
 #[derive(Debug)]
 pub struct Update {
+    /// Whether it has SERVICE or LOAD.
+    pub calls_out: bool,
     pub(super) operations: Vec<Operation>,
     pub(super) footprint: Footprint,
 }
@@ -65,33 +69,39 @@ impl<'a> Text<'a> {
 
     /// Parses a query. An error of syntax names the mistake, its place and the remedy.
     pub async fn query(self, limits: &Limits, env: &Env) -> Result<Query, QueryError> {
+        let mut calls_out = false;
         let (algebra, footprint) = metered(limits, env, |meter| {
             let mut query =
                 beam_sparql::parse_query(self.sparql, &self.options(meter)).map_err(|e| refusal(e, meter))?;
-            Rewriter::new(meter).pattern(&mut query.pattern)?;
+            let mut rewriter = Rewriter::new(meter);
+            rewriter.pattern(&mut query.pattern)?;
+            calls_out = rewriter.calls_out;
             query.dataset = self.given_dataset(meter)?.or(query.dataset);
             Ok(query)
         })
         .await?;
         let mut hasher = blake3::Hasher::new();
         hasher.update(self.base.unwrap_or_default().as_bytes()).update(b"\n").update(self.sparql.as_bytes());
-        Ok(Query { algebra, hash: hasher.finalize(), footprint })
+        Ok(Query { algebra, calls_out, hash: hasher.finalize(), footprint })
     }
 
     /// Parses an update, as [`Text::query`] does a query.
     pub async fn update(self, limits: &Limits, env: &Env) -> Result<Update, QueryError> {
+        let mut calls_out = false;
         let (operations, footprint) = metered(limits, env, |meter| {
             let update = beam_sparql::parse_update(self.sparql, &self.options(meter)).map_err(|e| refusal(e, meter))?;
             let mut operations = Vec::with_capacity(update.operations.len());
             for mut operation in update.operations {
                 self.give_dataset(&mut operation, meter)?;
                 limits.rights.check_source(&operation)?;
-                Rewriter::new(meter).operation(operation, &mut operations)?;
+                let mut rewriter = Rewriter::new(meter);
+                rewriter.operation(operation, &mut operations)?;
+                calls_out |= rewriter.calls_out;
             }
             Ok(operations)
         })
         .await?;
-        Ok(Update { operations, footprint })
+        Ok(Update { operations, calls_out, footprint })
     }
 
     fn options<'m>(&'m self, meter: &'m Meter<'_>) -> beam_sparql::Options<'m> {

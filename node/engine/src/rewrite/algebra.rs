@@ -1,12 +1,12 @@
 //! Applies each [`Rewrite`] to the algebra of a text, and refuses what Beam doesn't support.
 
-use super::{Rewrite, graph, variables};
+use super::{Rewrite, extensions, graph, variables};
 use crate::QueryError;
 use crate::meter::Meter;
 use beam_sparql::Child;
 use beam_sparql::algebra::{
-    Element, Expression, Graphs, Modify, Name, Operation, Path, PathPattern, Pattern, Quads, TermPattern, Transfer,
-    TriplePattern, Values,
+    Element, Expression, Graphs, Modify, Name, Operation, Path, PathPattern, Pattern, Quads, Service, TermPattern,
+    Transfer, TriplePattern, Values,
 };
 use beam_wire::settings::{DEFAULT_GRAPH, SETTINGS_GRAPH, UNION_GRAPH};
 use beam_wire::term::DEPTH_MAX;
@@ -28,11 +28,13 @@ pub struct Rewriter<'a> {
     blanks: HashMap<BlankNode, Variable>,
     /// How many variables it has made.
     variables: usize,
+    /// Whether it has met SERVICE or LOAD.
+    pub calls_out: bool,
 }
 
 impl<'a> Rewriter<'a> {
     pub fn new(meter: &'a Meter<'a>) -> Rewriter<'a> {
-        Rewriter { meter, blanks: HashMap::new(), variables: 0 }
+        Rewriter { meter, blanks: HashMap::new(), variables: 0, calls_out: false }
     }
 
     /// Adds what an operation means to `operations`.
@@ -51,14 +53,6 @@ impl<'a> Rewriter<'a> {
                 operations.extend(transfer(*kind, from, to)?);
                 return Ok(());
             }
-            // LOAD SILENT does nothing when it fails.
-            Operation::Load { source, silent: false, .. } => {
-                let reason = "Beam opens no connections for an update. Load a file with `beam load`";
-                return Err(QueryError::Unsupported(format!(
-                    "LOAD <{:.200}> is not supported: {reason}",
-                    source.as_str()
-                )));
-            }
             Operation::Clear(Graphs::One(name)) if name.as_str() == UNION_GRAPH => {
                 return Err(QueryError::writes_union());
             }
@@ -66,7 +60,8 @@ impl<'a> Rewriter<'a> {
                 operations.push(Operation::Clear(Graphs::Default));
                 return Ok(());
             }
-            Operation::Load { .. } | Operation::Create { .. } | Operation::Clear(_) => {}
+            Operation::Load { .. } => self.calls_out = true,
+            Operation::Create { .. } | Operation::Clear(_) => {}
         }
         operations.push(operation);
         Ok(())
@@ -75,6 +70,9 @@ impl<'a> Rewriter<'a> {
     /// Rewrites a pattern, after all that is below it.
     pub fn pattern(&mut self, pattern: &mut Pattern) -> Result {
         self.meter.spend(NODE_STEPS)?;
+        if let Pattern::Service(_, group, clause) = pattern {
+            return self.service(group, clause);
+        }
         let mut outcome = Ok(());
         pattern.children_mut(&mut |child| self.child(child, &mut outcome));
         outcome?;
@@ -89,6 +87,16 @@ impl<'a> Rewriter<'a> {
             // It applies to an operation, not to a pattern.
             Rewrite::Transfers => Ok(()),
         })
+    }
+
+    /// The endpoint evaluates the group. Only a list of its variables stays here, which other rewrites may rename.
+    fn service(&mut self, group: &mut Pattern, clause: &mut Service) -> Result {
+        self.calls_out = true;
+        let variables = variables::in_scope(group, self.meter)?;
+        let certain = variables::certain(group, self.meter)?;
+        clause.variables = variables.iter().map(|variable| (variable.clone(), certain.contains(variable))).collect();
+        *group = Pattern::Values(Values { variables, ..Values::default() });
+        Ok(())
     }
 
     /// Rewrites what is below a pattern or an expression, unless something has failed already.
@@ -285,13 +293,14 @@ fn transfer(kind: Transfer, from: Option<NamedNode>, to: Option<NamedNode>) -> R
 }
 
 fn check_supported(pattern: &Pattern) -> Result {
-    let service = match pattern {
-        Pattern::Service(Name::Iri(iri), ..) => format!("<{:.200}>", iri.as_str()),
-        Pattern::Service(Name::Variable(variable), ..) => format!("?{:.200}", variable.as_str()),
-        Pattern::Values(values) => return values.cells.iter().flatten().try_for_each(check_term_depth),
-        _ => return Ok(()),
-    };
-    Err(QueryError::Unsupported(format!("SERVICE {service} is not supported: Beam opens no connections for a query")))
+    match pattern {
+        Pattern::Triples(triples) => {
+            triples.iter().try_for_each(|triple| extensions::check_predicate(triple.predicate.as_str()))
+        }
+        Pattern::Path(way) => extensions::check_path(&way.path),
+        Pattern::Values(values) => values.cells.iter().flatten().try_for_each(check_term_depth),
+        _ => Ok(()),
+    }
 }
 
 fn check_depth(template: &[Quads]) -> Result {

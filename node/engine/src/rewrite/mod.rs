@@ -9,6 +9,7 @@
 //! columns they fetch. `tests/tests/plans/` records these.
 
 mod algebra;
+mod extensions;
 mod graph;
 mod variables;
 
@@ -96,5 +97,7 @@ listed! {
         FragmentOptions,
         /// A large join in a view runs on its idle cores, too.
         IdleCores,
+        /// CONTAINS, STRSTARTS, STRENDS and REGEX add the candidates of a text index, so that the join can look them up.
+        TextFilters,
     }
 }

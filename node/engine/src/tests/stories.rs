@@ -225,15 +225,16 @@ fn what_is_not_sparql_is_told_with_its_place() {
 
 #[test]
 fn what_beam_does_not_do_is_refused_clearly() {
-    for (query, word) in [
-        ("SELECT * { SERVICE <http://x/> { ?s ?p ?o } }", "SERVICE"),
-        ("SELECT * { ?s ?p ?o FILTER NOT EXISTS { SERVICE ?x { ?s ?p ?o } } }", "SERVICE"),
+    for (predicate, remedy) in [
+        ("<bif:contains>", "text#query"),
+        ("<http://jena.apache.org/spatial#nearby>", "FILTER"),
+        ("<x:p>/<http://jena.apache.org/ARQ/list#member>+", "rdf:first"),
+        ("^<http://jena.apache.org/text#query>", "triple of its own"),
     ] {
-        let e = parse_query(query, None).unwrap_err();
-        assert!(matches!(&e, QueryError::Unsupported(m) if m.contains(word)), "{e}");
+        let e = parse_query(&format!("ASK {{ FILTER NOT EXISTS {{ ?s {predicate} 'a' }} }}"), None).unwrap_err();
+        assert!(matches!(&e, QueryError::Unsupported(m) if m.contains(remedy)), "{e}");
+        assert!(parse_query(&format!("ASK {{ SERVICE <x:e> {{ ?s {predicate} 'a' }} }}"), None).unwrap().calls_out);
     }
-    let e = parse_update("LOAD <http://x/>", None).unwrap_err();
-    assert!(matches!(&e, QueryError::Unsupported(m) if m.contains("LOAD")), "{e}");
     let function = parse_query("SELECT (<http://x/f>(1) AS ?x) {}", None).unwrap();
     assert!(matches!(answer(&function, &people()), Err(QueryError::Unsupported(_))));
 }

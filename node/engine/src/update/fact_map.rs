@@ -53,6 +53,9 @@ impl FactMap {
         };
         let Where::Triples(triples) = inner else { return None };
         let [triple] = &triples[..] else { return None };
+        if triple.predicate.as_str() == crate::TEXT_QUERY {
+            return None;
+        }
         let templates = || delete.iter().chain(insert).flat_map(|quads| quads.triples.iter().map(move |t| (quads, t)));
         let bytes = || templates().map(|(quads, t)| t.bytes() + quads.graph.as_ref().map_or(0, |g| g.as_str().len()));
         if templates().nth(TRIPLES_MAX).is_some() || bytes().sum::<usize>() > BYTES_MAX {

@@ -19,6 +19,7 @@
 pub mod answer;
 mod effect;
 mod fact_map;
+mod load;
 mod overlay;
 mod reads;
 mod template;
@@ -201,8 +202,10 @@ impl Plan<'_> {
             }
             Operation::Clear(graphs) => self.clear(graphs_of(graphs)).await,
             Operation::Create { silent: false, graph } => self.create(graph).await,
-            // LOAD without SILENT was refused when the update was read.
-            Operation::Create { .. } | Operation::Load { .. } => Ok(()),
+            Operation::Create { .. } => Ok(()),
+            Operation::Load { silent, source, into } => {
+                Box::pin(self.load(source.as_str(), into.as_ref(), *silent)).await
+            }
             Operation::Transfer { .. } => unreachable!("it has been rewritten"),
         }
     }
@@ -273,7 +276,7 @@ impl Plan<'_> {
         let algebra =
             algebra::Query { form: Form::Select, dataset: modify.using.clone(), pattern, base: modify.base.clone() };
         let footprint = Footprint { bytes: self.memory.used(), held: None };
-        let query = Query { algebra, hash: blake3::hash(&[]), footprint };
+        let query = Query { algebra, calls_out: self.limits.web.is_some(), hash: blake3::hash(&[]), footprint };
         let overlay = Overlay::new(self.source, &self.planned);
         let options =
             Options { reads: Some(std::mem::take(&mut self.reads)), ..Options::new(self.env, self.limits.clone()) };

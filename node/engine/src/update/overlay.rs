@@ -4,6 +4,7 @@ use crate::dataset::includes;
 use crate::{FactPages, Found, Fragments, QueryError, Source};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
+use beam_wire::settings::TextIndex;
 use beam_wire::{Term, TermId};
 use futures::future::BoxFuture;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -164,6 +165,10 @@ impl Source for Overlay<'_> {
             self.source.scan(pattern)?.map_ok(|facts| facts.into_iter().filter(|f| !self.changes.hides(f)).collect());
         let inserted = self.changes.inserted(pattern).collect();
         Some(kept.chain(stream::iter([Ok(inserted)])).boxed())
+    }
+
+    fn text_indexes(&self, is_exact: bool) -> BoxFuture<'_, Result<Vec<TextIndex>, CallError>> {
+        self.source.text_indexes(is_exact)
     }
 
     fn fragments(&self) -> Option<&dyn Fragments> {

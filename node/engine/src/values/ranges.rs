@@ -26,6 +26,16 @@ impl IdRange {
         IdRange { first: id, last: id }
     }
 
+    /// All literals.
+    pub fn literals() -> IdRange {
+        IdRange::of_test("isLITERAL").expect("it is a test")
+    }
+
+    /// All IRIs.
+    pub fn iris() -> IdRange {
+        IdRange::of_test("isIRI").expect("it is a test")
+    }
+
     /// Whether it has exactly the hashes of one datatype of numbers or times.
     pub fn is_of_hashed_values(&self) -> bool {
         self.first.is_hashed_value() && *self == IdRange::of_type(self.first.0[0])

@@ -4,12 +4,14 @@ mod facts;
 mod languages;
 mod pieces;
 pub(crate) mod scan;
+mod search;
 mod statistics;
 mod term_cache;
 pub(crate) mod terms;
 mod traversals;
 
 pub use pieces::HarmlessPieces;
+pub use search::has_text_indexes;
 pub use statistics::Estimates;
 pub use term_cache::{TermCache, text_bytes};
 
@@ -18,6 +20,7 @@ use crate::{Fanout, Tally};
 use beam_engine::{FactPages, Found, Fragments, Source};
 use beam_remote::view::Views;
 use beam_wire::fact::Pattern;
+use beam_wire::settings::TextIndex;
 use beam_wire::{CallError, Fact, Point, Range, Term, TermId, Version};
 use facts::Keys;
 use futures::future::{BoxFuture, try_join_all};
@@ -69,6 +72,10 @@ impl<V: Views> Source for Lookups<'_, V> {
 
     fn cached_terms(&self, ids: &[TermId], found: &mut dyn FnMut(usize, &[u8])) {
         self.terms.encoded(ids, found)
+    }
+
+    fn text_indexes(&self, is_exact: bool) -> BoxFuture<'_, Result<Vec<TextIndex>, CallError>> {
+        Box::pin(self.read_text_indexes(is_exact))
     }
 
     fn fragments(&self) -> Option<&dyn Fragments> {

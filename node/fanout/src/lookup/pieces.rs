@@ -10,6 +10,7 @@ use beam_wire::fact::Pattern;
 use beam_wire::message::contain::{QueryText, ViewPieceOf};
 use beam_wire::message::fragment::{FragmentOptions, FragmentRows, ViewFragment};
 use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal, ViewPiece};
+use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
 use futures::future::BoxFuture;
@@ -21,7 +22,7 @@ use xxhash_rust::xxh3::xxh3_64;
 const KEYS_EVERYWHERE: usize = 32;
 
 /// The hashes of pieces with filters that views have run without harm. Others go to two views at a time.
-pub struct HarmlessPieces(Cache<u64, ()>);
+pub struct HarmlessPieces(pub(super) Cache<u64, ()>);
 
 /// More than the different filters of an application.
 const HARMLESS_MAX: usize = 4096;
@@ -124,6 +125,10 @@ impl<V: Views> Fragments for Lookups<'_, V> {
 
     fn languages(&self, ids: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Option<TermId>>, CallError>> {
         Box::pin(self.ask_for_languages(ids))
+    }
+
+    fn search<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>, CallError>> {
+        Box::pin(self.ask_for_hits(search))
     }
 
     fn take_options(&self) -> bool {

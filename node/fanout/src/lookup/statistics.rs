@@ -19,6 +19,8 @@ const SAMPLES_MAX: usize = 512;
 /// The statistics that views have sent.
 #[derive(Default)]
 pub struct Estimates {
+    /// The text indexes.
+    pub indexes: super::search::KnownIndexes,
     patterns: Known<Pattern, Estimate>,
     samples: Known<TermId, Arc<[TermId]>>,
 }

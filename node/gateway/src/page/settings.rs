@@ -8,12 +8,19 @@ use crate::version::{Reading, resolve};
 use beam_engine::Request;
 use beam_wire::ClientRole;
 use serde_json::json;
+use std::collections::BTreeMap;
 
 /// The settings at the version that `at` names.
 pub(super) async fn read(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let position = Reading::of(exchange, None::<()>).await?.position;
     let settings = exchange.client()?.settings(position).await?;
-    Ok(json(&json!({ "union_default_graph": settings.union_default_graph, "prefixes": settings.prefixes })))
+    let indexes =
+        BTreeMap::from_iter(settings.text_indexes.iter().map(|(predicate, analyzer)| (predicate, analyzer.name())));
+    Ok(json(&json!({
+        "union_default_graph": settings.union_default_graph,
+        "prefixes": settings.prefixes,
+        "text_indexes": indexes,
+    })))
 }
 
 /// Sets `union-default-graph` to the value of that parameter.

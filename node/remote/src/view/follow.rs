@@ -98,7 +98,7 @@ async fn listen_to<C: Call>(
         // That call came with the union.
         record.set_knows_union(has(Kind::NodeKinds));
         record.set_lists_changes(has(Kind::ViewDifference));
-        record.set_runs_fragments(has(Kind::ViewLanguages));
+        record.set_runs_fragments(has(Kind::ViewIndexes));
     }
     let mut round_trip = Duration::MAX;
     loop {

@@ -105,7 +105,7 @@ impl Record {
         self.lists_changes.store(lists, Ordering::Relaxed);
     }
 
-    /// Whether this node knows `ViewFragment`, `ViewSample` and `ViewLanguages`.
+    /// Whether this node knows `ViewFragment`, and the calls that came with it up to `ViewIndexes`.
     pub fn runs_fragments(&self) -> bool {
         self.runs_fragments.load(Ordering::Relaxed)
     }

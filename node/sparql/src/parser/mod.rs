@@ -11,6 +11,7 @@ mod prologue;
 mod queries;
 mod scope;
 mod select;
+mod service;
 mod terms;
 mod triples;
 mod updates;
@@ -97,6 +98,8 @@ struct Parser<'t> {
     prefixes: HashMap<&'t str, String>,
     /// How many variables and blank nodes the parser has made.
     made: usize,
+    /// Whether a SERVICE is around the next token.
+    is_in_service: bool,
     scope: scope::Scope<'t>,
     labels: terms::Labels<'t>,
     /// Where the current expression stands, and what it has used.
@@ -130,6 +133,7 @@ impl<'t> Parser<'t> {
             base: base.map(Arc::new),
             prefixes: options.prefixes.iter().map(|(name, iri)| (*name, (*iri).to_owned())).collect(),
             made: 0,
+            is_in_service: false,
             scope: scope::Scope::default(),
             labels: terms::Labels::default(),
             clause: aggregates::Clause::default(),

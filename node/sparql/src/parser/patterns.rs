@@ -2,7 +2,7 @@
 
 use super::Parser;
 use super::triples::Template;
-use crate::algebra::{Element, Expression, Name, Pattern, Values};
+use crate::algebra::{Element, Expression, Pattern, Values};
 use crate::error::{Fault, Read};
 use crate::place;
 use crate::tokens::{Kind, Token};
@@ -87,14 +87,7 @@ impl<'t> Parser<'t> {
                 let name = self.name("the IRI or variable of GRAPH")?;
                 Element::Join(Pattern::Graph(name, Box::new(self.group(keyword)?)))
             }
-            "SERVICE" => {
-                let is_silent = self.take_word("SILENT")?;
-                let name = match self.next.kind {
-                    Kind::Variable => Name::Variable(self.variable()?),
-                    _ => Name::Iri(self.iri("the IRI or variable of SERVICE")?),
-                };
-                Element::Join(Pattern::Service(name, Box::new(self.group(keyword)?), is_silent))
-            }
+            "SERVICE" => Element::Join(self.service()?),
             "BIND" => self.bind()?,
             "VALUES" => Element::Join(Pattern::Values(self.values()?)),
             "UNION" => return Err(word.wrong("UNION stands between two groups: { … } UNION { … }")),

@@ -131,7 +131,7 @@ impl<'t> Parser<'t> {
     }
 }
 
-fn has_scheme(iri: &str) -> bool {
+pub(super) fn has_scheme(iri: &str) -> bool {
     let rest = iri.trim_start_matches(|c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.'));
     iri.starts_with(|c: char| c.is_ascii_alphabetic()) && rest.starts_with(':')
 }

@@ -10,6 +10,7 @@ mod indexed;
 mod list;
 mod objects;
 mod route;
+mod search;
 mod setting;
 mod statistics;
 mod value_orders;
@@ -27,7 +28,9 @@ use beam_engine::{IdRange, ListScan, Property, QueryError, ValueOrder};
 use beam_segments::{Order, Segment};
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
+use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::settings::RESERVED;
+use beam_wire::settings::TextIndex;
 use beam_wire::{CallError, LogIndex, Range, Space, TermId, Version};
 use futures::future::{BoxFuture, FutureExt, ready};
 use futures::stream::BoxStream;
@@ -236,6 +239,14 @@ impl Data for ViewData {
 
     fn value_orders(&self, predicate: TermId, hashes: IdRange) -> BoxFuture<'_, Result<Option<Vec<Arc<ValueOrder>>>>> {
         value_orders::all(self, predicate, hashes).boxed()
+    }
+
+    fn text_indexes(&self, _: bool) -> BoxFuture<'_, Result<Vec<TextIndex>>> {
+        ready(self.checked(self.read_text_indexes())).boxed()
+    }
+
+    fn search_texts<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>>> {
+        Box::pin(async { Ok(vec![self.search_index(search).await?]) })
     }
 
     fn samples(&self, predicates: Vec<TermId>) -> BoxFuture<'_, Result<Vec<Arc<[TermId]>>>> {

@@ -10,6 +10,7 @@ mod inline;
 mod lookups;
 mod queries;
 mod replication;
+mod search;
 pub mod service;
 mod traversals;
 mod verdicts;
@@ -27,6 +28,7 @@ use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::fragment::{FragmentOptions, ViewFragment, ViewLanguages, ViewSample};
 use beam_wire::message::options::{ViewQueryWith, ViewTraverseWith};
 use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
+use beam_wire::message::search::ViewSearch;
 use beam_wire::message::view::{
     Served, Span, ViewBlock, ViewCopy, ViewCount, ViewDifference, ViewEffects, ViewImage, ViewLoad, ViewLoadReply,
     ViewLookup, ViewMarks, ViewPlace, ViewPlaces, ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewTerms,
@@ -172,6 +174,12 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
             let service = best(instances, at, |held| held.covers(request.options.space, &range))?;
             service.counted(Box::pin(service.clone().fragment(call, request, trace, |reply| reply))).await
         }
+        Kind::ViewSearch => {
+            let call: Handle<ViewSearch> = call.open()?;
+            let service = best(instances, call.request.at, |held| held.covers(Space::Object, &call.request.range))?;
+            service.counted(Box::pin(service.clone().search(call, trace))).await
+        }
+        Kind::ViewIndexes => Box::pin(search::define(services(instances), call.open()?)).await,
         Kind::ViewSample => {
             let call: Handle<ViewSample> = call.open()?;
             let service = best(instances, call.request.at, |held| held.covers(Space::Subject, &call.request.range))?;

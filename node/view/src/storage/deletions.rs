@@ -134,6 +134,12 @@ impl Deletions {
         all_named.is_none_or(|at| at > until).then(|| cleared.map(|(local, _)| local))
     }
 
+    /// The last index at which a row was deleted, or 0.
+    pub(super) fn last(&self) -> u64 {
+        let of_files = self.files.iter().filter_map(|file| Some(file.group(self.target)?.deleted[1]));
+        of_files.chain(self.clears.span.map(|[_, last]| last.0)).max().unwrap_or(0)
+    }
+
     /// Whether a clear may have deleted rows in a range of indexes.
     pub(super) fn has_clears_in(&self, [first, last]: [u64; 2]) -> bool {
         self.clears.span.is_some_and(|span| span[0].0 <= last && first <= span[1].0)

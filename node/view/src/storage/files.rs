@@ -5,6 +5,7 @@
 
 use super::error::StorageError;
 use super::store::lock;
+use super::texts::TextFile;
 use beam_disk::{Disk, DiskFile};
 use beam_segments::{Memory, Pieces, ReadAt, Segment, SegmentError, Tombstones};
 use beam_wire::message::view::FileHashes;
@@ -20,7 +21,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(super) const UNSYNCED_BLOCKS_MAX: usize = 32;
 
 /// What the names of files end with. Layout 2 had the last.
-const KINDS: [&str; 4] = [Segment::KIND, Tombstones::KIND, Pieces::KIND, "history"];
+const KINDS: [&str; 5] = [Segment::KIND, Tombstones::KIND, Pieces::KIND, TextFile::KIND, "history"];
 
 /// Says whether the writing of a file is to be given up.
 pub(super) type Cancelled<'a> = &'a dyn Fn() -> bool;

@@ -2,11 +2,13 @@
 
 use super::Result;
 use super::download::Download;
+use super::files::Content;
 use super::manifest::Outline;
 use super::progress::Progress;
 use super::snapshot::Snapshot;
 use super::state::{Notes, Origin};
 use super::store::{Store, lock};
+use super::texts::TextFile;
 use beam_wire::{LogIndex, codec};
 
 /// An image without its files.
@@ -40,7 +42,7 @@ impl Image {
     pub fn decode(bytes: &[u8], files: usize) -> Option<Image> {
         codec::decode::<Outline>(bytes)
             .ok()
-            .filter(|outline| outline.kinds().take(files + 1).count() == files)
+            .filter(|outline| outline.kinds().nth(files) == Some(TextFile::KIND))
             .map(Image)
     }
 

@@ -9,8 +9,10 @@ use super::layer::Layer;
 use super::merge::Merged;
 use super::merge_policy::{Candidate, Candidates, tail};
 use super::released::Converted;
+use super::snapshot::Snapshot;
 use super::state::State;
 use super::store::{Store, lock};
+use super::texts::TextFile;
 use crate::disk_space::Reserve;
 use beam_segments::{MERGE_BYTES_PER_ID, Tombstones};
 use beam_wire::LogIndex;
@@ -42,6 +44,8 @@ enum Work {
     /// Merge these layers of the draft with this number.
     Draft(Vec<Layer>, u64),
     Tombstones(Vec<Held<Tombstones>>),
+    /// Write the text indexes that this layer lacks.
+    Texts(Layer),
     /// Convert the data of an earlier layout.
     Released,
 }
@@ -61,7 +65,8 @@ pub struct Written {
 }
 
 enum Output {
-    Layers(Merged),
+    Layers(Merged, Vec<Held<TextFile>>),
+    Texts(Vec<Held<TextFile>>),
     /// None if the draft is gone.
     Draft(Option<Layer>),
     Tombstones(Held<Tombstones>),
@@ -105,6 +110,9 @@ impl Store {
             return Ok(Some(job));
         }
         if let Some(job) = self.layer_job(|_, _| true, choose)? {
+            return Ok(Some(job));
+        }
+        if let Some(job) = self.text_job()? {
             return Ok(Some(job));
         }
         let drafts: Vec<u64> = lock(&self.drafts).keys().copied().collect();
@@ -232,6 +240,21 @@ impl Store {
         Ok(Some(Job { work: Work::Draft(inputs, draft), state: Arc::default(), store: self.clone() }))
     }
 
+    fn text_job(&self) -> Result<Option<Job>> {
+        self.drop_unused_text_files()?;
+        let mut busy = lock(&self.busy);
+        let state = self.state();
+        for layer in state.layers.iter().filter(|layer| !busy.layers.contains(&layer.number)) {
+            if !self.missing_text_indexes(&state, layer)?.is_empty()
+                && self.has_room_for(layer.segment().bytes() / 2)?
+            {
+                busy.layers.push(layer.number);
+                return Ok(Some(Job { work: Work::Texts(layer.clone()), state: state.clone(), store: self.clone() }));
+            }
+        }
+        Ok(None)
+    }
+
     fn tombstone_job(&self) -> Result<Option<Job>> {
         let mut busy = lock(&self.busy);
         let state = self.state();
@@ -270,16 +293,21 @@ impl Job {
     /// Writes its files. It fails soon after it `is_cancelled`.
     pub fn write(self, is_cancelled: &dyn Fn() -> bool) -> Result<Written> {
         let Job { work, state, store } = &self;
+        let index = |layer: &Layer| {
+            Snapshot { state: state.clone(), store: store.clone() }.write_text_files(layer, is_cancelled)
+        };
         let output = match work {
+            Work::Texts(layer) => Output::Texts(index(layer)?),
             Work::Layers(inputs, number) => {
                 let layer = state.merge(store, inputs, *number, Some(is_cancelled))?;
+                let texts = layer.as_ref().map_or(Ok(Vec::new()), index)?;
                 let mut merged = Merged::new(state, inputs.clone(), layer);
                 for _ in 0..CATCH_UPS_MAX {
                     if merged.catch_up(&store.state())? < store.sizes().get(Size::DirectRows) {
                         break;
                     }
                 }
-                Output::Layers(merged)
+                Output::Layers(merged, texts)
             }
             Work::Draft(inputs, draft) => {
                 let is_gone = || !lock(&store.drafts).contains_key(draft);
@@ -304,6 +332,7 @@ impl Drop for Job {
             Work::Layers(inputs, _) | Work::Draft(inputs, _) => {
                 busy.layers.retain(|number| inputs.iter().all(|input| input.number != *number));
             }
+            Work::Texts(layer) => busy.layers.retain(|number| *number != layer.number),
             Work::Tombstones(_) => busy.tombstones = false,
             Work::Released => busy.released = false,
         }
@@ -316,9 +345,16 @@ impl Written {
         let Written { output, job } = self;
         let store = &job.store;
         match (output, &job.work) {
-            (Output::Layers(merged), _) => {
+            (Output::Texts(texts), _) => {
+                store.change(|state| {
+                    state.texts.extend(texts);
+                    state.tidy();
+                    Ok(())
+                })?;
+            }
+            (Output::Layers(merged, texts), _) => {
                 reached(Branch::SegmentsMerged);
-                store.change(|state| merged.switch(store, state))?;
+                store.change(|state| merged.switch(store, state).map(|()| state.texts.extend(texts)))?;
             }
             (Output::Draft(merged), Work::Draft(inputs, draft)) => {
                 if let Some(state) = lock(&store.drafts).get_mut(draft) {

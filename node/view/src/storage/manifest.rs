@@ -15,6 +15,7 @@ use super::layer::Layer;
 use super::progress::{Progress, Unsettled};
 use super::state::{Notes, State};
 use super::store::{Store, lock};
+use super::texts::TextFile;
 use beam_segments::{Pieces, Segment, Tombstones};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, SetHash, TermId, codec};
@@ -30,7 +31,7 @@ const NEW_NAME: &str = "manifest.new";
 const MAGIC: &[u8; 8] = b"BEAMMAN1";
 
 /// A state without its notes and the content of its files. These are one for each layer, then those of tombstones, then those of
-/// the checkpoint.
+/// the checkpoint. Any further ones are text indexes, which name their layers themselves.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Outline {
     pub progress: Progress,
@@ -89,7 +90,7 @@ impl Outline {
     pub fn kinds(&self) -> impl Iterator<Item = &'static str> + use<> {
         let counts = [self.layers.len(), self.tombstone_files, self.checkpoint.len()];
         let kinds = [Segment::KIND, Tombstones::KIND, Pieces::KIND].into_iter().zip(counts);
-        kinds.flat_map(|(kind, count)| std::iter::repeat_n(kind, count))
+        kinds.flat_map(|(kind, count)| std::iter::repeat_n(kind, count)).chain(std::iter::repeat(TextFile::KIND))
     }
 
     /// Opens the content of its files.
@@ -123,6 +124,7 @@ impl Outline {
             let file = files.content_of(next_file()?)?;
             state.checkpoint.add_file(file, numbers).ok_or_else(|| damaged("it names a piece that no file has"))?;
         }
+        state.texts = stored.map(|file| files.content_of(file)).collect::<Result<_>>()?;
         Ok(state)
     }
 }

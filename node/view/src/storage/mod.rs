@@ -64,6 +64,7 @@ mod snapshot;
 mod sorted;
 mod state;
 mod store;
+mod texts;
 mod tombstones;
 mod versions;
 
@@ -88,6 +89,7 @@ pub use options::{Disks, StoreOptions};
 pub use progress::{Clear, Progress, Rules, Unsettled};
 pub use snapshot::{Snapshot, TermScan};
 pub use store::Store;
+pub use texts::{Readable, TextPart};
 pub use versions::{Cursor, FactVersion, Selection, Step, Versions};
 
 type Result<T> = std::result::Result<T, StorageError>;

@@ -10,6 +10,7 @@ use super::place::StoredPlace;
 use super::progress::{Clear, Progress};
 use super::released::ReleasedLayer;
 use super::store::Store;
+use super::texts::TextFile;
 use beam_segments::Tombstones;
 use beam_wire::env::Size;
 use beam_wire::message::log::LogIdentity;
@@ -29,6 +30,8 @@ pub(super) struct State {
     /// The largest file is first.
     pub tombstones: Vec<Held<Tombstones>>,
     pub checkpoint: Checkpoint,
+    /// The text indexes of its layers.
+    pub texts: Vec<Held<TextFile>>,
     /// The number of live facts in the subject space for each predicate, in the default graph (false) and in named graphs (true).
     pub counters: MapS<(TermId, bool), u64>,
     /// Of each range. None after a copy, until they are computed together with the counters.
@@ -69,7 +72,8 @@ impl State {
         let layers = self.layers.iter().filter_map(|layer| layer.segment.file.as_ref());
         let tombstones = self.tombstones.iter().filter_map(|tombstones| tombstones.file.as_ref());
         let released = self.released.iter().flat_map(ReleasedLayer::files);
-        layers.chain(tombstones).chain(self.checkpoint.files()).chain(released)
+        let texts = self.texts.iter().filter_map(|index| index.file.as_ref());
+        layers.chain(tombstones).chain(self.checkpoint.files()).chain(texts).chain(released)
     }
 
     pub fn has_layer(&self, number: u64) -> bool {
@@ -88,13 +92,14 @@ impl State {
         unsettled.first().map_or(*oldest, |first| LogIndex(first.0 - 1).min(*oldest))
     }
 
-    /// Sorts layers and tombstones, and drops the files of tombstones whose layers are gone.
+    /// Sorts layers and tombstones, and drops the files of tombstones and text indexes whose layers are gone.
     pub fn tidy(&mut self) {
         self.layers.sort_by_key(|layer| Reverse(layer.size()));
         let mut tombstones = std::mem::take(&mut self.tombstones);
         tombstones.retain(|file| self.needed_tombstones(&file.content) > 0);
         tombstones.sort_by_cached_key(|file| Reverse(self.needed_tombstones(&file.content)));
         self.tombstones = tombstones;
+        self.texts.retain(|file| self.layers.iter().any(|layer| layer.number == file.content.label.layer));
     }
 
     /// Keeps what is in memory small, and in few parts. With `is_saved`, it writes all of that to files.

@@ -9,6 +9,7 @@ use super::place::StoredPlace;
 use super::progress::Progress;
 use super::released::Released;
 use super::state::{Notes, State};
+use super::texts::Indexing;
 use crate::disk_space::Reserve;
 use beam_disk::budget::Budget;
 use beam_wire::env::{Size, Sizes};
@@ -38,6 +39,7 @@ pub struct OpenStore {
     pub(super) saving: Mutex<()>,
     pub(super) is_broken: AtomicBool,
     pub(super) busy: Mutex<Busy>,
+    pub(super) indexing: Mutex<Indexing>,
     /// The layers of each [`Draft`](super::Draft).
     pub(super) drafts: Mutex<BTreeMap<u64, State>>,
     next_layer: AtomicU64,
@@ -80,6 +82,7 @@ impl Store {
             saving: Mutex::default(),
             is_broken: AtomicBool::new(false),
             busy: Mutex::default(),
+            indexing: Mutex::default(),
             drafts: Mutex::default(),
             next_layer: AtomicU64::new(0),
             written_rows: AtomicU64::new(0),

@@ -8,6 +8,7 @@ use beam_wire::Term;
 use beam_wire::term::XSD;
 use std::collections::BTreeSet;
 
+const TEXT_QUERY: &str = "http://jena.apache.org/text#query";
 const REGISTERS: usize = 5;
 const GRAPHS: usize = 3;
 const THINGS: usize = 16;
@@ -30,6 +31,8 @@ pub enum Query {
     Join(Term),
     /// All that a thing leads to in a graph.
     Reachable(Term, Term),
+    /// The texts with this number.
+    Search(u64),
     Marks,
     GraphSizes,
     Everything,
@@ -40,7 +43,8 @@ impl Query {
         match chance.below(11) {
             0 | 1 => Query::Register(chance.below(REGISTERS)),
             2 => Query::Registers,
-            3 | 4 => Query::Subject(thing(chance)),
+            3 => Query::Subject(thing(chance)),
+            4 => Query::Search(chance.scaled(1..=8)),
             5 => Query::Object(thing(chance)),
             6 => Query::Graph(graph(chance)),
             7 => Query::Join(graph(chance)),
@@ -63,6 +67,9 @@ impl Query {
             Query::Reachable(graph, from) => {
                 format!("SELECT ?o {{ GRAPH {} {{ {} <urn:link>+ ?o }} }}", text(graph), text(from))
             }
+            Query::Search(number) => format!(
+                "SELECT ?g ?s ?o {{ GRAPH ?g {{ (?s [] ?o) <{TEXT_QUERY}> (<urn:says> 'tex* AND {number}') }} }}"
+            ),
             Query::Marks => "SELECT (COUNT(*) AS ?n) { ?s <urn:is> ?o }".into(),
             Query::GraphSizes => "SELECT ?g (COUNT(*) AS ?n) { GRAPH ?g { ?s ?p ?o } } GROUP BY ?g".into(),
             Query::Everything => "SELECT ?g ?s ?p ?o { { ?s ?p ?o } UNION { GRAPH ?g { ?s ?p ?o } } }".into(),
@@ -71,7 +78,8 @@ impl Query {
 
     /// The right answer, sorted.
     pub fn rows(&self, facts: &Facts) -> Vec<Row> {
-        let all = || facts.iter().map(|([s, p, o], g)| (g.as_ref(), s, p, o));
+        let settings = Some(Term::Iri(beam_client::SETTINGS_GRAPH.into()));
+        let all = || facts.iter().filter(|(_, g)| *g != settings).map(|([s, p, o], g)| (g.as_ref(), s, p, o));
         let row = |terms: &[&Term]| terms.iter().map(|term| Some((*term).clone())).collect::<Row>();
         let [value, link, is] = ["value", "link", "is"].map(iri);
         let links = |graph: &Term| {
@@ -101,6 +109,10 @@ impl Query {
                 }
                 reached.into_iter().map(|thing| row(&[thing])).collect()
             }
+            Query::Search(number) => all()
+                .filter(|(.., o)| **o == saying(*number))
+                .filter_map(|(g, s, _, o)| Some(row(&[g?, s, o])))
+                .collect(),
             Query::Marks => vec![row(&[&integer(all().filter(|(_, _, p, _)| **p == is).count() as u64)])],
             Query::GraphSizes => {
                 let graphs: BTreeSet<&Term> = all().filter_map(|(g, ..)| g).collect();
@@ -235,12 +247,14 @@ fn values(facts: &Facts, number: usize) -> impl Iterator<Item = &Quad> {
 
 fn quad(chance: &Chance) -> Quad {
     let (predicate, object) = match chance.below(3) {
-        0 => {
-            ("says", Term::string(format!("a text that is too long to lie in an id, number {}", chance.scaled(1..=40))))
-        }
+        0 => ("says", saying(chance.scaled(1..=40))),
         _ => ("link", thing(chance)),
     };
     ([thing(chance), iri(predicate), object], Some(graph(chance)))
+}
+
+fn saying(number: u64) -> Term {
+    Term::string(format!("a text that is too long to lie in an id, number {number}"))
 }
 
 pub fn thing(chance: &Chance) -> Term {

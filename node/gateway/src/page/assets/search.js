@@ -1,9 +1,10 @@
-// Finds resources by the words of their labels, in all graphs and languages. There is no index: labels are scanned.
+// Finds resources by the words of their labels, in all graphs and languages. Labels without a text index are scanned.
 
+import { settings } from "./database.js";
 import { NAMES, SYNONYMS, labelPattern } from "./labels.js";
 import { languageRank } from "./language.js";
 import { select } from "./result.js";
-import { contains, folded, stringLiteral } from "./syntax.js";
+import { contains, folded, iriRef, stringLiteral } from "./syntax.js";
 import { shortText } from "./terms.js";
 import { vocabulary } from "./vocabulary.js";
 
@@ -11,6 +12,7 @@ import { vocabulary } from "./vocabulary.js";
 
 const LABELS_MAX = 200;
 const WORDS_MAX = 8;
+const TEXT_QUERY = "<http://jena.apache.org/text#query>";
 const TIMEOUT_S = 10;
 
 /**
@@ -27,7 +29,7 @@ export async function* search(text, signal, namespace = "") {
     "isIRI(?resource)",
     `STRSTARTS(STR(?resource), ${stringLiteral(namespace)})`,
   ];
-  const pattern = `${labelPattern([...NAMES, ...SYNONYMS])} FILTER (${conditions.join(" && ")})`;
+  const pattern = `${candidates(words)} FILTER (${conditions.join(" && ")})`;
   const named = namespace ? [] : inVocabulary(words);
   for (const order of ["", `ORDER BY DESC(${contains("?label", words.join(" "), "^")}) STRLEN(?label)`]) {
     const query = `SELECT ?resource ?label { ${pattern} } ${order} LIMIT ${LABELS_MAX}`;
@@ -37,6 +39,17 @@ export async function* search(text, signal, namespace = "") {
     yield { hits: ranked([...found, ...named], folded(words.join(" "))), hasMore };
     if (!hasMore) return;
   }
+}
+
+/** At least the labels with these words. Letters between wildcards mean the same to every analyzer. */
+function candidates(words) {
+  const parts = words.flatMap((word) => word.match(/[\p{L}\p{N}][\p{L}\p{N}\p{M}]{0,11}/u) ?? []);
+  const properties = [...NAMES, ...SYNONYMS];
+  const indexed = properties.filter((property) => parts.length > 0 && property in settings.text_indexes);
+  const scanned = labelPattern(properties.filter((property) => !indexed.includes(property)));
+  if (indexed.length === 0) return scanned;
+  const query = stringLiteral(parts.map((part) => `+*${part}*`).join(" "));
+  return `{ (?resource ?score ?label) ${TEXT_QUERY} (${indexed.map(iriRef).join(" ")} ${query}) } UNION ${scanned}`;
 }
 
 /** Classes and predicates often have no label in the data, but a telling IRI. */

@@ -1,0 +1,219 @@
+//! Calls other servers for SERVICE and LOAD, within the limits of `[federation]`.
+//!
+//! A response is received whole, and then [parsed](parse) on threads that may block. It counts against the memory of the node's queries.
+
+mod parse;
+
+use async_fn_stream::try_fn_stream;
+use beam_engine::{Held, Limits, Memory, QueryError, Solutions};
+use beam_rdf::read::{Allowance, Quad};
+use beam_web::{Response, Web, WebError, listed};
+use beam_wire::env::Env;
+use beam_wire::topology::{Federation, LiveTopology};
+use beam_wire::{CallError, Code, Term};
+use futures::stream::BoxStream;
+use oxrdf::Variable;
+use std::io::Cursor;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+
+type Result<T> = std::result::Result<T, QueryError>;
+
+/// A call leaves this share of its request's time, so that a query can go on after a silent timeout.
+const TIME_LEFT: f64 = 0.2;
+/// A compressed document may grow by this factor beyond the limit of responses.
+const EXPANSION_MAX: u64 = 4;
+
+/// What the requests of an api node share.
+pub(crate) struct Outside {
+    env: Env,
+    topology: Option<LiveTopology>,
+    current: Mutex<Arc<Allowed>>,
+    /// Requests that wait for other servers get only some of the slots.
+    turns: Arc<Semaphore>,
+}
+
+/// A list with its own connections, so that none outlives a change of the list.
+#[derive(Default)]
+struct Allowed {
+    policy: Arc<Federation>,
+    web: OnceCell<Web>,
+}
+
+impl Outside {
+    pub fn new(env: &Env, topology: Option<LiveTopology>, slots: usize) -> Outside {
+        Outside {
+            env: env.clone(),
+            topology,
+            current: Mutex::default(),
+            turns: Arc::new(Semaphore::new(slots.div_ceil(2))),
+        }
+    }
+
+    /// Waits for the turn of a request that has SERVICE or LOAD.
+    pub async fn enter(
+        &self,
+        has_right: bool,
+        limits: &Limits,
+        deadline: Instant,
+    ) -> std::result::Result<Arc<dyn beam_engine::Web>, CallError> {
+        let busy =
+            |_| CallError::later(Code::Overloaded, 500, "too many requests with SERVICE or LOAD run on this node");
+        let turn = self.env.timeout_at(deadline, self.turns.clone().acquire_owned()).await.map_err(busy)?;
+        let mut current = self.current.lock().expect("no holder panics");
+        if let Some(topology) =
+            self.topology.as_ref().map(LiveTopology::get).filter(|new| new.federation != *current.policy)
+        {
+            *current = Arc::new(Allowed { policy: Arc::new(topology.federation.clone()), web: OnceCell::new() });
+        }
+        Ok(Arc::new(Calls {
+            env: self.env.clone(),
+            allowed: current.clone(),
+            has_right,
+            deadline,
+            memory: Memory::new(limits.memory_bytes_max, limits.pool.clone()),
+            calls: AtomicU64::new(0),
+            bytes: AtomicU64::new(0),
+            _turn: turn.expect("the semaphore is never closed"),
+        }))
+    }
+}
+
+/// The calls of one request, in all its attempts.
+struct Calls {
+    env: Env,
+    allowed: Arc<Allowed>,
+    has_right: bool,
+    deadline: Instant,
+    memory: Arc<Memory>,
+    calls: AtomicU64,
+    bytes: AtomicU64,
+    _turn: OwnedSemaphorePermit,
+}
+
+impl beam_engine::Web for Calls {
+    fn check(&self, url: &str) -> Result<()> {
+        if !self.has_right && !self.allowed.policy.allow.is_empty() {
+            let advice = "an operator gives that right with `beam token create --federate`. Programs and gateways need this release";
+            return Err(CallError::never(
+                Code::Denied,
+                format!("permission denied: this caller may not reach other servers: {advice}"),
+            )
+            .into());
+        }
+        listed(&self.allowed.policy, url).map(drop).map_err(refusal)
+    }
+
+    fn select<'a>(&'a self, url: &'a str, query: String, variables: Vec<Variable>) -> BoxStream<'a, Result<Solutions>> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let (response, body, _held) = self.fetch(url, Some(&query)).await?;
+            let number = self.env.random_u64();
+            let rows =
+                self.env.blocking(move || parse::solutions(body, &response.media_type(), variables, number)).await?;
+            parse::in_parts(&self.env, rows, out).await
+        }))
+    }
+
+    fn load<'a>(&'a self, url: &'a str, graph: Option<&'a str>) -> BoxStream<'a, Result<Vec<Quad>>> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let (response, body, _held) = self.fetch(url, None).await?;
+            let options =
+                beam_rdf::read::Options { graph: graph.map(|iri| Term::Iri(iri.into())), ..response.options(url) };
+            let unknown = || {
+                failure(format!(
+                    "neither the type {:?} nor the name shows an RDF format: use `beam load --format`",
+                    response.media_type()
+                ))
+            };
+            let format = options.format.ok_or_else(unknown)?;
+            let allowance = Allowance::new(EXPANSION_MAX * self.allowed.policy.response_bytes, self.memory.max as u64)
+                .holding_little_text();
+            let _cancel = Cancel(allowance.clone());
+            let (number, released) = (self.env.random_u64(), allowance.clone());
+            let quads = self
+                .env
+                .blocking(move || options.read_body(Cursor::new(body), "the document", format, number, allowance))
+                .await;
+            let sized = move |quad: Quad| {
+                released.release();
+                (beam_wire::command::Builder::bytes_of(&quad.fact, quad.graph.as_ref()), quad)
+            };
+            parse::in_parts(&self.env, quads.map_err(failure)?.map(move |quad| quad.map(&sized).map_err(failure)), out)
+                .await
+        }))
+    }
+}
+
+impl Calls {
+    async fn fetch(&self, url: &str, query: Option<&str>) -> Result<(Response, Vec<u8>, Held)> {
+        let policy = &self.allowed.policy;
+        if self.calls.fetch_add(1, Relaxed) >= policy.calls {
+            return Err(QueryError::Limit(format!(
+                "it needs more than {} calls; send fewer bindings, or raise [federation] calls",
+                policy.calls
+            )));
+        }
+        let left = self.deadline.saturating_duration_since(self.env.now()).mul_f64(1.0 - TIME_LEFT);
+        let (time, limit) = (policy.timeout, "[federation] timeout_ms").min((left, "the timeout of the request"));
+        let late = |_| {
+            failure(format!("no complete answer within {:.1} s: ask for less, or raise {limit}", time.as_secs_f64()))
+        };
+        self.env.timeout(time, self.receive(url, query)).await.map_err(late)?
+    }
+
+    async fn receive(&self, url: &str, query: Option<&str>) -> Result<(Response, Vec<u8>, Held)> {
+        let policy = self.allowed.policy.clone();
+        let bytes_max = policy.response_bytes;
+        let web = self
+            .allowed
+            .web
+            .get_or_try_init(|| self.env.blocking(move || Web::restricted(policy)))
+            .await
+            .map_err(refusal)?;
+        let mut response = web.request(url, query).await.map_err(refusal)?;
+        let announced = response.bytes().unwrap_or(0);
+        let mut held = self.memory.hold("the responses of other servers");
+        let mut body = Vec::new();
+        while let Some(chunk) = response.chunk().await.map_err(refusal)? {
+            let received = self.bytes.fetch_add(chunk.len() as u64, Relaxed) + chunk.len() as u64;
+            if received.max(announced) > bytes_max {
+                return Err(QueryError::Limit(format!(
+                    "its responses have more than {} MiB; ask for less, or raise [federation] response_mib",
+                    bytes_max >> 20
+                )));
+            }
+            held.resize(body.len() + chunk.len())?;
+            body.extend_from_slice(&chunk);
+        }
+        Ok((response, body, held))
+    }
+}
+
+impl std::fmt::Debug for Calls {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.allowed.policy.fmt(f)
+    }
+}
+
+/// Stops a parser when its request has ended.
+struct Cancel(Allowance);
+
+impl Drop for Cancel {
+    fn drop(&mut self) {
+        self.0.cancel();
+    }
+}
+
+fn refusal(error: WebError) -> QueryError {
+    match error {
+        WebError::Refused(why) => QueryError::Unsupported(why),
+        WebError::Failed(why) => failure(why),
+    }
+}
+
+/// No client repeats it, as it would after a failure of this cluster.
+fn failure(why: impl ToString) -> QueryError {
+    CallError::never(Code::Rejected, why.to_string()).into()
+}

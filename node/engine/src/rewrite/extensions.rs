@@ -1,0 +1,70 @@
+//! The magic predicates of other stores. As plain predicates they would silently match nothing, so they are refused.
+
+use crate::search::TEXT_QUERY;
+use crate::{QueryError, Result};
+use beam_sparql::algebra::Path;
+
+/// What to do instead, and the beginnings of the IRIs.
+const EXTENSIONS: [(&str, &[&str]); 5] = [
+    (
+        "search with <http://jena.apache.org/text#query> in a triple of its own (docs/text-search.md)",
+        &[
+            "http://jena.apache.org/text#",
+            "bif:",
+            "http://www.openlinksw.com/schemas/bif#",
+            "http://www.openlinksw.com/schema/sparql/extensions#",
+            "http://www.bigdata.com/rdf/search#",
+            "http://www.bigdata.com/rdf/fts#",
+            "http://www.ontotext.com/fts",
+            "http://www.ontotext.com/connectors/",
+            "http://www.ontotext.com/owlim/lucene#",
+            "http://www.openrdf.org/contrib/lucenesail#",
+            "http://franz.com/ns/allegrograph/2.2/textindex/",
+            "http://qlever.cs.uni-freiburg.de/builtin-functions/",
+            "tag:stardog:api:property:textMatch",
+            "tag:stardog:api:search:",
+        ],
+    ),
+    (
+        "Beam has no spatial index, so compare coordinates in a FILTER",
+        &[
+            "http://jena.apache.org/spatial#",
+            "http://www.bigdata.com/rdf/geospatial#",
+            "http://www.ontotext.com/owlim/geo#",
+        ],
+    ),
+    (
+        "read a list with the path rdf:rest*/rdf:first",
+        &["http://jena.apache.org/ARQ/list#", "http://jena.hpl.hp.com/ARQ/list#"],
+    ),
+    (
+        "use BIND with one of the functions in docs/sparql.md",
+        &["http://jena.apache.org/ARQ/property#", "http://jena.hpl.hp.com/ARQ/property#", "http://spinrdf.org/spif#"],
+    ),
+    ("Beam takes no hints, so remove the triple", &["http://www.bigdata.com/queryHints#"]),
+];
+
+pub fn check_predicate(iri: &str) -> Result<()> {
+    if iri == TEXT_QUERY { Ok(()) } else { check(iri) }
+}
+
+pub fn check_path(path: &Path) -> Result<()> {
+    match path {
+        Path::Iri(iri) => check(iri.as_str()),
+        Path::Except(_) => Ok(()),
+        Path::Sequence(parts) | Path::Alternative(parts) => parts.iter().try_for_each(check_path),
+        Path::Reverse(inner) | Path::ZeroOrMore(inner) | Path::OneOrMore(inner) | Path::ZeroOrOne(inner) => {
+            check_path(inner)
+        }
+    }
+}
+
+fn check(iri: &str) -> Result<()> {
+    let Some((remedy, _)) = EXTENSIONS.iter().find(|(_, starts)| starts.iter().any(|start| iri.starts_with(start)))
+    else {
+        return Ok(());
+    };
+    Err(QueryError::Unsupported(format!(
+        "<{iri:.200}> is an extension that Beam does not serve: {remedy}. To read stored facts with it, bind it to a variable by VALUES"
+    )))
+}

@@ -1,0 +1,191 @@
+//! Full-text search: the property function `text:query` of Apache Jena.
+//!
+//! One fact with a literal is one document. For each predicate, a first round adds up the statistics of all partitions, and a second
+//! one fetches their best hits with those weights. Without an index, or while it is built, a [scan] gives the same hits.
+//!
+//! Bindings of its results never change a search: it finds all its hits, which are then joined. It keeps them for later batches.
+//! [`filters`] uses the same indexes for CONTAINS and REGEX.
+
+mod arguments;
+pub mod filters;
+mod scan;
+
+pub use scan::literal_text;
+
+use crate::batch::{Batch, Rows};
+use crate::bits::Bits;
+use crate::context::{Cx, lock};
+use crate::cost::Cost;
+use crate::dataset::Graphs;
+use crate::fragment::Printer;
+use crate::memory::Held;
+use crate::plan::Slot;
+use crate::provider::{RowProvider, terms_of};
+use crate::table::{KeySet, Table};
+use crate::{QueryError, Result};
+use arguments::Arguments;
+use async_fn_stream::try_fn_stream;
+use beam_wire::TermId;
+use beam_wire::fact::{GraphPattern, Pattern};
+use beam_wire::message::search::{Hit, Search, SearchReply, TextQuery, TextStatistics};
+use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, TextIndex};
+use beam_wire::term::InlineValue;
+use foldhash::HashMap;
+use oxrdf::NamedNode;
+use std::sync::{Arc, Mutex};
+
+/// The predicate of a search.
+pub const TEXT_QUERY: &str = "http://jena.apache.org/text#query";
+
+/// A search is taken to have so many hits. It costs the same whenever it runs, so it had best begin its join.
+const EXPECTED_HITS: f64 = 10.0;
+/// The memory of a hit, with its copies in replies and while it is sorted.
+const HIT_BYTES: usize = 3 * size_of::<Hit>();
+
+pub struct TextSearch {
+    /// The first of subject, score, literal, graph and property.
+    pub results: Vec<Slot>,
+    pub arguments: Vec<Slot>,
+    /// As in a triple pattern. The slot is a variable.
+    pub graph: Option<Slot>,
+    pub graphs: Graphs,
+    pub known: Mutex<HashMap<Arguments, Arc<Hits>>>,
+}
+
+pub struct Hits {
+    best: Vec<Hit>,
+    _held: Held,
+}
+
+impl RowProvider for TextSearch {
+    fn needs(&self) -> Bits {
+        self.arguments.iter().filter_map(|slot| slot.var()).collect()
+    }
+
+    fn cost(&self, _: Cx<'_>, bound: &Bits, rows: f64) -> Cost {
+        let found = if self.results[0].is_given(bound) { rows.min(EXPECTED_HITS) } else { rows * EXPECTED_HITS };
+        Cost { rows: found, work: rows + found }
+    }
+
+    fn label(&self, printer: &Printer<'_>) -> Result<String> {
+        let list = |slots: &[Slot]| {
+            Ok::<_, QueryError>(slots.iter().map(|slot| printer.slot(*slot)).collect::<Result<Vec<_>>>()?.join(" "))
+        };
+        Ok(format!("({}) text:query ({})", list(&self.results)?, list(&self.arguments)?))
+    }
+
+    fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a> {
+        let keys = KeySet::new(&self.needs()).unseen(&input.rows);
+        Box::pin(try_fn_stream(move |out| async move {
+            for key in keys.chunks(1) {
+                let arguments = Arguments::of(terms_of(cx, &self.arguments, &key).await?)?;
+                let known = lock(&self.known).get(&arguments).cloned();
+                let hits = match known {
+                    Some(hits) => hits,
+                    None => Arc::new(self.search(cx, &arguments).await?),
+                };
+                if cx.memory.can_spare(0) {
+                    lock(&self.known).insert(arguments, hits.clone());
+                }
+                for hits in hits.best.chunks(cx.batch_rows) {
+                    cx.work(hits.len()).await;
+                    out.emit(self.bind(cx, key.gather(&vec![0; hits.len()]), hits)?).await;
+                }
+            }
+            Ok(())
+        }))
+    }
+}
+
+impl TextSearch {
+    /// The results that it can have.
+    pub const RESULTS: usize = 5;
+    const GRAPH: usize = 3;
+
+    /// Refuses wrong arguments before the query runs, if all are constants.
+    pub fn check(arguments: Vec<oxrdf::Term>) -> Result<()> {
+        Arguments::of(arguments).map(drop)
+    }
+
+    async fn search(&self, cx: Cx<'_>, arguments: &Arguments) -> Result<Hits> {
+        let indexes = arguments.indexes(&cx.data.text_indexes(true).await?);
+        if let Some(reads) = &cx.reads {
+            let all_of = |index: &TextIndex| Pattern {
+                subject: None,
+                predicate: Some(index.predicate),
+                object: None,
+                graph: GraphPattern::Any,
+            };
+            let patterns = indexes.iter().map(|(index, _)| all_of(index)).chain(TextIndex::patterns());
+            patterns.for_each(|pattern| lock(reads).record(&pattern));
+        }
+        let graphs = match arguments.graph {
+            Some(only) => Vec::from_iter(self.graphs.contains(&only).then_some(only)),
+            None => self.graphs.ids(),
+        };
+        // One hit more than fits ends the query below.
+        let limit = arguments.limit.min(cx.memory.max / HIT_BYTES + 1);
+        let is_merged = self.graph.is_none() && self.results.len() <= Self::GRAPH;
+        let mut held = cx.memory.hold("the hits of text:query");
+        let mut best = Vec::new();
+        for (index, is_defined) in indexes {
+            let query = beam_text::Query::parse(&arguments.text, index.analyzer)
+                .map_err(|error| QueryError::Invalid(format!("text:query \"{:.200}\", {error}", arguments.text)))?;
+            let search = Search {
+                index,
+                graphs: graphs.clone(),
+                query: TextQuery::Lucene(arguments.text.clone()),
+                language: arguments.language.clone(),
+                is_merged,
+                limit: limit as u64,
+                statistics: (!query.is_weighted()).then(TextStatistics::default),
+            };
+            let indexed = if is_defined { in_index(cx, search.clone()).await? } else { None };
+            cx.note(if indexed.is_some() { "text index" } else { "text scan" });
+            best.extend(match indexed {
+                Some(hits) => hits,
+                None => Box::pin(scan::scan(cx, &search, &query)).await?,
+            });
+            cx.work(best.len() + 256 * query.len()).await;
+            Hit::keep_best(&mut best, limit, is_merged);
+            held.resize(size_of::<(Arguments, Hits)>() + arguments.text.len() + best.len() * HIT_BYTES)?;
+        }
+        Ok(Hits { best, _held: held })
+    }
+
+    fn bind(&self, cx: Cx<'_>, rows: Batch, hits: &[Hit]) -> Result<Batch> {
+        let parts: [fn(&Hit) -> TermId; Self::RESULTS] = [
+            |hit| hit.fact.subject,
+            |hit| TermId::of_value(InlineValue::Float(f32::from_bits(hit.score))).expect("a float fits into an id"),
+            |hit| hit.fact.object,
+            |hit| if hit.fact.graph == TermId::DEFAULT_GRAPH { RESERVED.default } else { hit.fact.graph },
+            |hit| hit.fact.predicate,
+        ];
+        if self.results.len() > Self::GRAPH {
+            // No view has the text of this name.
+            cx.ids.add(NamedNode::new_unchecked(DEFAULT_GRAPH))?;
+        }
+        let slots = self.results.iter().copied().zip(parts).chain(self.graph.map(|graph| (graph, parts[Self::GRAPH])));
+        let columns = slots.map(|(slot, part)| Ok((slot, cx.ids.number(hits.iter().map(part))?)));
+        Ok(Slot::bind_all(rows, columns.collect::<Result<Vec<_>>>()?))
+    }
+}
+
+/// The best hits of each partition; none if one of them is not ready.
+async fn in_index(cx: Cx<'_>, mut search: Search) -> Result<Option<Vec<Hit>>> {
+    loop {
+        let mut statistics = TextStatistics::default();
+        let mut hits = Vec::new();
+        for reply in cx.data.search_texts(&search).await? {
+            match reply {
+                SearchReply::Hits(more) => hits.extend(more),
+                SearchReply::Statistics(more) => statistics.add(&more),
+                SearchReply::Unready => return Ok(None),
+            }
+        }
+        if search.statistics.replace(statistics).is_some() {
+            cx.facts.fetch_add(hits.len() as u64, std::sync::atomic::Ordering::Relaxed);
+            return Ok(Some(hits));
+        }
+    }
+}

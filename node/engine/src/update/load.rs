@@ -1,0 +1,53 @@
+//! LOAD. A document is read to its end before any of its facts becomes a change, so the log holds facts, and never a URL.
+
+use super::overlay::{FACT_BYTES, Planned};
+use super::{FACT_STEPS, Plan, keep, named};
+use crate::{QueryError, Result};
+use beam_rdf::read::Quad;
+use beam_wire::settings::DEFAULT_GRAPH;
+use beam_wire::{Fact, TermId};
+use futures::TryStreamExt;
+use oxrdf::NamedNode;
+
+impl Plan<'_> {
+    pub(super) async fn load(&mut self, url: &str, into: Option<&NamedNode>, is_silent: bool) -> Result<()> {
+        let into = into.filter(|graph| graph.as_str() != DEFAULT_GRAPH);
+        into.map_or(Ok(()), |graph| self.check_write(named(graph)))?;
+        let reserved = self.meter.reserved();
+        let mut document = Planned::default();
+        match self.read_document(url, into.map(NamedNode::as_str), &mut document).await {
+            Ok(()) => {}
+            Err(error @ (QueryError::Deadline | QueryError::Stopped)) => return Err(error),
+            Err(_) if is_silent => {
+                self.meter.set_reserved(reserved);
+                return Ok(());
+            }
+            Err(QueryError::TooLarge { what, .. }) => {
+                return Err(QueryError::TooLarge { what, advice: "use `beam load URL`" }.of_clause("LOAD", url));
+            }
+            Err(error) => return Err(error.of_clause("LOAD", url)),
+        }
+        self.planned.terms.append(&mut document.terms);
+        self.change(document.inserts.into_iter().collect(), Planned::insert).await
+    }
+
+    async fn read_document(&mut self, url: &str, into: Option<&str>, document: &mut Planned) -> Result<()> {
+        let mut parts = self.limits.web_for(url)?.load(url, into);
+        while let Some(quads) = parts.try_next().await? {
+            self.meter.prepare_for(4 * FACT_STEPS * quads.len()).await?;
+            self.meter.take(FACT_BYTES * quads.len())?;
+            for Quad { fact: [subject, predicate, object], graph } in quads {
+                let mut id = |term| keep(document, &self.meter, term);
+                let fact = Fact {
+                    subject: id(subject)?,
+                    predicate: id(predicate)?,
+                    object: id(object)?,
+                    graph: graph.map_or(Ok(TermId::DEFAULT_GRAPH), id)?,
+                };
+                document.insert(fact);
+            }
+            document.within(self.limits.facts_max)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,103 @@
+//! Asks the views of the object space to search their text indexes.
+
+use super::Lookups;
+use crate::exposure::Exposure;
+use crate::{Question, Topic};
+use beam_engine::Source;
+use beam_remote::view::{Asking, View, Views};
+use beam_wire::message::search::{Search, SearchReply, ViewSearch};
+use beam_wire::settings::TextIndex;
+use beam_wire::{CallError, Range, Space, Version};
+use std::sync::Mutex;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::time::Instant;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// A database that is replaced by another one has the same versions again, so no definition is kept for long.
+const AGE_MAX: Duration = Duration::from_secs(10);
+
+/// More than any database has predicates with texts.
+const DEFINITIONS_MAX: usize = 1 << 20;
+
+/// What an api node knows of text indexes.
+#[derive(Default)]
+pub struct KnownIndexes {
+    last: Mutex<Option<(Version, Instant, Vec<TextIndex>)>>,
+    /// Notified when a view lacks an index, perhaps because it has not heard of it.
+    pub missed: Notify,
+}
+
+/// Whether a view has the texts of all its objects, and so can have text indexes.
+pub fn has_text_indexes(view: &View) -> bool {
+    let ranges =
+        |space| view.status.serves.iter().filter(move |served| served.space == space).map(|served| served.range);
+    view.record.runs_fragments() && Space::ALL.into_iter().all(|space| ranges(space).eq(ranges(Space::Object)))
+}
+
+impl<V: Views> Lookups<'_, V> {
+    pub(super) async fn read_text_indexes(&self, is_exact: bool) -> Result<Vec<TextIndex>, CallError> {
+        let last = || self.estimates.indexes.last.lock().expect("no holder panics");
+        let now = self.fanout.env.now();
+        if let Some((at, then, indexes)) = &*last()
+            && (*at == self.at || !is_exact)
+            && now - *then < AGE_MAX
+        {
+            return Ok(indexes.clone());
+        }
+        let indexes = TextIndex::defined_by(&self.lookup(TextIndex::patterns().into(), DEFINITIONS_MAX).await?.facts);
+        *last() = Some((self.at, now, indexes.clone()));
+        Ok(indexes)
+    }
+
+    pub(super) async fn ask_for_hits(&self, search: &Search) -> Result<Vec<SearchReply>, CallError> {
+        let Some(exposure) = self.exposure.filter(|_| self.fanout.views().table().iter().all(has_text_indexes)) else {
+            return Ok(vec![SearchReply::Unready]);
+        };
+        let hash = xxh3_64(&beam_wire::codec::encode(&search.query));
+        let question = Searching { at: self.at, search, exposure, is_harmless: self.harmless.0.get(&hash).is_some() };
+        let replies = self.fanout.ask(&question, self.deadline, &self.tally).await?.found;
+        exposure.answered();
+        match replies.contains(&SearchReply::Unready) {
+            true => self.estimates.indexes.missed.notify_one(),
+            false => self.harmless.0.insert(hash, ()),
+        }
+        Ok(replies)
+    }
+}
+
+struct Searching<'a> {
+    at: Version,
+    search: &'a Search,
+    exposure: &'a Exposure,
+    is_harmless: bool,
+}
+
+impl Question for Searching<'_> {
+    type Call = ViewSearch;
+    type Found = SearchReply;
+
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Query, at: self.at, space: Some(Space::Object), wanted: &[Range::ALL] }
+    }
+
+    fn accepts(&self, view: &View) -> bool {
+        has_text_indexes(view)
+    }
+
+    fn exposure(&self) -> Option<&Exposure> {
+        Some(self.exposure)
+    }
+
+    fn is_harmless(&self) -> bool {
+        self.is_harmless
+    }
+
+    fn request(&self, range: Range) -> ViewSearch {
+        ViewSearch { at: self.at, range, search: self.search.clone(), query: self.exposure.query.clone() }
+    }
+
+    fn take(&self, _: &ViewSearch, reply: SearchReply) -> Result<Vec<SearchReply>, CallError> {
+        Ok(vec![reply])
+    }
+}

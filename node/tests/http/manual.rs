@@ -1,0 +1,39 @@
+//! Runs the examples of pages in docs/.
+
+use crate::cluster::{Expect, Home, source};
+use crate::other_store::OtherStore;
+
+/// `toml` is added to the topology, `turtle` is stored, `sh` and `sparql` are run, and `csv` is the answer of the query before it.
+fn run(page: &str, adapt: impl Fn(String) -> String) {
+    let text = adapt(std::fs::read_to_string(source("docs").join(page)).unwrap());
+    let blocks = Vec::from_iter(text.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap()));
+    let home = Home::small();
+    for (_, settings) in blocks.iter().filter(|(language, _)| *language == "toml") {
+        home.configure(settings);
+    }
+    let beam = home.dev();
+    let mut answer = None;
+    for (language, code) in blocks {
+        match language {
+            "turtle" => assert!(beam.post("/store?default", "text/turtle", code).reply().status < 300, "{code}"),
+            "sh" => code.lines().for_each(|line| drop(home.run(line.strip_prefix("beam ").unwrap()).expect(line))),
+            "sparql" if code.contains("SELECT") => {
+                answer = Some(beam.query(code).header("accept", "text/csv").expect(200).text())
+            }
+            "sparql" => drop(beam.update(code).expect(204)),
+            "csv" => assert_eq!(answer.take().unwrap().replace('\r', ""), code),
+            other => assert!(["toml", "text"].contains(&other), "{page} has a block of {other}"),
+        }
+    }
+}
+
+#[test]
+fn text_search() {
+    run("text-search.md", |text| text);
+}
+
+#[test]
+fn federation() {
+    let other = OtherStore::with("<urn:oslo> <urn:name> 'Oslo' . <urn:rome> <urn:name> 'Rome' .");
+    run("federation.md", |text| text.replace("https://data.example.org", &other.url));
+}

@@ -1,0 +1,146 @@
+//! Searches in indexes give what a scan of the same facts in memory gives, with the same scores.
+
+use crate::cluster::Cluster;
+use beam_client::{Analyzer, GraphSet, Position, SETTINGS_GRAPH, Scope, Statement};
+use beam_engine::testing::{Database, Memory, convert};
+use beam_testbed::eventually;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng, rngs::StdRng};
+
+const PREFIXES: &str = "PREFIX text: <http://jena.apache.org/text#> PREFIX : <x:>";
+const WORDS: [&str; 12] =
+    ["river", "Rivers", "bank", "café", "CAFE", "the", "the", "running", "runs", "東京都", "Straße", "a-b"];
+const QUERIES: [&str; 11] = [
+    "river",
+    "the cafe",
+    "run AND bank",
+    "the -river",
+    "\"the river\"",
+    "riv*",
+    "*ank",
+    "rivr~1",
+    "京都",
+    "strasse^3 (bank AND the)",
+    "42",
+];
+/// `@` is the query, and `%` its predicate.
+const PATTERNS: [&str; 6] = [
+    "(?s ?score ?text) text:query (% '@')",
+    "GRAPH ?g { (?s ?score ?text) text:query (% '@' 3) }",
+    "GRAPH <urn:x-arq:UnionGraph> { (?s ?score) text:query (% '@' 5) }",
+    "GRAPH :g1 { VALUES (?p ?lang) { (% 'lang:en*') (% 'lang:none') } (?s ?score ?text) text:query (?p '@' 4 ?lang) . ?s ?p ?text }",
+    "(?s ?score ?text ?g ?p) text:query ('@' 7)",
+    "?s % ?any FILTER NOT EXISTS { ?s text:query (% '@') }",
+];
+
+fn sorted(rows: Vec<Vec<Option<oxrdf::Term>>>) -> Vec<String> {
+    let mut rows =
+        Vec::from_iter(rows.iter().map(|row| String::from_iter(row.iter().flatten().map(|term| format!("{term} ")))));
+    rows.sort();
+    rows
+}
+
+fn select(pattern: &str) -> String {
+    format!("{PREFIXES} SELECT * {{ {pattern} }}")
+}
+
+fn rows(database: &dyn Database, pattern: &str) -> Vec<String> {
+    sorted(database.query(&select(pattern), None).expect(pattern).1)
+}
+
+fn random_fact(random: &mut StdRng) -> String {
+    let text = Vec::from_iter((0..random.random_range(1..5)).map(|_| *WORDS.choose(random).unwrap())).join(" ");
+    let tag = ["", "@en", "@en-gb", "@de", "^^:type"].choose(random).unwrap();
+    let object =
+        ["42", ":river"].get(random.random_range(0..30)).map_or(format!("'{text}'{tag}"), |other| other.to_string());
+    let fact = format!(":s{} :{} {object} .", random.random_range(0..12), Analyzer::ALL.choose(random).unwrap().name());
+    let places = [fact.clone(), format!("GRAPH :g1 {{ {fact} }}"), format!("GRAPH :g2 {{ {fact} }}")];
+    (0..2).map(|_| places.choose(random).unwrap().as_str()).collect()
+}
+
+fn write(cluster: &Cluster, memory: &mut Memory, update: &str) {
+    let update = format!("{PREFIXES} {update}");
+    cluster.runtime.block_on(cluster.client.update(&update)).unwrap();
+    let facts = memory.update(&update, None).unwrap();
+    memory.replace(&facts);
+}
+
+fn wait_for_index(cluster: &Cluster, pattern: &str) {
+    let query = Statement::new(select(pattern));
+    let plan =
+        || format!("{:?}", cluster.runtime.block_on(cluster.client.explain_statement(&query, Position::Latest, true)));
+    eventually("the index is used")
+        .sees_blocking(plan, |plan| plan.contains("text index") && !plan.contains("text scan"))
+        .unwrap();
+}
+
+#[test]
+fn indexes_agree_with_a_scan_at_every_version() {
+    for partitions in [1, 2, 5] {
+        let (mut cluster, mut memory) = (Cluster::start(partitions), Memory::default());
+        let random = &mut StdRng::seed_from_u64(partitions as u64);
+        let facts = Vec::from_iter((0..300).map(|_| random_fact(random)));
+        write(&cluster, &mut memory, &format!("INSERT DATA {{ {} }}", facts[..150].concat()));
+        for analyzer in Analyzer::ALL {
+            let definition = format!("<{SETTINGS_GRAPH}> <{}> :{}", analyzer.setting(), analyzer.name());
+            write(&cluster, &mut memory, &format!("INSERT DATA {{ GRAPH <{SETTINGS_GRAPH}> {{ {definition} }} }}"));
+        }
+        wait_for_index(&cluster, "?s text:query 'river'");
+        let mut past = Vec::new();
+        for round in 0..16 {
+            let [deletes, inserts] =
+                [(); 2].map(|()| String::from_iter((0..20).map(|_| facts.choose(random).unwrap().as_str())));
+            let clear = if round == 9 { "CLEAR GRAPH :g2;" } else { "" };
+            write(&cluster, &mut memory, &format!("{clear} DELETE DATA {{ {deletes} }}; INSERT DATA {{ {inserts} }}"));
+            for pattern in PATTERNS {
+                let predicate = format!(":{}", Analyzer::ALL.choose(random).unwrap().name());
+                let pattern = pattern.replace('%', &predicate).replace('@', QUERIES.choose(random).unwrap());
+                let expected = rows(&memory, &pattern);
+                assert_eq!(rows(&cluster, &pattern), expected, "{pattern} in round {round} on {partitions}");
+                past.push((cluster.version(), pattern, expected));
+            }
+        }
+        assert!(past.iter().filter(|(.., rows)| rows.is_empty()).count() < past.len() / 2);
+        for (version, pattern, expected) in past {
+            cluster.position = version;
+            assert_eq!(rows(&cluster, &pattern), expected, "{pattern} at {version:?} on {partitions}");
+        }
+        cluster.position = Position::Latest;
+        filters_use_the_index(&cluster, &mut memory);
+        hidden_graphs_change_no_score(&cluster, &memory);
+    }
+}
+
+fn filters_use_the_index(cluster: &Cluster, memory: &mut Memory) {
+    write(cluster, memory, "INSERT DATA { :a :words 'Großer Ölbaum'@de, 'grosser olbaum' }");
+    for filter in ["CONTAINS(?o, 'ßer Ölb')", "STRSTARTS(LCASE(?o), 'groß')", "REGEX(?o, 'ÖLBAU.$', 'i')"] {
+        let pattern = format!("?s :words ?o FILTER {filter}");
+        wait_for_index(cluster, &pattern);
+        assert_eq!(rows(cluster, &pattern).len(), 1, "{filter}");
+    }
+    let with_iris = "GRAPH ?g { ?s :words ?o } FILTER CONTAINS(STR(?o), 'x:riv')";
+    assert_eq!(rows(cluster, with_iris), rows(memory, with_iris));
+}
+
+fn hidden_graphs_change_no_score(cluster: &Cluster, memory: &Memory) {
+    let search = "{ (?s ?score) text:query (:stemmed 'rivers') }";
+    let scope = Scope { read: Some(GraphSet { default: false, named: ["x:g1".into()].into() }), ..Scope::default() };
+    let query = Statement::new(select(search)).union_default_graph(true).scope(scope);
+    let found =
+        cluster.runtime.block_on(async { cluster.client.query_statement(&query, Position::Latest).await?.all().await });
+    assert_eq!(sorted(convert(&found.unwrap().rows)), rows(memory, &format!("GRAPH :g1 {search}")));
+}
+
+#[test]
+fn what_is_not_served_is_an_error() {
+    for (pattern, says) in [
+        ("?o <bif:contains> 'river'", "docs/text-search.md"),
+        ("?s text:search 'river'", "docs/text-search.md"),
+        ("?s ?p ?o FILTER(<bif:contains>(?o, 'river'))", "bif:contains"),
+        ("?s text:query '(river'", "text:query"),
+        ("?s text:query ?unbound", "text:query"),
+    ] {
+        let error = Memory::default().query(&select(pattern), None).expect_err(pattern);
+        assert!(error.contains(says), "{error}");
+    }
+}

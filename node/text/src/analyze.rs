@@ -1,0 +1,157 @@
+//! Text to tokens. All tables of Unicode come from libraries with fixed versions, so that every build makes the same tokens.
+//!
+//! A text is normalized (NFKC), and its case is folded. A word is a run of letters, digits and marks, without its accents. Scripts
+//! without spaces give a token for each character, together with the next one: 東京都 is 東京, 京都 and 都.
+
+use beam_wire::settings::Analyzer;
+use frostem::{Algorithm, Stemmer};
+use icu_casemap::CaseMapper;
+use icu_properties::CodePointMapData;
+use icu_properties::props::{GeneralCategory, GeneralCategoryGroup};
+use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::decompose_canonical;
+
+/// It changes whenever a text may get other tokens. An index of another version is built again.
+pub const ANALYSIS_VERSION: u32 = 1;
+
+/// A longer word is cut off, and ends with [`CUT`]. That bounds the work of a wildcard.
+const WORD_BYTES_MAX: usize = 512;
+
+// No word has a control character, so these can mark things.
+/// In a token, the stem follows.
+pub const STEM: char = '\u{1}';
+pub const CUT: char = '\u{2}';
+/// The wildcards of a query.
+pub const ANY: char = '\u{3}';
+pub const ONE: char = '\u{4}';
+
+/// The position of a stemmer in the list of all.
+pub type Language = usize;
+
+/// Gives `each` the tokens of a literal: a word, perhaps followed by [`STEM`], its language and its stem.
+pub fn tokens(analyzer: Analyzer, text: &str, tag: &str, mut each: impl FnMut(&str)) {
+    let language = if analyzer == Analyzer::Stemmed { language(tag) } else { None };
+    let mut token = String::new();
+    words(analyzer, &folded(text), |word| {
+        token.clear();
+        push_plain(&mut token, word);
+        language.into_iter().for_each(|language| push_stem(&mut token, word, language));
+        each(&token);
+    });
+}
+
+/// The word of a token, and the rest.
+pub fn split(token: &str) -> (&str, &str) {
+    token.split_at(token.bytes().position(|byte| byte == STEM as u8).unwrap_or(token.len()))
+}
+
+/// A text without differences of case and of compatibility, and with spaces for control characters.
+pub fn folded(text: &str) -> String {
+    let folded = match text.is_ascii() {
+        true => text.to_ascii_lowercase(),
+        false => CaseMapper::new().fold_string(&String::from_iter(text.nfkc())).into_owned(),
+    };
+    if folded.bytes().any(|byte| byte < b' ') { folded.replace(|c| c < ' ', " ") } else { folded }
+}
+
+/// The words of a folded text, which still have their accents. A wildcard counts as a letter.
+pub fn words(analyzer: Analyzer, text: &str, mut each: impl FnMut(&str)) {
+    if analyzer == Analyzer::Keyword {
+        return each(text);
+    }
+    let mut rest = text;
+    loop {
+        rest = rest.trim_start_matches(|c| !is_in_word(c));
+        let mut chars = rest.chars();
+        let Some(first) = chars.next() else { return };
+        if is_unspaced(first) {
+            let next = chars.clone().next().filter(|c| is_unspaced(*c) && is_in_word(*c));
+            each(&rest[..first.len_utf8() + next.map_or(0, char::len_utf8)]);
+            rest = chars.as_str();
+        } else {
+            let word;
+            (word, rest) = rest.split_at(rest.find(|c| !is_in_word(c) || is_unspaced(c)).unwrap_or(rest.len()));
+            if !word.chars().all(is_accent) {
+                each(word);
+            }
+        }
+    }
+}
+
+fn is_in_word(c: char) -> bool {
+    const GROUPS: GeneralCategoryGroup =
+        GeneralCategoryGroup::Letter.union(GeneralCategoryGroup::Number).union(GeneralCategoryGroup::Mark);
+    match c.is_ascii() {
+        true => c.is_ascii_alphanumeric() || c == ANY || c == ONE,
+        false => is_accent(c) || GROUPS.contains(CodePointMapData::<GeneralCategory>::new().get(c)),
+    }
+}
+
+/// Thai and Lao, Burmese, Khmer, kana and Han.
+pub fn is_unspaced(c: char) -> bool {
+    matches!(u32::from(c), 0xE00..=0xEFF | 0x1000..=0x109F | 0x1780..=0x17FF | 0x3005..=0x30FF | 0x31F0..=0x31FF
+        | 0x3400..=0x9FFF | 0xF900..=0xFAFF | 0x20000..=0x3FFFF)
+}
+
+/// The soft hyphen, the accents of Latin, Greek and Cyrillic, the points of Hebrew and Arabic, and variation selectors.
+fn is_accent(c: char) -> bool {
+    matches!(u32::from(c), 0xAD | 0x300..=0x36F | 0x591..=0x5BD | 0x5C1 | 0x5C2 | 0x640 | 0x64B..=0x65F | 0xFE00..=0xFE0F)
+}
+
+/// Appends a word without its accents.
+pub fn push_plain(out: &mut String, word: &str) {
+    if word.is_ascii() && word.len() <= WORD_BYTES_MAX {
+        return out.push_str(word);
+    }
+    let end = out.len() + WORD_BYTES_MAX;
+    for c in word.chars() {
+        match u32::from(c) {
+            _ if out.len() >= end => return out.push(CUT),
+            // In other scripts, the parts of a letter are no accents.
+            ..0x700 | 0x1E00..0x2000 => decompose_canonical(c, |part| push_letter(out, part)),
+            _ => push_letter(out, c),
+        }
+    }
+}
+
+/// Unicode does not decompose strokes and ligatures.
+fn push_letter(out: &mut String, c: char) {
+    match c {
+        'æ' => out.push_str("ae"),
+        'œ' => out.push_str("oe"),
+        'þ' => out.push_str("th"),
+        'đ' | 'ð' => out.push('d'),
+        'ħ' => out.push('h'),
+        'ı' => out.push('i'),
+        'ł' => out.push('l'),
+        'ø' => out.push('o'),
+        'ŧ' => out.push('t'),
+        _ if is_accent(c) => {}
+        _ => out.push(c),
+    }
+}
+
+/// Appends what follows a word in its token. Stemmers need the accents, so those go afterwards.
+pub fn push_stem(out: &mut String, word: &str, language: Language) {
+    out.extend([STEM, char::from(b'0' + language as u8)]);
+    match word.len() <= WORD_BYTES_MAX {
+        true => push_plain(out, &Stemmer::new(Algorithm::all()[language]).stem(word)),
+        false => push_plain(out, word),
+    }
+}
+
+/// None if a language tag has no stemmer.
+pub fn language(tag: &str) -> Option<Language> {
+    let primary = tag.split('-').next().filter(|primary| !primary.is_empty())?;
+    let algorithm = Algorithm::from_name(if matches!(primary, "nb" | "nn") { "no" } else { primary }).ok()?;
+    Algorithm::all().iter().position(|own| *own == algorithm)
+}
+
+/// Whether a tag, which may be empty, is what follows `lang:` in a search: that tag, a beginning and `*`, or `none`.
+pub fn has_language(tag: &str, wanted: Option<&str>) -> bool {
+    wanted.is_none_or(|wanted| match wanted.strip_suffix('*') {
+        _ if tag.is_empty() => wanted == "none",
+        Some(start) => tag.get(..start.len()).is_some_and(|own| own.eq_ignore_ascii_case(start)),
+        None => tag.eq_ignore_ascii_case(wanted),
+    })
+}

@@ -1,0 +1,198 @@
+//! Requests to other servers, for SERVICE, LOAD and `beam load URL`.
+//!
+//! [`Web::restricted`] reaches only what the operator has listed. It checks the URL and each redirect against the list
+//! ([`policy`]), and each address when it connects, so a name cannot resolve to one address for the check and to another for the
+//! request. It uses no proxy. The caller bounds time and bytes.
+
+#![deny(missing_docs)]
+
+mod policy;
+
+pub use policy::listed;
+
+use beam_rdf::format::Format;
+use beam_rdf::read::{Encoding, Options};
+use beam_wire::topology::Federation;
+use bytes::Bytes;
+use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue, LOCATION};
+use reqwest::{Client, ClientBuilder, StatusCode, redirect};
+use std::path::Path;
+use std::sync::Arc;
+use url::Url;
+
+const REDIRECTS_MAX: usize = 8;
+/// So much of the body of an error is shown.
+const EXCERPT_CHARS: usize = 300;
+const ROWS: &str = "application/sparql-results+json, application/sparql-results+xml;q=0.9";
+const DOCUMENTS: &str = "text/turtle, application/n-triples, application/trig;q=0.9, application/n-quads;q=0.9, \
+    application/rdf+xml;q=0.8, application/ld+json;q=0.7, */*;q=0.1";
+
+/// Why a request has no answer.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum WebError {
+    /// It was not sent. The message says how to allow it.
+    #[error("{0}")]
+    Refused(String),
+    /// The other server, or the way to it, has failed.
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// Makes requests, and keeps their connections.
+pub struct Web {
+    client: Client,
+    policy: Option<Arc<Federation>>,
+}
+
+/// A successful response, before its body.
+pub struct Response(reqwest::Response);
+
+impl Web {
+    /// For URLs that a user gives to a command of their own.
+    ///
+    /// # Errors
+    /// If TLS cannot be set up.
+    pub fn unrestricted() -> Result<Web, WebError> {
+        Ok(Web { client: client(|builder| builder)?, policy: None })
+    }
+
+    /// For URLs in the text of a client.
+    ///
+    /// # Errors
+    /// If TLS cannot be set up.
+    pub fn restricted(policy: Arc<Federation>) -> Result<Web, WebError> {
+        let resolver = Arc::new(policy::Resolver(policy.clone()));
+        Ok(Web { client: client(|builder| builder.no_proxy().dns_resolver(resolver.clone()))?, policy: Some(policy) })
+    }
+
+    /// Gets an RDF document, or posts a query.
+    ///
+    /// # Errors
+    /// Unless a response of the class 200 comes from a place that is allowed.
+    pub async fn request(&self, url: &str, query: Option<&str>) -> Result<Response, WebError> {
+        let accepted = if query.is_some() { ROWS } else { DOCUMENTS };
+        let encoded = |query| url::form_urlencoded::Serializer::new(String::new()).append_pair("query", query).finish();
+        let mut form = query.map(encoded).map(Bytes::from);
+        let mut url = url.to_owned();
+        for _ in 0..=REDIRECTS_MAX {
+            let mut request = match &form {
+                Some(form) => {
+                    self.client.post(&url).header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form.clone())
+                }
+                None => self.client.get(&url),
+            };
+            if let Some(policy) = &self.policy
+                && let Some(file) = listed(policy, &url)?
+            {
+                request = request.header(AUTHORIZATION, authorization(file)?);
+            }
+            let response = request.header(ACCEPT, accepted).send().await?;
+            let status = response.status();
+            let location = response.headers().get(LOCATION).filter(|_| status.is_redirection());
+            match location.and_then(|value| response.url().join(str::from_utf8(value.as_bytes()).ok()?).ok()) {
+                Some(next) => url = next.into(),
+                None if status.is_success() => return Ok(Response(response)),
+                None => return Err(Response(response).failure().await),
+            }
+            form.take_if(|_| status == StatusCode::SEE_OTHER);
+        }
+        Err(WebError::Failed(format!("it redirects more than {REDIRECTS_MAX} times")))
+    }
+}
+
+fn client(configure: impl Fn(ClientBuilder) -> ClientBuilder) -> Result<Client, WebError> {
+    // It fails only if there is a provider already.
+    drop(rustls::crypto::ring::default_provider().install_default());
+    let agent = concat!("Beam/", env!("CARGO_PKG_VERSION"));
+    let builder = || configure(Client::builder().user_agent(agent).redirect(redirect::Policy::none()));
+    // A machine without root certificates still reaches `http://`, and reports an unknown issuer for `https://`.
+    Ok(builder().build().or_else(|_| builder().tls_certs_only([]).build())?)
+}
+
+/// The file is read for each request, so that a secret can be replaced.
+fn authorization(file: &Path) -> Result<HeaderValue, WebError> {
+    let unusable =
+        |why: String| WebError::Failed(format!("the api node cannot use the `authorization_file` of this URL: {why}"));
+    let text = std::fs::read_to_string(file).map_err(|error| unusable(error.to_string()))?;
+    let line = text.trim_start_matches('\u{FEFF}').trim();
+    let mut value = HeaderValue::from_str(line).map_err(|_| unusable("it must have one line".into()))?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
+impl Response {
+    /// The next bytes of the body; none at its end.
+    ///
+    /// # Errors
+    /// If it breaks off.
+    pub async fn chunk(&mut self) -> Result<Option<Bytes>, WebError> {
+        Ok(self.0.chunk().await?)
+    }
+
+    /// The size of the body, if the server has said it.
+    pub fn bytes(&self) -> Option<u64> {
+        self.0.content_length()
+    }
+
+    /// Its Content-Type without parameters, or an empty string.
+    pub fn media_type(&self) -> String {
+        self.content_type().map(|own| own.essence_str().to_owned()).unwrap_or_default()
+    }
+
+    /// How to read it as RDF. Many servers give files a general type, and then the name in the last or the `asked` URL decides.
+    pub fn options(&self, asked: &str) -> Options {
+        let by_name = |url: &Url| Format::of_path(Path::new(url.path()));
+        let named = by_name(self.0.url()).or_else(|| by_name(&Url::parse(asked).ok()?));
+        let format = match &*self.media_type() {
+            "text/turtle" | "application/x-turtle" | "text/n3" => Some(Format::Turtle),
+            "application/n-triples" => Some(Format::NTriples),
+            "application/n-quads" | "text/x-nquads" => Some(Format::NQuads),
+            "application/trig" | "application/x-trig" => Some(Format::TriG),
+            "application/rdf+xml" => Some(Format::RdfXml),
+            "application/ld+json" => Some(Format::JsonLd),
+            "application/xml" | "text/xml" => named.or(Some(Format::RdfXml)),
+            "text/plain" => named.or(Some(Format::Turtle)),
+            _ => named,
+        };
+        let charset = self
+            .content_type()
+            .and_then(|own| Some(own.get_param(mime::CHARSET).filter(|name| *name != mime::UTF_8)?.to_string()));
+        let encoding = charset.and_then(|name| Encoding::from_name(&name));
+        Options { format, encoding, base: Some(base_of(self.0.url())), ..Options::default() }
+    }
+
+    fn content_type(&self) -> Option<mime::Mime> {
+        self.0.headers().get(CONTENT_TYPE)?.to_str().ok()?.parse().ok()
+    }
+
+    async fn failure(mut self) -> WebError {
+        let mut message = format!("the server answered {}", self.0.status());
+        if self.media_type() != "text/html"
+            && let Ok(Some(start)) = self.chunk().await
+        {
+            let excerpt = String::from_iter(String::from_utf8_lossy(&start).chars().take(EXCERPT_CHARS));
+            message += &format!(": {}", excerpt.replace(char::is_control, " ").trim());
+        }
+        WebError::Failed(message)
+    }
+}
+
+/// A URL may have characters after its host that an IRI may not.
+fn base_of(url: &Url) -> String {
+    const UNSAFE: &percent_encoding::AsciiSet =
+        &percent_encoding::CONTROLS.add(b'[').add(b']').add(b'{').add(b'}').add(b'|').add(b'^').add(b'`').add(b'\\');
+    let rest =
+        percent_encoding::utf8_percent_encode(&url[url::Position::BeforePath..url::Position::AfterQuery], UNSAFE);
+    format!("{}{rest}", url.origin().ascii_serialization())
+}
+
+/// The last cause says what has happened.
+impl From<reqwest::Error> for WebError {
+    fn from(error: reqwest::Error) -> WebError {
+        let mut cause: &(dyn std::error::Error + 'static) = &error;
+        while let Some(deeper) = cause.source() {
+            cause = deeper;
+        }
+        cause.downcast_ref().cloned().unwrap_or_else(|| WebError::Failed(cause.to_string()))
+    }
+}
