@@ -38,6 +38,7 @@ mod shared_scan;
 mod text;
 mod traffic;
 mod turns;
+mod university;
 mod upgrade;
 mod usage;
 mod wan;
@@ -86,6 +87,10 @@ enum Bench {
     Graphs(graphs::Args),
     /// Search texts, compared with tantivy, and load them with and without an index
     Text(text::Args),
+    /// Query with inference, compared with the stored closure
+    Inference(university::inference::Args),
+    /// Validate with SHACL, compared with pySHACL, and write with and without shapes over a WAN
+    Shacl(university::shacl::Args),
     /// Query and write while a cluster of an earlier release is upgraded node by node
     Upgrade(upgrade::Args),
     /// Commit, read and fail over with datacenters far apart, compared with the round trips between them
@@ -135,6 +140,8 @@ fn bench() -> anyhow::Result<()> {
         Bench::Dr(args) => dr::run(args)?,
         Bench::Graphs(args) => graphs::run(args)?,
         Bench::Text(args) => text::run(args)?,
+        Bench::Inference(args) => university::inference::run(args)?,
+        Bench::Shacl(args) => university::shacl::run(args)?,
         Bench::Upgrade(args) => upgrade::run(args)?,
         Bench::Http(args) => http::run(args)?,
         Bench::Segments(args) => segments::run(args)?,

@@ -78,6 +78,15 @@ pub fn run(args: Args) -> Result<Figures> {
         let plain: usize = labels.iter().chain(&texts).map(String::len).sum();
         figures.add_beside("both indexes", bytes as f64 / 1e6, "MB", ("their strings", plain as f64 / 1e6));
         compare(&beam, &texts, &args.tantivy, &mut figures).await?;
+        let mut times = Vec::new();
+        for number in 0..QUERIES {
+            let began = now();
+            beam.client
+                .query_all(&format!("SELECT ?s {{ ?s <{TEXT}> [] }} OFFSET {number} LIMIT {BEST}"), Position::Recent)
+                .await?;
+            times.push(began.elapsed().as_secs_f64() * 1e6);
+        }
+        figures.add("any ten rows by SPARQL, without a search", median(&mut times), "µs");
         for letters in [1, 3] {
             let mut times = Vec::new();
             for [word, _] in pairs(&labels)? {

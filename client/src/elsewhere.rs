@@ -44,7 +44,7 @@ impl Client {
         }
         let client = self.within(TIMEOUT.min(self.timeout())).for_one_call();
         let position = Position::AtLeast(version);
-        let mut asked = statement.clone();
+        let mut asked = statement.clone().infer(false);
         asked.sparql = "ASK { ?s ?p ?o }".into();
         if client.query_statement(&asked, position).await?.all().await?.boolean() != Some(false) {
             return Ok(None);

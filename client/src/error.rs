@@ -9,6 +9,7 @@ pub use kind::ErrorKind;
 use beam_wire::command::{self, CommandError};
 use beam_wire::quic::{DiscoveryError, EndpointError};
 use beam_wire::settings::PrefixError;
+use beam_wire::shacl::Violation;
 use beam_wire::term::TermError;
 use beam_wire::text::TextTooLong;
 use beam_wire::{CallError, Code, Name, TransactionId, Version};
@@ -59,6 +60,9 @@ pub enum ClientError {
         /// The reason.
         error: CallError,
     },
+    /// The data would not conform to the SHACL shapes of the database. Nothing was committed.
+    #[error("{0}")]
+    Violation(Box<Violation>),
     /// A recovery from a disaster, or a restore from a backup, has lost the version that the call depends on, or later ones. Read
     /// the current data instead ([`crate::Session::forget`]). A write was not committed, with one exception: for
     /// [`crate::Client::transact`], this only refers to the last attempt, so repeat it with the same id.
@@ -188,7 +192,14 @@ fn is_time_limit(error: &CallError) -> bool {
 }
 
 fn last_error(last: &Option<Box<(Name, CallError)>>) -> String {
-    last.as_deref().map(|(node, error)| format!("; last error from {node}: {error}")).unwrap_or_default()
+    match last.as_deref() {
+        // A gateway passes this text on to users who may not read the report.
+        Some((node, error)) if Violation::of(error).is_some() => {
+            format!("; {node} has refused one copy of it, which broke the shapes")
+        }
+        Some((node, error)) => format!("; last error from {node}: {error}"),
+        None => String::new(),
+    }
 }
 
 impl ClientError {
@@ -205,7 +216,7 @@ impl ClientError {
             ClientError::OutcomeUnknown { .. } => false,
             // Data was lost: only the caller can decide whether the call still makes sense.
             ClientError::EpochChanged { .. } => false,
-            ClientError::Config(_) | ClientError::Endpoint(_) => false,
+            ClientError::Violation(_) | ClientError::Config(_) | ClientError::Endpoint(_) => false,
             ClientError::Term(_) | ClientError::Command(_) | ClientError::Prefix(_) => false,
             // Only after an upgrade.
             ClientError::NodeTooOld { .. } => false,
@@ -235,6 +246,12 @@ impl ClientError {
             }
             _ => false,
         }
+    }
+
+    /// The error of a request that has changed nothing.
+    pub(crate) fn refused(node: Name, error: CallError) -> ClientError {
+        Violation::of(&error)
+            .map_or(ClientError::Refused { node, error }, |violation| ClientError::Violation(violation.into()))
     }
 
     /// The error of a call with a provided idempotency key. An earlier call with this key may have succeeded, so "nothing was
@@ -267,6 +284,7 @@ impl ClientError {
             ClientError::NodeTooOld { .. } => Some(Code::UnknownKind),
             ClientError::TooLarge(_) | ClientError::TextTooLong(_) => Some(Code::TooLarge),
             ClientError::Over => Some(Code::Invalid),
+            ClientError::Violation(_) => Some(Code::Rejected),
             ClientError::NoApiNode(_) => Some(Code::Unavailable),
             ClientError::Unavailable { last, .. } => Some(last.as_ref().map_or(Code::Unavailable, |last| last.1.code)),
             ClientError::OutcomeUnknown { .. } => Some(Code::OutcomeUnknown),

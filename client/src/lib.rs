@@ -31,6 +31,8 @@
 //! | read a whole graph | [`Client::graph`] |
 //! | run SPARQL with rights on some graphs only | [`Statement`] |
 //! | query the union of all graphs | [`Statement::union_default_graph`], [`Client::set_union_default_graph`] |
+//! | see inferred facts | [`Statement::infer`], [`Client::set_inference`] |
+//! | validate with SHACL | [`Client::validate`], [`ClientError::Violation`] |
 //! | read settings and prefixes | [`Client::settings`] |
 //! | follow changes | [`Client::watch`] |
 //! | read the database as it was at a time | [`Client::version_at`], and [`Position::Exact`] |
@@ -80,6 +82,7 @@ mod revert;
 mod running;
 mod session;
 mod settings;
+mod shapes;
 mod statement;
 mod transaction;
 mod watch;
@@ -119,7 +122,8 @@ pub use beam_wire::message::options::RequestOptions;
 pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
 pub use beam_wire::quic::TraceContext;
-pub use beam_wire::settings::{DEFAULT_GRAPH, PrefixError, SETTINGS_GRAPH, UNION_GRAPH};
+pub use beam_wire::settings::{DEFAULT_GRAPH, Inference, PrefixError, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
+pub use beam_wire::shacl::{ValidationReport, ValidationResult, Violation};
 pub use beam_wire::term::Term;
 pub use beam_wire::text::{TEXT_BYTES_MAX, TextTooLong};
 pub use beam_wire::time::{Timestamp, When};

@@ -18,6 +18,7 @@ use beam_wire::message::contain::{ApiProgress, ApiRetry, nodes_lost};
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::quic::{Lane, NodeAddress, Peer};
 use beam_wire::resilience::Backoff;
+use beam_wire::shacl::Violation;
 use beam_wire::{CallError, Code, Name, Role, TransactionId};
 use futures::future::{BoxFuture, FutureExt};
 use std::collections::{BTreeMap, VecDeque};
@@ -190,6 +191,12 @@ impl Client {
                 Retry::Never if error.code == Code::Deadline && self.request().is_some() => {
                     return Err(self.refused(&failures, running.is_empty(), node, self.time_limit(changes)));
                 }
+                // Another copy is validated at another version, and may pass. No further one is sent while its answer is awaited.
+                Retry::Never if !running.is_empty() && Violation::of(&error).is_some() => {
+                    (wake, connect_at) = (deadline, None);
+                    failures.add(sent, false, node, error);
+                    continue;
+                }
                 Retry::Never => return Err(self.refused(&failures, running.is_empty(), node, error)),
                 _ if error.code == Code::Conflict => {
                     return Err(self.refused(&failures, running.is_empty(), node, error));
@@ -324,12 +331,12 @@ impl Client {
         match failures.changes {
             Changes::Same(id) | Changes::Planned(id)
                 if error.code == Code::OutcomeUnknown
-                    || (failures.unknown || !alone) && !holds_for_all(failures.changes, error.code) =>
+                    || (failures.unknown || !alone) && !holds_for_all(failures.changes, &error) =>
             {
                 ClientError::OutcomeUnknown { id, last: Some(Box::new((node, error))) }
             }
             _ if error.code == Code::UnknownKind => ClientError::NodeTooOld { node, error },
-            _ => ClientError::Refused { node, error },
+            _ => ClientError::refused(node, error),
         }
     }
 }
@@ -376,8 +383,9 @@ fn take_ended<F: Future + Unpin>(running: &mut Vec<F>, cx: &mut Context<'_>) -> 
 }
 
 /// Whether an error shows that no attempt of the call can have changed data.
-fn holds_for_all(changes: Changes, code: Code) -> bool {
-    match code {
+fn holds_for_all(changes: Changes, error: &CallError) -> bool {
+    match error.code {
+        Code::Rejected if Violation::of(error).is_some() => false,
         // These errors depend only on the request and the caller.
         Code::Invalid | Code::Denied | Code::Unsupported | Code::TooLarge => true,
         // All attempts append the same command. If an earlier one had been committed, this one would be a duplicate, and a later

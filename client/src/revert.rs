@@ -72,7 +72,7 @@ impl Client {
             if !is_interrupted || attempt == ATTEMPTS_MAX || self.env().now() >= self.deadline() {
                 return Err(match unknown {
                     Some(id) => ClientError::OutcomeUnknown { id, last: Some(Box::new((node, error))) },
-                    None => ClientError::Refused { node, error },
+                    None => ClientError::refused(node, error),
                 });
             }
         }

@@ -6,7 +6,8 @@ use crate::reach::Changes;
 use beam_wire::message::Kind;
 use beam_wire::message::options::ApiAddPrefixes;
 use beam_wire::settings::{
-    Analyzer, PREFIX, PREFIXES_MAX, RESERVED, SETTINGS_GRAPH, UNION_DEFAULT_GRAPH, check_prefix, check_prefix_name,
+    Analyzer, INFERENCE, Inference, PREFIX, PREFIXES_MAX, RESERVED, SETTINGS_GRAPH, UNION_DEFAULT_GRAPH, check_prefix,
+    check_prefix_name,
 };
 use beam_wire::{Position, Term, TermId, Version};
 use std::collections::BTreeMap;
@@ -21,6 +22,8 @@ pub struct Settings {
     pub prefixes: BTreeMap<String, String>,
     /// The predicates that have a text index.
     pub text_indexes: BTreeMap<String, Analyzer>,
+    /// The axioms that queries follow.
+    pub inference: Inference,
 }
 
 impl Settings {
@@ -38,6 +41,9 @@ impl Settings {
                 }
                 (_, value) if predicate == UNION_DEFAULT_GRAPH => {
                     settings.union_default_graph |= TermId::of(&value) == RESERVED.union_is_on.object;
+                }
+                (_, value) if predicate == INFERENCE => {
+                    settings.inference = settings.inference.max(Inference::of_value(TermId::of(&value)))
                 }
                 (_, Term::Iri(indexed)) => {
                     if let Some(analyzer) = Analyzer::ALL.into_iter().find(|own| own.setting() == predicate) {
@@ -73,6 +79,14 @@ impl Client {
     /// node may run a release that would ignore the setting.
     pub async fn set_union_default_graph(&self, is_on: bool) -> Result<Version, ClientError> {
         self.replace_setting(UNION_DEFAULT_GRAPH, &is_on.to_string()).await
+    }
+
+    /// Sets [`Settings::inference`], and returns the version from which that holds.
+    ///
+    /// # Errors
+    /// As [`Client::set_union_default_graph`].
+    pub async fn set_inference(&self, level: Inference) -> Result<Version, ClientError> {
+        self.replace_setting(INFERENCE, &format!("'{}'", level.name())).await
     }
 
     /// Stores a prefix, or gives it another namespace.

@@ -1,7 +1,7 @@
 //! A query or an update with more than its text.
 
 use beam_wire::message::api::{ApiQuery, ApiUpdate};
-use beam_wire::message::options::{ApiQueryWith, ApiUpdateWith, RequestOptions};
+use beam_wire::message::options::{ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions};
 use beam_wire::message::scope::Scope;
 use beam_wire::settings::SETTINGS_GRAPH;
 use beam_wire::{Name, Position, TransactionId, Version};
@@ -65,7 +65,13 @@ impl Statement {
         self
     }
 
-    /// Refuses it if it would change the settings. For an admin's client that runs the text of a user who is no admin.
+    /// Lets it see inferred facts, or only stated ones. With none, the [setting](crate::Settings::inference) of the database decides.
+    pub fn infer(mut self, is_on: impl Into<Option<bool>>) -> Statement {
+        self.options.infer = is_on.into();
+        self
+    }
+
+    /// Refuses it if it would change the settings or the shapes. For an admin's client that runs the text of a user who is no admin.
     pub fn protect_settings(mut self) -> Statement {
         self.options.protects_settings = true;
         self
@@ -88,10 +94,12 @@ impl Statement {
         ApiUpdateWith { update, counted, scope: self.scope.clone(), options: self.options.clone(), condition: None }
     }
 
-    /// Whether an api node without the union would give a wrong answer. It takes the reserved names for those of empty graphs.
+    /// Whether an api node without options would give a wrong answer. It takes the reserved names for those of empty graphs.
     pub(crate) fn needs_union(&self) -> bool {
         let dataset = self.scope.dataset.iter().flat_map(|dataset| dataset.default.iter().chain(&dataset.named));
         self.options.union_default_graph == Some(true)
+            || self.options.infer == Some(true)
+            || self.options.purpose != Purpose::Answer
             || dataset.chain([&self.sparql]).any(|text| text.contains(RESERVED_NAMES))
     }
 

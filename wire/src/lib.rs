@@ -22,6 +22,7 @@ pub mod quic;
 pub mod resilience;
 pub mod set_hash;
 pub mod settings;
+pub mod shacl;
 pub mod space;
 pub mod term;
 pub mod text;

@@ -17,6 +17,12 @@ use std::sync::LazyLock;
 /// The graph of the settings, and the subject of each setting.
 pub const SETTINGS_GRAPH: &str = "urn:beam:config";
 
+/// The graph of the SHACL shapes that every write must keep, as in RDF4J.
+pub const SHAPES_GRAPH: &str = "http://rdf4j.org/schema/rdf4j#SHACLShapeGraph";
+
+/// The predicate of the setting whose value is the [name](Inference::name) of a level of inference.
+pub const INFERENCE: &str = "urn:beam:inference";
+
 /// Names the union of all named graphs, as in Apache Jena.
 pub const UNION_GRAPH: &str = "urn:x-arq:UnionGraph";
 
@@ -40,6 +46,10 @@ const NAMESPACE_BYTES_MAX: usize = 512;
 pub struct Reserved {
     /// The id of [`SETTINGS_GRAPH`].
     pub settings: TermId,
+    /// The id of [`SHAPES_GRAPH`].
+    pub shapes: TermId,
+    /// The id of [`INFERENCE`].
+    pub inference: TermId,
     /// The id of [`UNION_GRAPH`].
     pub union: TermId,
     /// The id of [`DEFAULT_GRAPH`], which is not [`TermId::DEFAULT_GRAPH`].
@@ -54,8 +64,87 @@ pub static RESERVED: LazyLock<Reserved> = LazyLock::new(|| {
     let settings = id(SETTINGS_GRAPH);
     let object = TermId::of(&Term::Literal { lexical: "true".into(), datatype: format!("{XSD}boolean") });
     let union_is_on = Fact { subject: settings, predicate: id(UNION_DEFAULT_GRAPH), object, graph: settings };
-    Reserved { settings, union: id(UNION_GRAPH), default: id(DEFAULT_GRAPH), union_is_on }
+    Reserved {
+        settings,
+        shapes: id(SHAPES_GRAPH),
+        inference: id(INFERENCE),
+        union: id(UNION_GRAPH),
+        default: id(DEFAULT_GRAPH),
+        union_is_on,
+    }
 });
+
+impl Reserved {
+    /// The graphs that hold no data. Only admins write them, and "all graphs" leaves them out.
+    pub fn system(&self) -> [TermId; 2] {
+        [self.settings, self.shapes]
+    }
+
+    /// Whether a graph is one of those.
+    pub fn is_system(&self, graph: &TermId) -> bool {
+        *graph == self.settings || *graph == self.shapes
+    }
+}
+
+/// Which axioms queries follow.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Inference {
+    /// Queries see only the stated facts.
+    #[default]
+    None,
+    /// Subclasses, subproperties, domains and ranges.
+    Rdfs,
+    /// Also a part of OWL 2 RL.
+    Owl,
+}
+
+impl Inference {
+    /// All levels. If the settings have several, the highest counts.
+    pub const ALL: [Inference; 3] = [Inference::None, Inference::Rdfs, Inference::Owl];
+
+    /// Its name on the command line and in the settings.
+    pub fn name(self) -> &'static str {
+        match self {
+            Inference::None => "none",
+            Inference::Rdfs => "rdfs",
+            Inference::Owl => "owl",
+        }
+    }
+
+    /// The level that a value of the setting names.
+    pub fn of_value(value: TermId) -> Inference {
+        Inference::ALL.into_iter().find(|level| TermId::of(&Term::string(level.name())) == value).unwrap_or_default()
+    }
+}
+
+/// The settings that change the answer of any query.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct QuerySettings {
+    /// See [`UNION_DEFAULT_GRAPH`].
+    pub is_union: bool,
+    /// See [`INFERENCE`].
+    pub inference: Inference,
+}
+
+impl QuerySettings {
+    /// The patterns of the two settings.
+    pub fn patterns() -> [Pattern; 2] {
+        let Fact { subject, predicate, object, graph } = RESERVED.union_is_on;
+        let union = Pattern {
+            subject: Some(subject),
+            predicate: Some(predicate),
+            object: Some(object),
+            graph: GraphPattern::Named(graph),
+        };
+        [union, Pattern { predicate: Some(RESERVED.inference), object: None, ..union }]
+    }
+
+    /// What the facts of those patterns say.
+    pub fn of(facts: &[Fact]) -> QuerySettings {
+        let levels = facts.iter().map(|fact| Inference::of_value(fact.object));
+        QuerySettings { is_union: facts.contains(&RESERVED.union_is_on), inference: levels.max().unwrap_or_default() }
+    }
+}
 
 /// How a text index turns literals into words.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -4,7 +4,7 @@
 //! first. From the measured round trips follows the floor of each call: the round trips that it cannot do without.
 
 mod against;
-mod cluster;
+pub mod cluster;
 mod cuts;
 mod echo;
 mod etcd;
@@ -13,8 +13,8 @@ mod failover;
 mod html;
 mod latency;
 mod loss;
-mod operation;
-mod profile;
+pub mod operation;
+pub mod profile;
 mod relay;
 mod run;
 mod shape;

@@ -47,6 +47,8 @@ pub enum ErrorKind {
     InvalidTerm,
     /// The encoded command is not valid.
     InvalidCommand,
+    /// The write would break the SHACL shapes of the database.
+    Violation,
 }
 
 impl ErrorKind {
@@ -68,6 +70,7 @@ impl ErrorKind {
             ErrorKind::ResultInterrupted => "result_interrupted",
             ErrorKind::InvalidTerm => "invalid_term",
             ErrorKind::InvalidCommand => "invalid_command",
+            ErrorKind::Violation => "violation",
         }
     }
 }
@@ -94,6 +97,7 @@ impl ClientError {
             ClientError::BornAhead { .. } => ErrorKind::IdAheadOfLog,
             ClientError::Conflicts { .. } => ErrorKind::Conflict,
             ClientError::TooLarge(_) => ErrorKind::TransactionTooLarge,
+            ClientError::Violation(_) => ErrorKind::Violation,
             ClientError::Over => ErrorKind::TransactionClosed,
             ClientError::BrokenOff { .. } => ErrorKind::ResultInterrupted,
             ClientError::Term(_) | ClientError::Prefix(_) => ErrorKind::InvalidTerm,

@@ -5,7 +5,7 @@
 //! the transaction has a conflict, they expire in the log.
 
 use crate::settings::{Settings, SettingsWrite};
-use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
+use crate::transact::{NO_FENCE, Preconditions, Sender, Transactions, judge, too_large};
 use crate::version::resolve::reason_by;
 use beam_engine::{FactMap, Large, QueryError, includes};
 use beam_fanout::snapshot::{Wanted, facts, graph_facts};
@@ -76,10 +76,7 @@ impl Transactions {
         }
         let Effect { inserted, deleted, .. } = parts.effect;
         let exact = inserted + deleted == 0;
-        let kept = match Settings::are_swept(&planned.clears) {
-            true => self.settings.to_keep(read, &mut reads, deadline).await?,
-            false => Vec::new(),
-        };
+        let kept = self.settings.to_keep(&planned.clears, read, &mut reads, deadline).await?;
         for fact in kept.iter().filter(|fact| !planned.deletes.contains(fact)) {
             parts.add(true, fact, |_| None).await?;
         }
@@ -88,9 +85,10 @@ impl Transactions {
         let cleared = cleared.map(|cleared| cleared.saturating_sub(kept.len() as u64));
         let effect = cleared.map(|cleared| Effect { inserted, deleted: deleted + cleared, exact });
         let transact = Condition::transact(request.condition.as_ref(), Builder::new(), id, read, reads);
-        // Its verdict also depends on its parts.
-        let preconditions = Preconditions { blind: false, ..Preconditions::of(&transact) };
         let bulk = Bulk { transact, clears: planned.clears, parts };
+        let mut preconditions = Preconditions::of_bulk(&bulk);
+        preconditions.changes_shapes |=
+            planned.deletes.iter().chain(&planned.inserts).any(|fact| fact.graph == RESERVED.shapes);
         bulk.check_size().map_err(too_large)?;
         match self.commit(preconditions, Command::Bulk(bulk).encode(), writer, true, deadline).await? {
             // What an earlier request has changed is unknown.
@@ -109,13 +107,11 @@ impl Transactions {
         deadline: Instant,
     ) -> Result<(Version, Option<Verdict>), CallError> {
         let Ok(Command::Bulk(bulk)) = Command::decode(&body) else { unreachable!("the command has been checked") };
-        if !is_admin {
-            self.settings.check(self.write_of_pieces(&bulk, deadline).await?, false).await?;
-        }
+        self.settings.check(self.write_of_pieces(&bulk, deadline).await?, *is_admin).await?;
         if let Some(outcome) = self.commit_as_deletes(&bulk, writer, deadline).await? {
             return Ok(outcome);
         }
-        if !Settings::are_swept(&bulk.clears) {
+        if Settings::swept(&bulk.clears).is_empty() {
             drop(bulk);
             return self.commit(preconditions, body, writer, true, deadline).await;
         }
@@ -123,7 +119,7 @@ impl Transactions {
         loop {
             let (mut bulk, read) = (bulk.clone(), self.versions.tail(deadline).await?);
             let mut parts = Parts::new(self, preconditions.id, read, deadline);
-            for fact in self.settings.to_keep(read, &mut bulk.transact.reads, deadline).await? {
+            for fact in self.settings.to_keep(&bulk.clears, read, &mut bulk.transact.reads, deadline).await? {
                 parts.add(true, &fact, |_| None).await?;
             }
             bulk.parts.extend(parts.finish().await?);
@@ -151,7 +147,7 @@ impl Transactions {
         loop {
             let appended = async {
                 self.versions.hold_back().await?;
-                self.append(preconditions, body.clone(), false, deadline).await
+                self.append(preconditions, body.clone(), Some(NO_FENCE), deadline).await
             };
             match appended.await {
                 Ok((version, Some(verdict))) => return Ok(judge(version, verdict)?.index),
@@ -215,9 +211,10 @@ impl Transactions {
 fn check_mapped(fact: &Fact) -> Result<&Fact, CallError> {
     match fact.graph {
         graph if graph == RESERVED.union => Err(QueryError::writes_union().into()),
-        graph if graph == RESERVED.settings => {
-            let message =
-                format!("an operation on more than {ENTRY_FACTS_MAX} facts cannot change the settings: split it");
+        graph if RESERVED.is_system(&graph) => {
+            let message = format!(
+                "an operation on more than {ENTRY_FACTS_MAX} facts cannot change the settings or the shapes: split it"
+            );
             Err(CallError::never(Code::TooLarge, message))
         }
         _ => Ok(fact),
@@ -286,8 +283,14 @@ impl<'a> Parts<'a> {
         let bodies = part.into_bodies();
         let (transactions, id, read, deadline) = (self.transactions, self.id, self.read, self.deadline);
         self.appending.push_back(Box::pin(async move {
-            let preconditions =
-                Preconditions { epoch: read.epoch, id, read_index: read.index, blind: true, is_part: true };
+            let preconditions = Preconditions {
+                epoch: read.epoch,
+                id,
+                read_index: read.index,
+                blind: true,
+                is_part: true,
+                changes_shapes: false,
+            };
             let mut entries = Vec::new();
             for body in bodies {
                 entries.push(transactions.append_part(preconditions, body, deadline).await?);

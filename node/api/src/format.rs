@@ -39,13 +39,15 @@ impl FormatInForce {
         FormatInForce { env: env.clone(), views, known: Mutex::default() }
     }
 
-    /// Whether a transaction of an epoch may have a stamp.
-    pub async fn has_stamps(&self, epoch: Epoch) -> bool {
-        match self.known_of(epoch) {
-            Some(known) if known.format >= Some(STAMP_FORMAT) => true,
-            Some(known) if self.env.now() < known.since + ASK_EVERY => false,
-            _ => Box::pin(self.ask(epoch)).await >= Some(STAMP_FORMAT),
-        }
+    /// Whether a transaction of an epoch may have a stamp. None if no view tells.
+    pub async fn has_stamps(&self, epoch: Epoch) -> Option<bool> {
+        let format = match self.known_of(epoch) {
+            Some(known) if known.format >= Some(STAMP_FORMAT) || self.env.now() < known.since + ASK_EVERY => {
+                known.format
+            }
+            _ => Box::pin(self.ask(epoch)).await,
+        };
+        format.map(|format| format >= STAMP_FORMAT)
     }
 
     /// Whether large transactions can be written. None if no view tells.

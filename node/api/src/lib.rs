@@ -8,6 +8,7 @@
 //! [`settings`] reads and guards the settings of the database. [`watch`] streams the changes of each version, [`graph`] a whole graph.
 //! [`history`] finds versions by their time, says who changed what, and undoes it. [`backups`] waits until a write is archived.
 //! [`federation`] calls other servers, and [`indexes`] tells the views which text indexes there are.
+//! [`shapes`] validates writes.
 //!
 //! The way in is [`ApiRole::start`]. It shows which parts each operation gets; [`serve`] hands each call to its operation.
 //!
@@ -35,6 +36,7 @@ mod indexes;
 mod query;
 mod serve;
 mod settings;
+mod shapes;
 mod small_clear;
 mod source;
 mod status;
@@ -138,6 +140,7 @@ impl ApiRole {
             terms: TermCache::new(options.term_cache_bytes),
             estimates: Default::default(),
             harmless: Default::default(),
+            schemas: Default::default(),
             limits: options.limits,
             outside,
         });
@@ -157,6 +160,7 @@ impl ApiRole {
             appender: log.appender(),
             log: log.clone(),
             searches: committed::limit(),
+            shapes: Default::default(),
             fanout: fanout.clone(),
             format: format::FormatInForce::new(env, views.clone()),
         });

@@ -2,19 +2,22 @@
 
 use crate::admit::Limit;
 use crate::format::FormatInForce;
-use crate::settings::{Settings, SettingsWrite};
+use crate::settings::{Settings, SettingsWrite, writes_shapes};
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
 use beam_fanout::{Fanout, Question, Tally, Topic};
 use beam_remote::log::{Appender, RemoteLog};
 use beam_remote::view::{Asking, RemoteViews};
+use beam_wire::command::Bulk;
 use beam_wire::command::{Command, Rejection, Stamp, TRIPLE_TERMS_MAX, TooLarge, Transact, Verdict, Writer};
 use beam_wire::env::Env;
 use beam_wire::error::Retry;
+use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::{ApiTransact, TransactReply};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::view::ViewVerdict;
 use beam_wire::probe::{Bug, is_planted};
+use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, ClientRole, Code, Epoch, Identity, LogIndex, Name, Range, TransactionId, Version};
 use bytes::Bytes;
 use std::sync::Arc;
@@ -27,6 +30,9 @@ const APPEND_TIMEOUT: Duration = Duration::from_secs(6);
 /// How long a part of a large transaction waits for the views.
 const PART_PACED_MAX: Duration = Duration::from_secs(5);
 
+/// For a part, which no mark can make views reject.
+pub(super) const NO_FENCE: LogIndex = LogIndex(u64::MAX);
+
 /// What the outcome of a transaction depends on, besides the log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Preconditions {
@@ -37,12 +43,32 @@ pub(super) struct Preconditions {
     pub blind: bool,
     /// The entry is a part of a large transaction. Any copy of it will do.
     pub is_part: bool,
+    /// It writes the graph of the shapes.
+    pub changes_shapes: bool,
 }
 
 impl Preconditions {
     pub(super) fn of(transact: &Transact) -> Preconditions {
-        let Transact { epoch, id, read_index, reads, .. } = transact;
-        Preconditions { epoch: *epoch, id: *id, read_index: *read_index, blind: reads.is_empty(), is_part: false }
+        let Transact { epoch, id, read_index, reads, terms, deletes, inserts } = transact;
+        let changes_shapes = writes_shapes(terms, &[], [deletes, inserts]);
+        Preconditions {
+            epoch: *epoch,
+            id: *id,
+            read_index: *read_index,
+            blind: reads.is_empty(),
+            is_part: false,
+            changes_shapes,
+        }
+    }
+
+    /// The verdict of a large transaction also depends on its parts.
+    pub(super) fn of_bulk(bulk: &Bulk) -> Preconditions {
+        let own = Preconditions::of(&bulk.transact);
+        Preconditions {
+            blind: false,
+            changes_shapes: own.changes_shapes || bulk.clears.contains(&GraphPattern::Named(RESERVED.shapes)),
+            ..own
+        }
     }
 }
 
@@ -70,6 +96,7 @@ pub(crate) struct Transactions {
     pub settings: Arc<Settings>,
     pub fanout: Arc<Fanout<RemoteViews>>,
     pub format: FormatInForce,
+    pub shapes: crate::shapes::ShapesInForce,
 }
 
 impl Transactions {
@@ -91,12 +118,15 @@ impl Transactions {
             self.format.check_takes_bulks().await?;
         }
         let preconditions = match checked {
-            Checked::Whole(preconditions) => preconditions,
-            // Its verdict also depends on its parts.
-            Checked::Bulk(preconditions) => Preconditions { blind: false, ..preconditions },
-            Checked::Part(id) => {
-                Preconditions { epoch: recent.epoch, id, read_index: id.born, blind: true, is_part: true }
-            }
+            Checked::Whole(preconditions) | Checked::Bulk(preconditions) => preconditions,
+            Checked::Part(id) => Preconditions {
+                epoch: recent.epoch,
+                id,
+                read_index: id.born,
+                blind: true,
+                is_part: true,
+                changes_shapes: false,
+            },
         };
         if preconditions.epoch < recent.epoch {
             return Err(wrong_epoch(preconditions.epoch, recent));
@@ -109,7 +139,9 @@ impl Transactions {
             Checked::Whole(_) => {
                 self.commit(preconditions, request.command, &sender.writer, request.wait, deadline).await?
             }
-            Checked::Part(_) => self.append(preconditions, request.command, request.wait, deadline).await?,
+            Checked::Part(_) => {
+                self.append(preconditions, request.command, (!request.wait).then_some(NO_FENCE), deadline).await?
+            }
         };
         match verdict {
             Some(verdict) => Ok(TransactReply { version: judge(version, verdict)?, verdict: Some(verdict) }),
@@ -117,27 +149,13 @@ impl Transactions {
         }
     }
 
-    /// As [`Transactions::append`], for the entry that commits a transaction. It gets a stamp, whose time the log sets again.
-    pub(super) async fn commit(
-        &self,
-        preconditions: Preconditions,
-        mut body: Bytes,
-        writer: &Writer,
-        wait: bool,
-        deadline: Instant,
-    ) -> Result<(Version, Option<Verdict>), CallError> {
-        if self.format.has_stamps(preconditions.epoch).await {
-            body = Stamp::untimed(writer.clone()).put_on(&body);
-        }
-        self.append(preconditions, body, wait, deadline).await
-    }
-
-    /// Appends an entry, and asks for its verdict unless that is certain.
+    /// Appends an entry, and asks for its verdict unless that is certain. Marks up to `harmless` do not fence it off. Without that index, it always
+    /// asks.
     pub(super) async fn append(
         &self,
         preconditions: Preconditions,
         body: Bytes,
-        wait: bool,
+        harmless: Option<LogIndex>,
         deadline: Instant,
     ) -> Result<(Version, Option<Verdict>), CallError> {
         let bytes = Stamp::strip(&body).len();
@@ -162,7 +180,8 @@ impl Transactions {
         // A transaction takes effect at its first copy, and only the verdict names that.
         let may_be_duplicate = receipt.is_resent && !preconditions.is_part;
         let may_be_forgotten = !self.versions.progress.is_known_from(version.epoch, preconditions.id.born);
-        let needs_verdict = wait || may_be_duplicate || may_be_forgotten;
+        let may_be_fenced = harmless.is_none_or(|harmless| receipt.newest_mark > harmless);
+        let needs_verdict = may_be_fenced || may_be_duplicate || may_be_forgotten;
         if !needs_verdict && self.versions.window().is_some_and(|window| certain(preconditions, version.index, window))
         {
             if preconditions.is_part {
@@ -231,7 +250,7 @@ fn check(body: &[u8]) -> Result<(Checked, SettingsWrite), CallError> {
         }
         Ok(Command::Bulk(bulk)) => {
             bulk.check_size().map_err(too_large)?;
-            Ok((Checked::Bulk(Preconditions::of(&bulk.transact)), SettingsWrite::of_bulk(&bulk)?))
+            Ok((Checked::Bulk(Preconditions::of_bulk(&bulk)), SettingsWrite::of_bulk(&bulk)?))
         }
         Ok(Command::Part(part)) => {
             part.check_size().map_err(too_large)?;
@@ -253,7 +272,7 @@ pub(super) fn too_large(error: TooLarge) -> CallError {
 }
 
 /// The transaction was made in one epoch and appended in another. It changed nothing, and can be retried with the same id.
-fn wrong_epoch(of: Epoch, at: Version) -> CallError {
+pub(super) fn wrong_epoch(of: Epoch, at: Version) -> CallError {
     let message = format!(
         "the database was recovered or restored: it is in epoch {} (at {at}), and the transaction was made in epoch {of}. Nothing was \
          changed by this attempt. Read again, then retry with the same id",
@@ -309,6 +328,7 @@ pub(super) fn judge(at: Version, verdict: Verdict) -> Result<Version, CallError>
                 Rejection::ReadAhead => (Code::Rejected, "it claims to have read an index that did not exist yet"),
                 Rejection::BeforeGenesis => (Code::Rejected, "the log is not initialized yet"),
                 Rejection::SecondGenesis => (Code::Rejected, "the log is initialized already"),
+                Rejection::Fenced => (Code::Rejected, "it was not validated with the current shapes"),
                 Rejection::PartMissing => (Code::Rejected, "one of its parts is not in the log, or has expired"),
             };
             Err(CallError::never(code, format!("the transaction was rejected: {why}")))
@@ -399,6 +419,7 @@ mod tests {
             read_index: LogIndex(read_index),
             blind,
             is_part: false,
+            changes_shapes: false,
         };
         // The window is 10.
         let cases = [

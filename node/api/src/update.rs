@@ -16,7 +16,7 @@ use crate::source::Sources;
 use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
-use beam_engine::{ChangedFacts, DefaultGraph, Large, Limits, QueryError, Text, Update, Web, plan_update};
+use beam_engine::{ChangedFacts, Large, Limits, QueryError, Text, Update, Web, plan_update};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
@@ -28,6 +28,7 @@ use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::options::ApiUpdateWith;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::resilience::Backoff;
+use beam_wire::shacl::Violation;
 use beam_wire::term::TermError;
 use beam_wire::{CallError, Code, LogIndex, Position, Version};
 use bytes::Bytes;
@@ -93,7 +94,10 @@ impl Updates {
                 self.requests.completed(exposure);
                 Ok(outcome)
             }
-            Err(error) => Err(exposure.failed(error).await),
+            Err(error) => match Violation::of(&error).filter(|_| request.scope.read.is_some()) {
+                Some(violation) => Err(violation.restrict().into()),
+                None => Err(exposure.failed(error).await),
+            },
         }
     }
 
@@ -278,13 +282,14 @@ impl Updates {
         }
         let memory_bytes_max = limits.memory_bytes_max;
         let source = Lookups { memory_bytes_max, exposure: Some(exposure), ..self.sources.at(read, deadline) };
-        let plan = |default_graph| {
-            let planning = plan_update(update, &source, Limits { default_graph, ..limits.clone() }, &self.env);
+        let choices = update.choices(options.union_default_graph, options.infer);
+        let plan = |settings| {
+            let planning = plan_update(update, &source, choices.apply(settings, limits.clone()), &self.env);
             planning.map(|changes| changes.map_err(refusal)).boxed()
         };
-        let changes = match options.union_default_graph {
-            None if update.reads_default_graph() => self.settings.with_default_graph(read, deadline, plan).await?,
-            chosen => plan(DefaultGraph::chosen(chosen)).await?,
+        let changes = match choices.need_settings() {
+            true => self.settings.run_with(read, deadline, plan).await?,
+            false => plan(Default::default()).await?,
         };
         if let Some(large) = changes.large {
             return Ok(Planned::Large(Box::new(large), changes.reads));

@@ -13,12 +13,14 @@ use super::memory::{Held, Memory};
 use super::site::Site;
 use super::statistics::Statistics;
 use super::traversal::Traversed;
+use crate::inference::{Schema, Schemas};
 use crate::meter::Meter;
 use crate::operators::Cores;
 use crate::rewrite::Optimization;
 use crate::{Limits, Reads};
 use beam_disk::budget::Budget;
 use beam_wire::env::{Env, Size, Sizes};
+use beam_wire::message::options::Purpose;
 use beam_wire::message::query::Wanted;
 use beam_wire::{TermId, Version, codec};
 use oxiri::Iri;
@@ -63,6 +65,10 @@ pub struct Options {
     pub disabled: Vec<Optimization>,
     /// The cores of which it may use the idle ones.
     pub cores: Cores,
+    /// What is done with its text.
+    pub purpose: Purpose,
+    /// The schemas that earlier queries of the same data have read. They count only with a version.
+    pub schemas: Option<Schemas>,
 }
 
 impl Options {
@@ -79,6 +85,8 @@ impl Options {
             join_steps_max: JOIN_STEPS_MAX,
             disabled: Vec::new(),
             cores: Cores::default(),
+            purpose: Purpose::Answer,
+            schemas: None,
         }
     }
 }
@@ -99,6 +107,8 @@ pub struct Context<'a> {
     /// All that the query reads is one whole named graph, from other nodes. The graph is then looked up before its size is known.
     pub reads_one_graph: bool,
     pub statistics: Statistics,
+    /// None without inference.
+    pub schema: Option<Arc<Schema>>,
     pub reads: Option<Mutex<Reads>>,
     pub kept: Kept,
     pub traversed: Traversed,
@@ -127,7 +137,7 @@ pub struct Context<'a> {
 impl<'a> Context<'a> {
     pub fn new(data: &'a dyn Data, mut options: Options, dataset: Dataset) -> Context<'a> {
         let memory = Memory::new(options.limits.memory_bytes_max, options.limits.pool.clone());
-        options.reads.iter_mut().for_each(|reads| options.limits.default_graph.record(reads));
+        options.reads.iter_mut().for_each(|reads| options.limits.record_settings(reads));
         Context {
             data,
             site: Site::of(data, options.reads.is_some()),
@@ -146,6 +156,7 @@ impl<'a> Context<'a> {
             has_limit: false,
             reads_one_graph: false,
             statistics: Statistics::default(),
+            schema: None,
             kept: Kept::default(),
             measurements: Measurements::default(),
             facts: AtomicU64::new(0),

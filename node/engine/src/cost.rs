@@ -156,10 +156,13 @@ impl Step {
             {
                 each(1.0, LOCAL_KEY)
             }
+            Action::Provider(provider) if cx.effort.is_used_up() && !provider.branches().is_empty() => {
+                each(1.0, LOCAL_KEY)
+            }
             Action::Part { join, .. } => each(1.0, join.steps.len() as f64 * LOCAL_KEY),
             Action::Path(path) => path.cost(cx, bound, rows),
             // A UNION or a sub-select around it then waits for the steps that bind its arguments.
-            Action::Provider(provider) if !provider.needs().is_subset(bound) => each(1.0, ROWS_MAX * ROWS_MAX),
+            Action::Provider(provider) if !provider.is_ready(bound) => each(1.0, ROWS_MAX * ROWS_MAX),
             Action::Provider(provider) => provider.cost(cx, bound, rows),
             Action::Union(branches) => branches.iter().fold(Cost::default(), |sum, branch| {
                 cx.effort.spend(1);

@@ -33,6 +33,11 @@ pub trait Data: Send + Sync {
     /// Each matching fact once, in any order. Items may be empty: each takes a bounded amount of work.
     fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>>;
 
+    /// Whether the access paths with these hashes certainly have the same facts at another index of its epoch.
+    fn is_same_at(&self, _other: beam_wire::LogIndex, _paths: &[u64]) -> bool {
+        false
+    }
+
     /// The facts of a pattern, if they are on other nodes and so few that one look-up brings them.
     fn few_facts(&self, _pattern: Pattern) -> BoxFuture<'_, Result<Option<Vec<Fact>>>> {
         Box::pin(async { Ok(None) })

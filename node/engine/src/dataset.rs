@@ -3,7 +3,7 @@
 //! | a pattern | reads |
 //! | --- | --- |
 //! | outside of GRAPH | the graphs of FROM; or else the default graph, with all named graphs if the union is on |
-//! | in `GRAPH ?g` | each graph of FROM NAMED; or else each named graph but that of the settings |
+//! | in `GRAPH ?g` | each graph of FROM NAMED; or else each named graph but those of the settings and the shapes |
 //! | in `GRAPH <urn:x-arq:UnionGraph>` | the same graphs, merged |
 //! | in `GRAPH <urn:x-arq:DefaultGraph>` | the graphs of FROM; or else the stored default graph |
 //!
@@ -13,9 +13,9 @@ use crate::rights::{Rights, only};
 use crate::{Limits, Query, Reads, Update};
 use beam_sparql::Child;
 use beam_sparql::algebra::{self, Expression, Form, Operation, Pattern};
-use beam_wire::fact::{self, GraphPattern};
+use beam_wire::fact::GraphPattern;
 use beam_wire::message::query::Piece;
-use beam_wire::settings::RESERVED;
+use beam_wire::settings::{Inference, QuerySettings, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH};
 use beam_wire::{Term, TermId};
 use oxrdf::{NamedNode, Variable};
 
@@ -28,27 +28,42 @@ pub struct DefaultGraph {
     pub is_setting: bool,
 }
 
-impl DefaultGraph {
-    /// What a request has chosen for itself. With none, it is the stored default graph until the caller has read the setting.
-    pub fn chosen(is_union: Option<bool>) -> DefaultGraph {
-        DefaultGraph { is_union: is_union == Some(true), is_setting: false }
+/// What a request has decided for itself. The settings of the database decide the rest.
+#[derive(Clone, Copy, Debug)]
+pub struct Choices {
+    union: Option<bool>,
+    infer: Option<bool>,
+}
+
+impl Choices {
+    /// Whether [`Choices::apply`] looks at the settings.
+    pub fn need_settings(self) -> bool {
+        self.union.is_none() || self.infer != Some(false)
     }
 
-    /// What the setting says.
-    pub fn by_setting(is_union: bool) -> DefaultGraph {
-        DefaultGraph { is_union, is_setting: true }
+    /// Sets the default graph and the inference. A request that asks for inference gets all of it, unless a level is set.
+    pub fn apply(self, settings: QuerySettings, limits: Limits) -> Limits {
+        let default_graph =
+            DefaultGraph { is_union: self.union.unwrap_or(settings.is_union), is_setting: self.union.is_none() };
+        let inference = match (self.infer, settings.inference) {
+            (Some(false), _) => None,
+            (Some(true), Inference::None) => Some(Inference::Owl),
+            (_, level) => Some(level),
+        };
+        Limits { default_graph, inference, ..limits }
+    }
+}
+
+impl Limits {
+    /// A transaction conflicts with a change of the settings that it has followed.
+    pub(crate) fn record_settings(&self, reads: &mut Reads) {
+        let [union, inference] = QuerySettings::patterns();
+        let followed = [self.default_graph.is_setting.then_some(union), self.inference.map(|_| inference)];
+        followed.iter().flatten().for_each(|pattern| reads.record(pattern));
     }
 
-    /// The pattern that has a fact while the setting is on.
-    pub fn setting() -> fact::Pattern {
-        let fact::Fact { subject, predicate, object, graph } = RESERVED.union_is_on;
-        fact::Pattern { subject: Some(subject), predicate: Some(predicate), object: Some(object), graph: only(graph) }
-    }
-
-    pub(crate) fn record(self, reads: &mut Reads) {
-        if self.is_setting {
-            reads.record(&DefaultGraph::setting());
-        }
+    pub(crate) fn infers(&self) -> bool {
+        self.inference > Some(Inference::None)
     }
 }
 
@@ -59,8 +74,8 @@ pub struct Dataset {
     pub named: Graphs,
     /// The graphs of `urn:x-arq:DefaultGraph`.
     stored_default: Graphs,
-    /// Whether GRAPH can name the graph of the settings.
-    has_settings: bool,
+    /// Whether GRAPH can name the graph of the settings, and that of the shapes.
+    has_system: [bool; 2],
 }
 
 impl Dataset {
@@ -79,13 +94,13 @@ impl Dataset {
                 default,
                 named: readable(vec![RESERVED.union]),
                 stored_default: readable(vec![RESERVED.default]),
-                has_settings: limits.rights.may_read(only(RESERVED.settings)),
+                has_system: RESERVED.system().map(|graph| limits.rights.may_read(only(graph))),
             };
         };
         let (own_default, names): (Vec<_>, Vec<_>) = ids(names).into_iter().partition(|id| *id == RESERVED.default);
         let stored_default = if own_default.is_empty() { default.clone() } else { readable(own_default) };
         let named = readable(names);
-        Dataset { default, has_settings: named.contains(&RESERVED.settings), named, stored_default }
+        Dataset { default, has_system: RESERVED.system().map(|graph| named.contains(&graph)), named, stored_default }
     }
 
     /// The api node has applied the rights, and has replaced the reserved names.
@@ -93,7 +108,7 @@ impl Dataset {
         let named = Graphs::from_ids(fragment.named_graphs.clone().unwrap_or_else(|| vec![RESERVED.union]));
         Dataset {
             default: Graphs::from_ids(fragment.default_graphs.clone()),
-            has_settings: fragment.named_graphs.is_none() || named.contains(&RESERVED.settings),
+            has_system: RESERVED.system().map(|graph| fragment.named_graphs.is_none() || named.contains(&graph)),
             named,
             stored_default: Graphs::Only(Vec::new()),
         }
@@ -104,7 +119,8 @@ impl Dataset {
         let is_readable = match name {
             _ if name == RESERVED.union => return self.named.clone(),
             _ if name == RESERVED.default => return self.stored_default.clone(),
-            _ if name == RESERVED.settings => self.has_settings,
+            _ if name == RESERVED.settings => self.has_system[0],
+            _ if name == RESERVED.shapes => self.has_system[1],
             _ => self.named.contains(&name),
         };
         Graphs::Only(Vec::from_iter(is_readable.then_some(name)))
@@ -116,13 +132,13 @@ pub fn is_alias(name: &TermId) -> bool {
     *name == RESERVED.union || *name == RESERVED.default
 }
 
-/// Whether a graph is among some graphs. "All graphs" and "all named graphs" never include that of the settings.
+/// Whether a graph is among some graphs. "All graphs" and "all named graphs" never include the settings and the shapes.
 pub fn includes(graphs: GraphPattern, graph: &TermId) -> bool {
-    graphs.matches(graph) && (*graph != RESERVED.settings || graphs == GraphPattern::Named(*graph))
+    graphs.matches(graph) && (!RESERVED.is_system(graph) || graphs == GraphPattern::Named(*graph))
 }
 
 /// The graphs with these names that may be read.
-fn readable(mut names: Vec<TermId>, rights: &Rights) -> Graphs {
+pub fn readable(mut names: Vec<TermId>, rights: &Rights) -> Graphs {
     names.iter_mut().filter(|name| **name == RESERVED.default).for_each(|name| *name = TermId::DEFAULT_GRAPH);
     if !rights.may_read(GraphPattern::Any) {
         if names.contains(&RESERVED.union) {
@@ -139,12 +155,14 @@ fn readable(mut names: Vec<TermId>, rights: &Rights) -> Graphs {
 pub enum Graphs {
     /// These, each once and in ascending order. One may be the default graph.
     Only(Vec<TermId>),
-    /// All named graphs of data, and perhaps the two others.
+    /// All named graphs of data, and perhaps the three others.
     All {
         /// The default graph is among them.
         default: bool,
         /// The graph of the settings is among them.
         settings: bool,
+        /// The graph of the shapes is among them.
+        shapes: bool,
     },
 }
 
@@ -152,8 +170,9 @@ impl Graphs {
     /// The graphs of a list, in which the id of `urn:x-arq:UnionGraph` stands for all named graphs of data.
     pub fn from_ids(mut ids: Vec<TermId>) -> Graphs {
         if ids.contains(&RESERVED.union) {
-            let [default, settings] = [TermId::DEFAULT_GRAPH, RESERVED.settings].map(|graph| ids.contains(&graph));
-            return Graphs::All { default, settings };
+            let [default, settings, shapes] =
+                [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes].map(|graph| ids.contains(&graph));
+            return Graphs::All { default, settings, shapes };
         }
         ids.sort_unstable();
         ids.dedup();
@@ -163,7 +182,9 @@ impl Graphs {
     /// The list that [`Graphs::from_ids`] reads.
     pub fn ids(&self) -> Vec<TermId> {
         let Graphs::Only(ids) = self else {
-            let others = [TermId::DEFAULT_GRAPH, RESERVED.settings].into_iter().filter(|graph| self.contains(graph));
+            let others = [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes]
+                .into_iter()
+                .filter(|graph| self.contains(graph));
             return others.chain([RESERVED.union]).collect();
         };
         ids.clone()
@@ -174,6 +195,7 @@ impl Graphs {
         match self {
             Graphs::Only(graphs) => graphs.binary_search(graph).is_ok(),
             Graphs::All { default, .. } if *graph == TermId::DEFAULT_GRAPH => *default,
+            Graphs::All { shapes, .. } if *graph == RESERVED.shapes => *shapes,
             Graphs::All { settings, .. } => *settings || *graph != RESERVED.settings,
         }
     }
@@ -188,7 +210,7 @@ impl Graphs {
         if let Graphs::Only(graphs) = self { Some(graphs) } else { None }
     }
 
-    /// Patterns that match all of them, and perhaps the graph of the settings, too.
+    /// Patterns that match all of them, and perhaps the settings and the shapes, too.
     pub(crate) fn patterns(&self) -> Vec<GraphPattern> {
         match self {
             Graphs::Only(graphs) => graphs.iter().copied().map(only).collect(),
@@ -199,32 +221,57 @@ impl Graphs {
 }
 
 impl Query {
+    /// The choices of its request. What makes no difference to it needs no setting.
+    pub fn choices(&self, union: Option<bool>, infer: Option<bool>) -> Choices {
+        let may_infer = !self.is_explicit && reads_outside(Child::Pattern(&self.algebra.pattern), is_system);
+        Choices {
+            union: union.or((!self.reads_default_graph()).then_some(false)),
+            infer: if may_infer { infer } else { Some(false) },
+        }
+    }
+
     /// Whether its result depends on [`Limits::default_graph`].
     pub fn reads_default_graph(&self) -> bool {
         let algebra::Query { form, dataset, pattern, .. } = &self.algebra;
-        dataset.is_none() && (matches!(form, Form::Describe(_)) || reads_outside_of_graph(Child::Pattern(pattern)))
+        dataset.is_none() && (matches!(form, Form::Describe(_)) || reads_outside(Child::Pattern(pattern), |_| true))
     }
 }
 
 impl Update {
+    /// As [`Query::choices`].
+    pub fn choices(&self, union: Option<bool>, infer: Option<bool>) -> Choices {
+        let reads_data = |operation: &Operation| matches!(operation, Operation::Modify(modify) if reads_outside(Child::Pattern(&modify.pattern), is_system));
+        let may_infer = self.operations.iter().any(reads_data);
+        Choices {
+            union: union.or((!self.reads_default_graph()).then_some(false)),
+            infer: if may_infer { infer } else { Some(false) },
+        }
+    }
+
     /// Whether its changes depend on [`Limits::default_graph`].
     pub fn reads_default_graph(&self) -> bool {
         self.operations.iter().any(|operation| match operation {
             Operation::Modify(modify) => {
-                modify.using.is_none() && reads_outside_of_graph(Child::Pattern(&modify.pattern))
+                modify.using.is_none() && reads_outside(Child::Pattern(&modify.pattern), |_| true)
             }
             _ => false,
         })
     }
 }
 
-fn reads_outside_of_graph(node: Child<&Pattern, &Expression, &Variable>) -> bool {
+fn is_system(graph: &str) -> bool {
+    graph == SETTINGS_GRAPH || graph == SHAPES_GRAPH
+}
+
+/// Whether it reads facts outside of GRAPH with some names.
+fn reads_outside(node: Child<&Pattern, &Expression, &Variable>, is_meant: fn(&str) -> bool) -> bool {
     let mut reads = false;
-    let mut visit = |child| reads = reads || reads_outside_of_graph(child);
+    let mut visit = |child| reads = reads || reads_outside(child, is_meant);
     match node {
         Child::Pattern(Pattern::Triples(triples)) => return !triples.is_empty(),
         Child::Pattern(Pattern::Path(_)) => return true,
-        Child::Pattern(Pattern::Graph(..)) | Child::Variable(_) => {}
+        Child::Pattern(Pattern::Graph(name, _)) if is_meant(name.as_str()) => {}
+        Child::Variable(_) => {}
         Child::Pattern(pattern) => pattern.children(&mut visit),
         Child::Expression(expression) => expression.children(&mut visit),
     }

@@ -64,6 +64,11 @@ impl QueryError {
         QueryError::Denied(format!("the graph <{}>, which only admins change", beam_wire::settings::SETTINGS_GRAPH))
     }
 
+    /// A client that is no admin would change the shapes.
+    pub fn writes_shapes() -> QueryError {
+        QueryError::Denied(format!("the graph <{}>, which only admins change", beam_wire::settings::SHAPES_GRAPH))
+    }
+
     /// No view has the text of a term that a fact holds.
     pub(super) fn term_missing() -> QueryError {
         QueryError::Evaluation(

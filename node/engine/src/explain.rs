@@ -315,6 +315,10 @@ impl List<'_> {
         let label = if self.traversed.contains(step.number) { format!("{TRAVERSED}{label}") } else { label };
         self.add(step.number, depth, label, expected)?;
         match &step.action {
+            Action::Provider(provider) => provider
+                .branches()
+                .iter()
+                .try_for_each(|branch| self.join(branch, depth + 1, &(bound & &step.mentions), rows, &step.mentions))?,
             Action::Union(branches) => {
                 branches.iter().try_for_each(|branch| self.join(branch, depth + 1, bound, rows, needed))?
             }

@@ -22,7 +22,8 @@
 //!
 //! A result is that of all facts of one version, or ends with an error. [`Limits`] bound the memory and the time of a query from its first
 //! token on; work that cannot pause is counted by a [`meter`]. The only clock is that of the `Env`. The engine opens no connections:
-//! [SERVICE](service) and LOAD go through a [`Web`]. [`search`] is `text:query`.
+//! [SERVICE](service) and LOAD go through a [`Web`]. [`search`] is `text:query`. [`inference`] expands patterns by the
+//! schema, and [`shacl`] validates with the same operators.
 
 mod access;
 mod batch;
@@ -37,6 +38,7 @@ mod explain;
 mod expression;
 mod fragment;
 mod ids;
+mod inference;
 mod kept;
 mod memory;
 mod meter;
@@ -50,6 +52,7 @@ mod rewrite;
 mod rights;
 mod search;
 mod service;
+mod shacl;
 mod site;
 mod source;
 mod spill;
@@ -69,10 +72,11 @@ mod web;
 pub use beam_sparql::{calls_out, words};
 pub use context::Options;
 pub use data::{Data, Dictionary, Facts, GraphSizes, Indexed, ListScan, Property, Read};
-pub use dataset::{DefaultGraph, Graphs, includes};
+pub use dataset::{Choices, DefaultGraph, Graphs, includes};
 pub use error::QueryError;
 pub use fragment::{ALL_ID_PREFIXES, execute_fragment, id_prefix};
 pub use ids::{Id, Ids};
+pub use inference::Schemas;
 pub use memory::{Held, Memory, Pool};
 pub use operators::Cores;
 pub use output::{CHUNK_BYTES, Event, Summary, execute};
@@ -81,6 +85,7 @@ pub use remote::Remote;
 pub use rewrite::Optimization;
 pub use rights::{Rights, graph_name};
 pub use search::{TEXT_QUERY, literal_text};
+pub use shacl::{Affected, Shapes, Write};
 pub use source::{BATCH_MAX, FactPages, Found, Fragments, Source, Subjects};
 pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
@@ -115,6 +120,8 @@ pub struct Limits {
     pub rights: Rights,
     /// What it reads if it names no graphs.
     pub default_graph: DefaultGraph,
+    /// The axioms that it follows. None if no setting could make it infer.
+    pub inference: Option<beam_wire::settings::Inference>,
     /// The memory that all queries of the node share.
     pub pool: Pool,
     /// How the caller stops the query.
@@ -132,6 +139,7 @@ impl Default for Limits {
             control: Control::default(),
             entry_facts_max: None,
             web: None,
+            inference: None,
             deadline: None,
             rights: Rights::default(),
             default_graph: DefaultGraph::default(),

@@ -408,7 +408,7 @@ impl Step {
         let has_input = match &self.action {
             Action::Copy { .. } => self.mentions.meets(bound),
             Action::Unpack { term, parts } => bound.contains(*term) || parts.iter().all(|part| part.is_given(bound)),
-            Action::Provider(provider) => self.needs.is_subset(bound) && provider.needs().is_subset(bound),
+            Action::Provider(provider) => self.needs.is_subset(bound) && provider.is_ready(bound),
             _ => self.needs.is_subset(bound),
         };
         has_input && !self.after.meets(pending)

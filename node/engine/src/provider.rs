@@ -34,6 +34,11 @@ pub trait RowProvider: Send + Sync {
         Bits::default()
     }
 
+    /// Whether it can run when these variables are bound.
+    fn is_ready(&self, bound: &Bits) -> bool {
+        self.needs().is_subset(bound)
+    }
+
     /// The expected result of joining it with so many rows that bind these variables. Planning calls this often, so it does no I/O.
     fn cost(&self, cx: Cx<'_>, bound: &Bits, rows: f64) -> Cost;
 
@@ -48,6 +53,11 @@ pub trait RowProvider: Send + Sync {
         None
     }
 
+    /// The patterns that it runs, for EXPLAIN.
+    fn branches(&self) -> &[crate::plan::Join] {
+        &[]
+    }
+
     /// None if its rows are exact. Otherwise they are candidates, and only those count that pass this condition on its own variables.
     fn recheck(&self) -> Option<&Expression> {
         None
@@ -56,7 +66,7 @@ pub trait RowProvider: Send + Sync {
 
 /// Joins a batch with a provider, on the variables that both have.
 pub fn join<'a>(cx: Cx<'a>, provider: &'a dyn RowProvider, batch: Batch, on: &Bits, needed: Bits) -> Rows<'a> {
-    if !provider.needs().is_subset(on) {
+    if !provider.is_ready(on) {
         return later(async {
             Err(QueryError::Invalid("a pattern needs a variable that no other one binds: give the arguments of text:query, and the endpoint of SERVICE, a value in every row".into()))
         });
@@ -71,12 +81,21 @@ pub fn join<'a>(cx: Cx<'a>, provider: &'a dyn RowProvider, batch: Batch, on: &Bi
 
 /// The terms of some slots in a single row, which binds them.
 pub async fn terms_of(cx: Cx<'_>, slots: &[Slot], row: &Batch) -> Result<Vec<Term>> {
-    let ids = Batch::of(slots.len()).with(KEY, slots.iter().flat_map(|slot| slot.column(row)).collect());
+    terms_with(cx, slots.iter().flat_map(|slot| slot.column(row)).collect()).await
+}
+
+/// The terms with some ids.
+pub async fn terms_with(cx: Cx<'_>, ids: Vec<crate::Id>) -> Result<Vec<Term>> {
+    let ids = Batch::of(ids.len()).with(KEY, ids);
+    let (mut held, mut bytes) = (cx.memory.hold("its terms"), 0);
     let mut slices = Slices::new(&ids, ids.vars());
     let mut all = Vec::new();
     while let Some((rows, terms)) = slices.next(cx).await? {
         for row in rows {
-            all.push(terms.term(ids.cell(KEY, row))?);
+            let term = terms.term(ids.cell(KEY, row))?;
+            bytes += size_of::<Term>() + beam_functions::term_bytes(term.as_ref());
+            held.resize(bytes)?;
+            all.push(term);
         }
     }
     Ok(all)
@@ -87,7 +106,7 @@ pub struct Values {
     pub rows: Batch,
     /// The variables that are nowhere UNDEF.
     pub certain: Bits,
-    pub label: &'static str,
+    pub label: String,
 }
 
 impl RowProvider for Values {

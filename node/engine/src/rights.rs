@@ -52,7 +52,7 @@ impl Rights {
 
     /// Whether all of these graphs may be written. The effect of a write shows what was there, so that includes reading.
     pub(super) fn may_write(&self, graphs: GraphPattern) -> bool {
-        let is_protected = self.protects_settings && graphs == only(RESERVED.settings);
+        let is_protected = self.protects_settings && RESERVED.system().map(only).contains(&graphs);
         !is_protected && self.may_read(graphs) && covers(self.write.as_ref(), graphs)
     }
 

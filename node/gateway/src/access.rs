@@ -5,7 +5,7 @@ use super::problem::Problem;
 use super::share::{Shares, Work};
 use super::tokens::{self, Credential, Token, TokensError};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use beam_client::{GraphSet, SETTINGS_GRAPH, Statement};
+use beam_client::{GraphSet, SETTINGS_GRAPH, SHAPES_GRAPH, Statement};
 use beam_engine::graph_name;
 use beam_wire::env::{Env, Task};
 use beam_wire::{ClientRole, Code, Name, Term};
@@ -178,9 +178,12 @@ impl Caller {
     }
 
     pub fn may_write(&self, graph: Option<&Term>) -> Result<(), Problem> {
-        if matches!(graph, Some(Term::Iri(iri)) if iri == SETTINGS_GRAPH) && self.role < ClientRole::Admin {
+        if let Some(Term::Iri(iri)) = graph
+            && [SETTINGS_GRAPH, SHAPES_GRAPH].contains(&iri.as_str())
+            && self.role < ClientRole::Admin
+        {
             return Err(Problem::denied(format!(
-                "{self} may not write <{SETTINGS_GRAPH}>: only admins change settings"
+                "{self} may not write <{iri}>: only admins change settings and shapes"
             )));
         }
         self.check("write", self.read.as_ref(), graph)?;

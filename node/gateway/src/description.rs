@@ -20,14 +20,15 @@ const RDF_FORMATS: [&str; 6] = ["Turtle", "N-Triples", "N-Quads", "TriG", "RDF_X
 pub async fn respond(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let endpoint = &exchange.url("sparql");
     let version = resolve(exchange, Position::Recent).await?.version;
-    let is_union = exchange.known.settings(&exchange.client()?, version).await?.union_default_graph;
+    let settings = exchange.known.settings(&exchange.client()?, version).await?;
+    let regime = if settings.inference == beam_client::Inference::None { "Simple" } else { "RDFS" };
     let sd = |name: &str| format!("{SD}{name}");
     let mut properties = vec![(RDF_TYPE.to_owned(), sd("Service")), (sd("endpoint"), endpoint.to_owned())];
     properties.extend(LANGUAGES.map(|language| (sd("supportedLanguage"), sd(language))));
     let formats = ROW_FORMATS.iter().chain(&RDF_FORMATS);
     properties.extend(formats.map(|name| (sd("resultFormat"), format!("http://www.w3.org/ns/formats/{name}"))));
-    properties.push((sd("defaultEntailmentRegime"), "http://www.w3.org/ns/entailment/Simple".to_owned()));
-    properties.extend(is_union.then(|| (sd("feature"), sd("UnionDefaultGraph"))));
+    properties.push((sd("defaultEntailmentRegime"), format!("http://www.w3.org/ns/entailment/{regime}")));
+    properties.extend(settings.union_default_graph.then(|| (sd("feature"), sd("UnionDefaultGraph"))));
 
     properties.push((sd("propertyFeature"), beam_engine::TEXT_QUERY.to_owned()));
     if exchange.caller.federate && exchange.cluster.topology().is_some_and(|own| !own.federation.allow.is_empty()) {

@@ -15,7 +15,7 @@ use super::server::Server;
 use super::share::{Shares, Work};
 use super::site::{self, Site};
 use super::tokens::TokensError;
-use super::{key, sparql, store};
+use super::{key, shacl, sparql, store};
 use beam_client::Client;
 use beam_control::telemetry::traces;
 use beam_control::telemetry::traces::Span;
@@ -152,6 +152,7 @@ struct Gateway {
 enum Route {
     Sparql,
     Store,
+    Shacl,
     Outcome,
     Api,
     Metrics,
@@ -165,6 +166,7 @@ impl Route {
     fn of(path: &str) -> (Route, &'static str) {
         match path.trim_end_matches('/') {
             "/sparql" => (Route::Sparql, "/sparql"),
+            "/shacl" => (Route::Shacl, "/shacl"),
             "/outcome" => (Route::Outcome, "/outcome"),
             "/metrics" => (Route::Metrics, "/metrics"),
             "/health" => (Route::Health, "/health"),
@@ -240,16 +242,25 @@ impl Gateway {
             caller,
             base: self.site.url.as_ref().unwrap_or(&own).as_str(),
         };
+        let reads_all = exchange.caller.read.is_none();
         let served = match route {
             Route::Sparql => sparql::serve(&mut exchange, body).await,
             Route::Store => Box::pin(store::serve(&exchange, body)).await,
+            Route::Shacl => Box::pin(shacl::serve(&exchange, body)).await,
             Route::Outcome => Box::pin(key::outcome(&exchange)).await,
             Route::Metrics => Box::pin(self.monitor.prometheus(&exchange, self.site.tls.as_deref())).await,
-            _ => return Box::pin(page::api(exchange, body, &self.monitor, self.controls.as_ref())).await,
+            _ => {
+                let served = Box::pin(page::api(exchange, body, &self.monitor, self.controls.as_ref())).await;
+                return served.map_err(|problem| problem.with_report(reads_all, None));
+            }
         };
         served.map_err(|problem| {
             let own = header(&exchange.head.headers, key::HEADER);
             let own = own.or(exchange.parameters.all("key").next().filter(|_| route == Route::Outcome));
+            let wants_problem =
+                header(&exchange.head.headers, "accept").is_some_and(|accept| accept.contains("problem+json"));
+            let problem =
+                problem.with_report(reads_all, crate::negotiate::graph(&exchange).ok().filter(|_| !wants_problem));
             problem.with_outcome(own, &exchange.url("outcome")).of_hasty_client(exchange.is_hasty())
         })
     }

@@ -36,6 +36,7 @@ mod problem;
 mod results;
 pub mod scrape;
 pub mod server;
+mod shacl;
 mod share;
 pub mod site;
 mod sparql;

@@ -3,8 +3,11 @@
 use super::body::{Response, whole};
 use super::key;
 use beam_client::ClientError;
+use beam_client::Violation;
 use beam_engine::QueryError;
+use beam_rdf::format::Format;
 use beam_rdf::read::ReadError;
+use beam_rdf::write::Triples;
 use beam_rdf::write::WriteError;
 use beam_wire::Code;
 use hyper::StatusCode;
@@ -26,6 +29,18 @@ pub struct Problem {
     unknown: Option<Box<Unknown>>,
     /// The client has shortened its time limit.
     is_hasty: bool,
+    report: Option<Box<Report>>,
+}
+
+/// For a write that would break the shapes.
+#[derive(Clone, Debug)]
+enum Report {
+    /// It is not known yet what the caller may see of it.
+    Unchecked(Violation),
+    /// N-Triples, in the problem document.
+    Member(String),
+    /// It replaces the problem document.
+    Body(&'static str, Vec<u8>),
 }
 
 /// How a client learns the outcome of a write.
@@ -46,6 +61,7 @@ impl Problem {
             headers: Vec::new(),
             unknown: None,
             is_hasty: false,
+            report: None,
         }
     }
 
@@ -127,6 +143,20 @@ impl Problem {
         self
     }
 
+    /// Adds the report, if the problem is a violation of the shapes. With a format of RDF, that is the whole response.
+    pub fn with_report(mut self, reads_all: bool, rdf: Option<(&'static str, Format)>) -> Problem {
+        let Some(Report::Unchecked(violation)) = self.report.take().map(|report| *report) else { return self };
+        let violation = if reads_all { violation } else { violation.restrict() };
+        let written = |format| {
+            let mut triples = Triples::start(format, Vec::new()).with_prefixes([("sh", beam_wire::shacl::SH)]);
+            triples.write(&violation.report.triples).and_then(|()| triples.finish()).ok()
+        };
+        // RDF/XML cannot hold every text.
+        let body = rdf.and_then(|(media_type, format)| Some(Report::Body(media_type, written(format)?)));
+        let report = body.or_else(|| Some(Report::Member(String::from_utf8(written(Format::NTriples)?).ok()?)));
+        Problem { detail: violation.to_string(), report: report.map(Box::new), ..self }
+    }
+
     /// Notes whether the client has shortened its time limit.
     pub fn of_hasty_client(self, is_hasty: bool) -> Problem {
         Problem { is_hasty, ..self }
@@ -139,7 +169,7 @@ impl Problem {
     }
 
     pub fn into_response(self) -> Response {
-        let Problem { status, code, detail, place, mut headers, unknown, .. } = self;
+        let Problem { status, code, detail, place, mut headers, unknown, report, .. } = self;
         let mut document = json!({
             "type": "about:blank", "title": status.canonical_reason(), "status": status.as_u16(), "code": code, "detail": detail,
         });
@@ -153,7 +183,13 @@ impl Problem {
         if matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
             headers.push((RETRY_AFTER, "1"));
         }
-        let mut response = whole("application/problem+json", format!("{document}\n"));
+        if let Some(Report::Member(triples)) = report.as_deref() {
+            document["report"] = json!(triples);
+        }
+        let mut response = match report.map(|report| *report) {
+            Some(Report::Body(media_type, body)) => whole(media_type, body),
+            _ => whole("application/problem+json", format!("{document}\n")),
+        };
         *response.status_mut() = status;
         for (name, value) in headers {
             response.headers_mut().append(name, HeaderValue::from_static(value));
@@ -164,6 +200,14 @@ impl Problem {
 
 impl From<ClientError> for Problem {
     fn from(error: ClientError) -> Problem {
+        if let ClientError::Violation(violation) = error {
+            let problem = Problem::new(
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "violation",
+                "the data would not conform to the SHACL shapes",
+            );
+            return Problem { report: Some(Report::Unchecked(*violation).into()), ..problem };
+        }
         let unknown = match &error {
             ClientError::OutcomeUnknown { id, .. } => Some(Box::new(Unknown { key: key::issue(*id), outcome: None })),
             _ => None,

@@ -170,7 +170,7 @@ fn no_operation() -> Problem {
 pub async fn query(exchange: &Exchange<'_>, text: &str, slot: Slot) -> Result<Response, Problem> {
     let statement = statement(exchange, Request::Query, text)?;
     let may_be_cached = text.len() <= SHORT_BYTES_MAX && !is_volatile(text) && !beam_engine::calls_out(text);
-    let asked = (text, &statement.scope.dataset, statement.options.union_default_graph);
+    let asked = (text, &statement.scope.dataset, statement.options.union_default_graph, statement.options.infer);
     let mut reading = Reading::of(exchange, may_be_cached.then_some(asked)).await?;
     if let Some(response) = reading.not_modified(exchange).await? {
         return Ok(response);
@@ -222,7 +222,10 @@ fn updated(counted: bool, version: Version, effect: Option<Effect>) -> Response 
 /// The hash of what an update asks for, however it was encoded.
 fn request(statement: &Statement) -> u128 {
     let dataset = statement.scope.dataset.as_ref().map(|dataset| (&dataset.default, &dataset.named));
-    fingerprint([&statement.sparql, &json!([dataset, statement.options.union_default_graph]).to_string()])
+    fingerprint([
+        &statement.sparql,
+        &json!([dataset, statement.options.union_default_graph, statement.options.infer]).to_string(),
+    ])
 }
 
 /// The text with the dataset that the parameters name, and with the caller's rights.
@@ -243,7 +246,11 @@ pub fn statement(exchange: &Exchange<'_>, request: Request, text: &str) -> Resul
         memory_bytes: caller.limits.memory_bytes,
     };
     let is_union = exchange.parameters.switch("union-default-graph")?;
-    Ok(caller.own(Statement::new(text).base_iri(exchange.url("sparql")).scope(scope).union_default_graph(is_union)))
+    // RDF4J and Stardog have these names.
+    let infers = exchange.parameters.switch("infer")?.or(exchange.parameters.switch("reasoning")?);
+    Ok(caller.own(
+        Statement::new(text).infer(infers).base_iri(exchange.url("sparql")).scope(scope).union_default_graph(is_union),
+    ))
 }
 
 /// The same words in a string or a name count, too: that only costs caching.

@@ -211,8 +211,9 @@ pub async fn look_for(
 ) -> Result<(Version, bool), Problem> {
     let Some(iri) = graph else { return Ok((resolve(exchange, position).await?.version, true)) };
     let dataset = Some(Dataset { default: vec![iri.to_owned()], named: Vec::new() });
-    let statement =
-        exchange.caller.own(Statement::new("ASK { ?s ?p ?o }").scope(Scope { dataset, ..Scope::default() }));
+    let statement = exchange
+        .caller
+        .own(Statement::new("ASK { ?s ?p ?o }").infer(false).scope(Scope { dataset, ..Scope::default() }));
     let answer = exchange.client()?.query_statement(&statement, position).await?;
     Ok((answer.version(), answer.boolean() == Some(true)))
 }

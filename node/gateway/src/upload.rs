@@ -110,10 +110,25 @@ impl<'e> Upload<'e> {
         to: &Destination,
         transaction: Option<&mut BulkTransaction>,
     ) -> Result<Uploaded, Problem> {
+        Ok(self.read(Sink { to, transaction, kept: None, uploaded: Uploaded::default() }).await?.uploaded)
+    }
+
+    /// The triples of all its graphs, if they fit into the text of a query. Nothing is written.
+    pub async fn triples(self) -> Result<Vec<[Term; 3]>, Problem> {
+        let sink = Sink {
+            to: &Destination::Dataset(None),
+            transaction: None,
+            kept: Some(Vec::new()),
+            uploaded: Uploaded::default(),
+        };
+        Ok(self.read(sink).await?.kept.unwrap_or_default())
+    }
+
+    async fn read<'s>(self, mut sink: Sink<'s>) -> Result<Sink<'s>, Problem> {
         let Upload { reader, content, chunks } = self;
         let exchange = reader.exchange;
         let _parser = exchange.permit(Work::Upload).await?;
-        let mut sink = Sink { to, transaction, uploaded: Uploaded::default() };
+
         let reading = async {
             let boundary = match content {
                 Content::Document(syntax) => return reader.insert("body", syntax, chunks, &mut sink).await,
@@ -133,7 +148,7 @@ impl<'e> Upload<'e> {
             if has_file { Ok(()) } else { Err(Problem::invalid("the form has no file. Nothing was changed")) }
         };
         exchange.receive(exchange.caller.limits.transfer_timeout, reading).await?;
-        Ok(sink.uploaded)
+        Ok(sink)
     }
 }
 
@@ -141,6 +156,7 @@ impl<'e> Upload<'e> {
 struct Sink<'s> {
     to: &'s Destination,
     transaction: Option<&'s mut BulkTransaction>,
+    kept: Option<Vec<[Term; 3]>>,
     uploaded: Uploaded,
 }
 
@@ -233,6 +249,12 @@ impl Reader<'_> {
         let inserting = async {
             let (Destination::Graph(own) | Destination::Dataset(own)) = sink.to;
             while let Some(batch) = batches.recv().await {
+                if let Some(kept) = &mut sink.kept {
+                    SizeLimit { bytes: beam_client::TEXT_BYTES_MAX as u64, advice: "send fewer shapes" }
+                        .check(self.fact_bytes.load(Relaxed))?;
+                    kept.extend(batch.into_iter().map(|quad| quad.fact));
+                    continue;
+                }
                 for Quad { fact, graph } in batch {
                     if matches!(sink.to, Destination::Graph(_)) && graph != *own {
                         return Err(Problem::invalid(format!(

@@ -23,7 +23,8 @@ use beam_wire::command::Stamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::identity::Role;
 use beam_wire::ids::{LogIndex, Name};
-use beam_wire::message::log::{Appended, LogAppend, Proposal, Proposals};
+use beam_wire::message::Call;
+use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposal, Proposals};
 use beam_wire::quic::Handle;
 use futures::StreamExt;
 use openraft::errors::ClientWriteError;
@@ -55,10 +56,28 @@ pub(super) struct Appends {
 }
 
 /// Serves one stream of appends.
-pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppend>) -> Result<(), CallError> {
+pub(super) async fn append(appends: &Appends, call: Handle<LogAppend>) -> Result<(), CallError> {
+    serve(appends, call.request.clone(), call, |appended| appended).await
+}
+
+/// The same with the newest mark. This node has the entries up to an answer, unless the leader has given that, with a mark of its own.
+pub(super) async fn append_marked(appends: &Appends, call: Handle<LogAppendMarked>) -> Result<(), CallError> {
+    let newest_mark = || LogIndex(appends.readiness.store.newest_mark().max(appends.queue.mark_of_leaders()));
+    serve(appends, call.request.append.clone(), call, |appended| AppendedMarked {
+        appended,
+        newest_mark: newest_mark(),
+    })
+    .await
+}
+
+async fn serve<C: Call<Item = Proposals>>(
+    appends: &Appends,
+    LogAppend { epoch, forwarded }: LogAppend,
+    mut call: Handle<C>,
+    reply: impl Fn(Appended) -> C::Reply,
+) -> Result<(), CallError> {
     let Appends { group, readiness, queue, .. } = appends;
-    readiness.check_epoch(call.request.epoch)?;
-    let forwarded = call.request.forwarded;
+    readiness.check_epoch(epoch)?;
     if forwarded && !call.peer.identity.has_role(Role::Log) {
         return Err(CallError::never(Code::Denied, "permission denied: only log nodes forward entries"));
     }
@@ -78,7 +97,7 @@ pub(super) async fn append(appends: &Appends, mut call: Handle<LogAppend>) -> Re
                     pending_bytes -= pending.pop_front().map_or(0, |p| p.bytes);
                 }
                 let epoch = readiness.epoch()?;
-                call.reply(&Appended { epoch, indexes }).await?;
+                call.reply(&reply(Appended { epoch, indexes })).await?;
             }
             item = call.item(), if reads => match item? {
                 None => more = false,

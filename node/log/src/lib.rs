@@ -110,7 +110,18 @@ impl LogRole {
         let proves = matches!(kind, LogFollow | LogProve | LogPlace);
         raft || proves
             || kind == LogSeal
-            || matches!(kind, LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover)
+            || matches!(
+                kind,
+                LogAppend
+                    | LogAppendMarked
+                    | LogRead
+                    | LogTail
+                    | LogInfo
+                    | LogDiscard
+                    | LogStatus
+                    | LogChange
+                    | LogRecover
+            )
     }
 
     pub fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {

@@ -15,6 +15,7 @@ use openraft::async_runtime::WatchSender;
 /// Large futures are boxed: otherwise each heartbeat would allocate and copy as much as the largest of them.
 pub(super) async fn serve(log: &Log, backups: &KnownBackups, call: Incoming) -> Result<(), CallError> {
     match call.kind {
+        Kind::LogAppendMarked => Box::pin(append::append_marked(&log.appends(), call.open()?)).await,
         Kind::LogAppend => Box::pin(append::append(&log.appends(), call.open()?)).await,
         Kind::LogRead | Kind::LogFollow => {
             let reading = async {

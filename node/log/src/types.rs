@@ -2,7 +2,7 @@
 
 use super::runtime::Runtime;
 use beam_wire::Timestamp;
-use beam_wire::command::Stamp;
+use beam_wire::command::{Fence, Stamp};
 use beam_wire::ids::{Epoch, LogIndex, Name, Origin};
 use beam_wire::message::log::LeaderId;
 use bytes::Bytes;
@@ -42,7 +42,7 @@ pub const LAG_MAX: u64 = 4096;
 /// A command of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LogCommand {
-    /// A proposal. Of `body`, the log knows only the time in its stamp.
+    /// A proposal. Of `body`, the log knows only the time and the mark in its stamp.
     Data { origin: Origin, body: Bytes },
     /// Truncates the log: every log node drops the entries below `before`, in whole segments.
     Discard { before: u64 },
@@ -112,6 +112,11 @@ pub fn time_of(entry: &Entry) -> Option<Timestamp> {
         openraft::EntryPayload::Normal(LogCommand::Data { body, .. }) => Stamp::time_of(body),
         _ => None,
     }
+}
+
+/// Whether the fence of an entry is marked.
+pub fn is_marked(entry: &Entry) -> bool {
+    matches!(&entry.payload, openraft::EntryPayload::Normal(LogCommand::Data { body, .. }) if Fence::of(body).is_marked)
 }
 
 /// What readers get for an entry: Raft's own entries and the log's own commands are skips.

@@ -3,17 +3,19 @@
 use super::connect::Connection;
 use super::{Output, runtime};
 use anyhow::{Context, Result, bail};
-use beam_client::{Client, Settings};
+use beam_client::{Client, Inference, Settings};
 use beam_wire::Position;
 use serde_json::{Map, Value, json};
 use std::fmt;
 
 const UNION_DEFAULT_GRAPH: &str = "union-default-graph";
+const INFERENCE: &str = "inference";
 const PREFIX: &str = "prefix.";
 
 const KEYS: &str = "\
 Keys:
   union-default-graph   true: queries read all graphs together as their default graph; false by default
+  inference             none, rdfs or owl: the axioms that queries follow; none by default
   prefix.NAME           the namespace of NAME: on the command line, on the web page and in exports";
 
 #[derive(clap::Args)]
@@ -70,6 +72,7 @@ struct Show {
 #[derive(Clone, PartialEq, Eq)]
 enum Key {
     UnionDefaultGraph,
+    Inference,
     Prefix(String),
 }
 
@@ -116,7 +119,10 @@ impl Show {
 
 fn values(settings: Settings) -> Vec<(Key, Value)> {
     let prefixes = settings.prefixes.into_iter().map(|(name, namespace)| (Key::Prefix(name), json!(namespace)));
-    [(Key::UnionDefaultGraph, json!(settings.union_default_graph))].into_iter().chain(prefixes).collect()
+    [(Key::UnionDefaultGraph, json!(settings.union_default_graph)), (Key::Inference, json!(settings.inference.name()))]
+        .into_iter()
+        .chain(prefixes)
+        .collect()
 }
 
 async fn set(client: &Client, key: &Key, value: &str) -> Result<()> {
@@ -124,6 +130,10 @@ async fn set(client: &Client, key: &Key, value: &str) -> Result<()> {
         Key::UnionDefaultGraph => {
             let is_on = value.parse().ok().with_context(|| format!("{key} is true or false, not {value:?}"))?;
             client.set_union_default_graph(is_on).await?
+        }
+        Key::Inference => {
+            let level = Inference::ALL.into_iter().find(|level| level.name().eq_ignore_ascii_case(value));
+            client.set_inference(level.with_context(|| format!("{key} is none, rdfs or owl, not {value:?}"))?).await?
         }
         Key::Prefix(name) => {
             let in_brackets = value.strip_prefix('<').and_then(|rest| rest.strip_suffix('>'));
@@ -135,7 +145,11 @@ async fn set(client: &Client, key: &Key, value: &str) -> Result<()> {
 }
 
 async fn unset(client: &Client, key: &Key) -> Result<()> {
-    let Key::Prefix(name) = key else { return set(client, key, "false").await };
+    let name = match key {
+        Key::UnionDefaultGraph => return set(client, key, "false").await,
+        Key::Inference => return set(client, key, "none").await,
+        Key::Prefix(name) => name,
+    };
     match client.remove_prefix(name).await? {
         true => eprintln!("removed {key}"),
         false => eprintln!("{key} was not set"),
@@ -147,8 +161,9 @@ fn key(text: &str) -> Result<Key, String> {
     match text.strip_prefix(PREFIX) {
         Some(name) => Ok(Key::Prefix(name.strip_suffix(':').unwrap_or(name).to_owned())),
         None if text == UNION_DEFAULT_GRAPH => Ok(Key::UnionDefaultGraph),
+        None if text == INFERENCE => Ok(Key::Inference),
         None => Err(format!(
-            "the keys are {UNION_DEFAULT_GRAPH} and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
+            "the keys are {UNION_DEFAULT_GRAPH}, {INFERENCE} and {PREFIX}NAME, such as {PREFIX}ex. Settings of nodes are in topology.toml"
         )),
     }
 }
@@ -157,6 +172,7 @@ impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Key::UnionDefaultGraph => f.write_str(UNION_DEFAULT_GRAPH),
+            Key::Inference => f.write_str(INFERENCE),
             Key::Prefix(name) => write!(f, "{PREFIX}{name}"),
         }
     }

@@ -60,6 +60,11 @@ const EXAMPLES: &[(&str, &str)] = &[
     ),
     ("index list", "beam index list\nbeam index list --output json"),
     ("index drop", "beam index drop text --predicate rdfs:label"),
+    (
+        "validate",
+        "beam validate --shapes shapes.ttl\nbeam validate --shapes shapes.ttl --graph urn:people --at -1h --format ttl",
+    ),
+    ("inference check", "beam inference check\nbeam inference check --format csv"),
     ("status", "beam status\nbeam status --output json\nbeam status --queries"),
     ("cancel", "beam cancel 5f0c9a1e7b3d2c48"),
     ("allow", "beam allow 9b1d6e0c44a7f352"),

@@ -23,6 +23,7 @@ mod from_backup;
 mod history;
 mod http;
 mod index;
+mod inference;
 mod json;
 mod load;
 mod local;
@@ -47,6 +48,7 @@ mod threads;
 mod token;
 mod topology;
 mod update;
+mod validate;
 mod verify;
 mod views;
 
@@ -109,10 +111,14 @@ enum Command {
     History(history::Args),
     /// Undo transactions by a new one, and keep later work
     Revert(revert::Args),
-    /// Show and change the settings of the database: the default graph, and prefixes
+    /// Show and change the settings of the database: the default graph, inference, and prefixes
     Config(config::Args),
     /// Add, list and drop indexes for full-text search
     Index(index::Args),
+    /// Check the data against SHACL shapes; exits with 1 if it does not conform
+    Validate(validate::Args),
+    /// Show what inference makes of the ontology
+    Inference(inference::Args),
     /// Show the health of the cluster, and how to fix what is wrong
     Status(status::Args),
     /// End a running query
@@ -171,6 +177,8 @@ pub fn run() -> ExitCode {
         Command::Revert(args) => revert::run(args),
         Command::Config(args) => config::run(args),
         Command::Index(args) => index::run(args),
+        Command::Validate(args) => validate::run(args),
+        Command::Inference(args) => inference::run(args),
         Command::Status(args) => status::run(args),
         Command::Cancel(args) => queries::cancel(args),
         Command::Allow(args) => allow::run(args),

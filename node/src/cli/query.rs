@@ -1,7 +1,7 @@
 //! `beam query`: runs a SPARQL query, and prints its result to stdout.
 
 use super::connect::Connection;
-use super::sparql::DefaultGraph;
+use super::sparql::Visible;
 use super::sparql::hint::{self, Caller};
 use super::{plan, runtime, sparql, table};
 use anyhow::{Context, Result, bail};
@@ -39,7 +39,7 @@ pub struct Args {
     #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u32).range(1..))]
     memory_mib: Option<u32>,
     #[command(flatten)]
-    default_graph: DefaultGraph,
+    visible: Visible,
     #[command(flatten)]
     connection: Connection,
 }
@@ -93,7 +93,7 @@ pub fn run(args: Args) -> Result<()> {
         };
         let written = Written::new(&text, Request::Query, &known);
         let scope = Scope { memory_bytes: args.memory_mib.map(|mib| u64::from(mib) << 20), ..Scope::default() };
-        let statement = args.default_graph.statement(&written).scope(scope);
+        let statement = args.visible.statement(&written).scope(scope);
         let query = Query { client, written: &written, statement, position };
         if args.explain || args.analyze {
             return query.print_plan(args.analyze, args.format).await;

@@ -10,18 +10,21 @@ use beam_wire::Code;
 use std::io::Read;
 use std::path::Path;
 
-/// What the default graph is.
+/// Which facts a text reads.
 #[derive(clap::Args, Clone, Copy)]
-pub struct DefaultGraph {
+pub struct Visible {
     /// Read all graphs as one default graph; by default the setting of the database decides (`beam config`)
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub union_default_graph: Option<bool>,
+    /// Also read the facts that follow from the ontology; by default the setting of the database decides
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub infer: Option<bool>,
 }
 
-impl DefaultGraph {
+impl Visible {
     /// What is sent for a text.
     pub fn statement(self, written: &Written<'_>) -> Statement {
-        Statement::new(written.complete()).union_default_graph(self.union_default_graph)
+        Statement::new(written.complete()).union_default_graph(self.union_default_graph).infer(self.infer)
     }
 }
 

@@ -1,7 +1,7 @@
 //! `beam update`: runs a SPARQL update as one transaction.
 
 use super::connect::Connection;
-use super::sparql::DefaultGraph;
+use super::sparql::Visible;
 use super::sparql::hint::{self, Caller};
 use super::{Output, runtime, sparql};
 use anyhow::{Result, ensure};
@@ -21,7 +21,7 @@ pub struct Args {
     #[arg(long, value_enum, default_value_t = Output::Table)]
     output: Output,
     #[command(flatten)]
-    default_graph: DefaultGraph,
+    visible: Visible,
     #[command(flatten)]
     connection: Connection,
 }
@@ -39,7 +39,7 @@ pub fn run(args: Args) -> Result<()> {
             "--archived needs a continuous backup, and the cluster has none. Nothing was changed: start one with \
              `beam backup URL --follow`"
         );
-        let statement = args.default_graph.statement(&written);
+        let statement = args.visible.statement(&written);
         let version = commit(client, &written, &statement, args.output, Caller::Command).await?;
         if args.archived {
             client.archived(version).await?;

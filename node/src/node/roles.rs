@@ -193,9 +193,9 @@ impl Service for Roles {
                 let metrics = self.metrics();
                 return async move { call.open::<self::NodeMetrics>()?.reply(&metrics.await?).await }.boxed();
             }
-            LogAppend | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange | LogRecover | RaftPipe
-            | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve | LogPlace | LogWitness
-            | LogSeal | LogClock | LogStamps | LogBackups | LogBackupNote => {
+            LogAppend | LogAppendMarked | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange
+            | LogRecover | RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve
+            | LogPlace | LogWitness | LogSeal | LogClock | LogStamps | LogBackups | LogBackupNote => {
                 let running = self.running();
                 let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
                 running.serve_log(call).or_else(refusal)

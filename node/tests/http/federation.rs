@@ -55,7 +55,7 @@ fn redirects_addresses_bytes_time_and_calls_are_checked() {
     let (_home, beam) = allowing(&[&other.url, &by_name], "calls = 2\nresponse_mib = 1\ntimeout_ms = 1500");
     let at = |path: &str| format!("{}/{path}", other.url);
     assert_eq!(beam.query(&service(&at("to?/sparql"))).rows(), "0");
-    fails(&beam, &at(&format!("to?{}/sparql", unlisted.url)), "not allowed");
+    fails(&beam, &at(&format!("to?{}/sparql", unlisted.url)), "it redirects to");
     fails(&beam, &format!("{by_name}/sparql"), "networks = ");
     assert!(unlisted.take_requests().is_empty());
     let failures = [

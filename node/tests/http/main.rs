@@ -13,6 +13,7 @@ mod page;
 mod protocol;
 mod proxies;
 mod settings;
+mod shapes;
 mod shares;
 mod store;
 mod telemetry;

@@ -4,6 +4,7 @@ use crate::cluster::{Expect, Home, source};
 use crate::other_store::OtherStore;
 
 /// `toml` is added to the topology, `turtle` is stored, `sh` and `sparql` are run, and `csv` is the answer of the query before it.
+/// Turtle that begins with a comment is the file of that name. A command that says `# fails` must exit with 1.
 fn run(page: &str, adapt: impl Fn(String) -> String) {
     let text = adapt(std::fs::read_to_string(source("docs").join(page)).unwrap());
     let blocks = Vec::from_iter(text.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap()));
@@ -15,8 +16,18 @@ fn run(page: &str, adapt: impl Fn(String) -> String) {
     let mut answer = None;
     for (language, code) in blocks {
         match language {
+            "turtle" if code.starts_with("# ") => {
+                std::fs::write(home.path(code[2..].lines().next().unwrap()), code).unwrap()
+            }
             "turtle" => assert!(beam.post("/store?default", "text/turtle", code).reply().status < 300, "{code}"),
-            "sh" => code.lines().for_each(|line| drop(home.run(line.strip_prefix("beam ").unwrap()).expect(line))),
+            "sh" => {
+                for line in code.lines() {
+                    let (command, comment) =
+                        line.strip_prefix("beam ").map(|own| own.split_once(" # ").unwrap_or((own, ""))).unwrap();
+                    let output = home.command(&command.replace('\'', "")).output().unwrap();
+                    assert_eq!(output.status.code(), Some(comment.starts_with("fails").into()), "{line}: {output:?}");
+                }
+            }
             "sparql" if code.contains("SELECT") => {
                 answer = Some(beam.query(code).header("accept", "text/csv").expect(200).text())
             }
@@ -36,4 +47,14 @@ fn text_search() {
 fn federation() {
     let other = OtherStore::with("<urn:oslo> <urn:name> 'Oslo' . <urn:rome> <urn:name> 'Rome' .");
     run("federation.md", |text| text.replace("https://data.example.org", &other.url));
+}
+
+#[test]
+fn shacl() {
+    run("shacl.md", |text| text);
+}
+
+#[test]
+fn inference() {
+    run("inference.md", |text| text);
 }

@@ -12,6 +12,10 @@ use beam_wire::env::Sizes;
 use oxrdf::{Dataset, GraphName, NamedOrBlankNode, Triple};
 use std::time::Duration;
 
+pub const PREFIXES: &str =
+    "PREFIX : <x:> PREFIX text: <http://jena.apache.org/text#> PREFIX sh: <http://www.w3.org/ns/shacl#>
+    PREFIX rdfs: <http://www.w3.org/2000/01/rdf-schema#> PREFIX owl: <http://www.w3.org/2002/07/owl#>";
+
 pub struct Cluster {
     /// What queries read.
     pub position: Position,
@@ -19,6 +23,8 @@ pub struct Cluster {
     pub sizes: Sizes,
     /// An admin.
     pub client: Client,
+    /// Whether queries see inferred facts.
+    pub infer: Option<bool>,
     is_union: bool,
     local: Option<Local>,
     pub runtime: tokio::runtime::Runtime,
@@ -63,6 +69,7 @@ impl Cluster {
             sizes,
             client,
             is_union: false,
+            infer: None,
             local: Some(local),
             runtime,
             _directory: directory,
@@ -77,14 +84,19 @@ impl Cluster {
         self.runtime.block_on(Client::connect(env, options)).unwrap()
     }
 
+    /// Runs an update with [`PREFIXES`].
+    pub fn write(&self, update: &str) -> Result<(), beam_client::ClientError> {
+        self.runtime.block_on(self.client.update(&format!("{PREFIXES} {update}"))).map(drop)
+    }
+
     /// The newest version.
     pub fn version(&self) -> Position {
         Position::Exact(self.runtime.block_on(self.client.query_all("ASK {}", Position::Latest)).unwrap().version)
     }
 
-    fn content(&self) -> Dataset {
+    pub fn content(&self) -> Dataset {
         let (_, rows) =
-            self.query("SELECT ?s ?p ?o ?g { { GRAPH <urn:x-arq:DefaultGraph> { ?s ?p ?o } } UNION { GRAPH ?g { ?s ?p ?o } } }", None).unwrap();
+            self.query("SELECT ?s ?p ?o ?g FROM <http://www.ontotext.com/explicit> { { GRAPH <urn:x-arq:DefaultGraph> { ?s ?p ?o } } UNION { GRAPH ?g { ?s ?p ?o } } }", None).unwrap();
         let quad = |row: Vec<_>| {
             let [Some(s), Some(p), Some(o), graph]: [Option<oxrdf::Term>; 4] = row.try_into().unwrap() else {
                 panic!("unbound")
@@ -128,7 +140,9 @@ impl Database for Cluster {
     }
 
     fn query(&self, text: &str, base: Option<&str>) -> Result<Table, String> {
-        let asked = async { self.client.query_statement(&statement(text, base), self.position).await?.all().await };
+        let asked = async {
+            self.client.query_statement(&statement(text, base).infer(self.infer), self.position).await?.all().await
+        };
         let result = self.runtime.block_on(asked).map_err(|error| error.to_string())?;
         let triples = result.triples.into_iter().map(|triple| triple.map(Some).into());
         Ok((result.shape, convert(&result.rows.into_iter().chain(triples).collect::<Vec<_>>())))
@@ -146,4 +160,19 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         self.runtime.block_on(self.local.take().expect("it runs").stop());
     }
+}
+
+pub fn sorted(rows: Vec<Vec<Option<oxrdf::Term>>>) -> Vec<String> {
+    let mut rows =
+        Vec::from_iter(rows.iter().map(|row| String::from_iter(row.iter().flatten().map(|term| format!("{term} ")))));
+    rows.sort();
+    rows
+}
+
+pub fn select(pattern: &str) -> String {
+    format!("{PREFIXES} SELECT * {{ {pattern} }}")
+}
+
+pub fn rows(database: &dyn Database, pattern: &str) -> Vec<String> {
+    sorted(database.query(&select(pattern), None).expect(pattern).1)
 }

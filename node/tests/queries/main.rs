@@ -2,7 +2,9 @@
 
 mod cluster;
 mod differential;
+mod inference;
 mod search;
+mod shapes;
 mod union;
 
 use beam_engine::testing::w3c::run_suites;

@@ -1,13 +1,12 @@
 //! Searches in indexes give what a scan of the same facts in memory gives, with the same scores.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, PREFIXES, rows, select, sorted};
 use beam_client::{Analyzer, GraphSet, Position, SETTINGS_GRAPH, Scope, Statement};
 use beam_engine::testing::{Database, Memory, convert};
 use beam_testbed::eventually;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
-const PREFIXES: &str = "PREFIX text: <http://jena.apache.org/text#> PREFIX : <x:>";
 const WORDS: [&str; 12] =
     ["river", "Rivers", "bank", "café", "CAFE", "the", "the", "running", "runs", "東京都", "Straße", "a-b"];
 const QUERIES: [&str; 11] = [
@@ -32,21 +31,6 @@ const PATTERNS: [&str; 6] = [
     "(?s ?score ?text ?g ?p) text:query ('@' 7)",
     "?s % ?any FILTER NOT EXISTS { ?s text:query (% '@') }",
 ];
-
-fn sorted(rows: Vec<Vec<Option<oxrdf::Term>>>) -> Vec<String> {
-    let mut rows =
-        Vec::from_iter(rows.iter().map(|row| String::from_iter(row.iter().flatten().map(|term| format!("{term} ")))));
-    rows.sort();
-    rows
-}
-
-fn select(pattern: &str) -> String {
-    format!("{PREFIXES} SELECT * {{ {pattern} }}")
-}
-
-fn rows(database: &dyn Database, pattern: &str) -> Vec<String> {
-    sorted(database.query(&select(pattern), None).expect(pattern).1)
-}
 
 fn random_fact(random: &mut StdRng) -> String {
     let text = Vec::from_iter((0..random.random_range(1..5)).map(|_| *WORDS.choose(random).unwrap())).join(" ");
@@ -129,6 +113,15 @@ fn hidden_graphs_change_no_score(cluster: &Cluster, memory: &Memory) {
     let found =
         cluster.runtime.block_on(async { cluster.client.query_statement(&query, Position::Latest).await?.all().await });
     assert_eq!(sorted(convert(&found.unwrap().rows)), rows(memory, &format!("GRAPH :g1 {search}")));
+}
+
+#[test]
+fn a_named_subject_is_found_beyond_the_limit_and_the_default_graph_has_a_name() {
+    let mut memory = Memory::default();
+    let facts = memory.update("INSERT DATA { <x:a> <x:p> 'river' . <x:b> <x:p> 'a long river' }", None).unwrap();
+    memory.replace(&facts);
+    assert_eq!(rows(&memory, "(:b ?score) text:query (:p 'river' 1)").len(), 1);
+    assert_eq!(rows(&memory, "?s text:query (:p 'river' 'graph:urn:x-arq:DefaultGraph')").len(), 2);
 }
 
 #[test]

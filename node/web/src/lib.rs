@@ -74,7 +74,14 @@ impl Web {
         let encoded = |query| url::form_urlencoded::Serializer::new(String::new()).append_pair("query", query).finish();
         let mut form = query.map(encoded).map(Bytes::from);
         let mut url = url.to_owned();
-        for _ in 0..=REDIRECTS_MAX {
+        for redirects in 0..=REDIRECTS_MAX {
+            let refused = |error| {
+                if redirects == 0 {
+                    error
+                } else {
+                    WebError::Refused(format!("it redirects to <{url:.300}>, and {error}"))
+                }
+            };
             let mut request = match &form {
                 Some(form) => {
                     self.client.post(&url).header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form.clone())
@@ -82,7 +89,7 @@ impl Web {
                 None => self.client.get(&url),
             };
             if let Some(policy) = &self.policy
-                && let Some(file) = listed(policy, &url)?
+                && let Some(file) = listed(policy, &url).map_err(refused)?
             {
                 request = request.header(AUTHORIZATION, authorization(file)?);
             }

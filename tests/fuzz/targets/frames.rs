@@ -30,7 +30,8 @@ fn frames(bytes: &[u8]) {
 fn call_of_kind(kind: Kind, bytes: &[u8]) {
     let call = match kind {
         Kind::Hello => call::<hello::Greeting>,
-        Kind::LogAppend => call::<log::LogAppend>,
+        Kind::LogAppendMarked => call::<log::LogAppendMarked>,
+Kind::LogAppend => call::<log::LogAppend>,
         Kind::LogRead => call::<log::LogRead>,
         Kind::LogTail => call::<log::LogTail>,
         Kind::LogInfo => call::<log::LogInfo>,

@@ -19,7 +19,7 @@ pub use body::CommandError;
 pub use builder::Builder;
 pub use bulk::{Bulk, CLEARS_MAX, JOINED_BYTES_MAX, PARTS_MAX, PIECES_MAX, Part, PartBuilder, Piece};
 pub use size::{FACT_BYTES_MAX, TooLarge};
-pub use stamp::{Stamp, Writer};
+pub use stamp::{Fence, Stamp, Writer};
 
 use crate::fact::Fact;
 use crate::ids::{Epoch, LogIndex, Name, TransactionId};
@@ -179,6 +179,8 @@ pub enum Rejection {
     SecondGenesis,
     /// A part that it names is not in the log, has expired, or belongs to another transaction.
     PartMissing,
+    /// Its [`Fence`] does not admit it. Nothing else stands against it.
+    Fenced,
 }
 
 impl Transact {

@@ -8,12 +8,14 @@
 //!  +--------+----+----------+-----------------+-----------------------------+
 //! ```
 //!
+//! With 03 in the place of 02, a [`Fence`] in postcard follows the writer.
+//!
 //! An api node puts the stamp before a body, and the leader of the log sets its time. The stamp is a part of the entry, so it stays the
 //! same in every copy, backup and restore of the log.
 
 use super::STAMP_FORMAT;
 use crate::codec;
-use crate::ids::Name;
+use crate::ids::{LogIndex, Name};
 use crate::time::Timestamp;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -22,6 +24,7 @@ use std::fmt;
 /// In the place where other bodies name their compression, it has a 2.
 const HEAD: [u8; 3] = [STAMP_FORMAT.to_le_bytes()[0], STAMP_FORMAT.to_le_bytes()[1], 2];
 
+const FENCED_HEAD: [u8; 3] = [HEAD[0], HEAD[1], 3];
 const NO_TIME: Timestamp = Timestamp(0);
 
 /// When a transaction was appended, and by whom.
@@ -31,6 +34,42 @@ pub struct Stamp {
     pub time: Timestamp,
     /// Who sent it.
     pub writer: Writer,
+}
+
+/// What keeps a transaction from committing under other SHACL shapes than those that it was validated with.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fence {
+    /// It was validated with the shapes at this index. Views reject it if a marked transaction was committed later.
+    pub checked_at: LogIndex,
+    /// It may change the shapes.
+    pub is_marked: bool,
+}
+
+impl Fence {
+    /// A transaction with this fence is never committed. Its verdict shows whether anything else stands against it.
+    pub const NEVER: Fence = Fence { checked_at: LogIndex(u64::MAX), is_marked: false };
+
+    /// That of a body; the default if it has none.
+    pub fn of(body: &[u8]) -> Fence {
+        Some(body)
+            .filter(|body| body.starts_with(&FENCED_HEAD))
+            .and_then(parts)
+            .map(|(_, fence, _)| fence)
+            .unwrap_or_default()
+    }
+
+    /// Whether it lets the entry at `index` pass. `marked` is the last marked transaction that was committed.
+    pub fn admits(self, marked: LogIndex, index: LogIndex) -> bool {
+        (marked..index).contains(&self.checked_at)
+    }
+}
+
+fn parts(body: &[u8]) -> Option<(Stamp, Fence, &[u8])> {
+    let (head, rest) = body.split_first_chunk().filter(|(head, _)| [HEAD, FENCED_HEAD].contains(head))?;
+    let (time, rest) = rest.split_first_chunk()?;
+    let (writer, rest) = codec::take(rest).ok()?;
+    let (fence, rest) = if *head == HEAD { (Fence::default(), rest) } else { codec::take(rest).ok()? };
+    Some((Stamp { time: Timestamp(u64::from_le_bytes(*time)), writer }, fence, rest))
 }
 
 /// The sender of a transaction.
@@ -59,14 +98,19 @@ impl Stamp {
 
     /// The body of a transaction with this stamp before it.
     pub fn put_on(&self, body: &[u8]) -> Bytes {
-        [&HEAD[..], &self.time.0.to_le_bytes(), &codec::encode(&self.writer), body].concat().into()
+        self.put_with(Fence::default(), body)
+    }
+
+    /// The same with a fence.
+    pub fn put_with(&self, fence: Fence, body: &[u8]) -> Bytes {
+        let (head, fence) =
+            if fence == Fence::default() { (HEAD, Vec::new()) } else { (FENCED_HEAD, codec::encode(&fence)) };
+        [&head[..], &self.time.0.to_le_bytes(), &codec::encode(&self.writer), &fence, body].concat().into()
     }
 
     /// The stamp of a body, and the rest. None if it has no valid stamp.
     pub fn split(body: &[u8]) -> Option<(Stamp, &[u8])> {
-        let (time, rest) = body.strip_prefix(&HEAD)?.split_first_chunk()?;
-        let (writer, rest) = codec::take(rest).ok()?;
-        Some((Stamp { time: Timestamp(u64::from_le_bytes(*time)), writer }, rest))
+        parts(body).map(|(stamp, _, rest)| (stamp, rest))
     }
 
     /// A body without its stamp, if it has one.
@@ -81,8 +125,8 @@ impl Stamp {
 
     /// The same body with a time, if it has a stamp without one. Any other body stays as it is.
     pub fn with_time(body: &Bytes, time: Timestamp) -> Bytes {
-        match Stamp::split(body) {
-            Some((stamp, rest)) if stamp.time == NO_TIME => Stamp { time, ..stamp }.put_on(rest),
+        match parts(body) {
+            Some((stamp, fence, rest)) if stamp.time == NO_TIME => Stamp { time, ..stamp }.put_with(fence, rest),
             _ => body.clone(),
         }
     }

@@ -11,7 +11,7 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
     match kind {
         Hello => (&[Log, View, Api], Some(ClientRole::Reader)),
         // Api nodes append and truncate; log nodes forward that to their leader.
-        LogAppend | LogDiscard => (&[Log, Api], Some(ClientRole::Admin)),
+        LogAppend | LogAppendMarked | LogDiscard => (&[Log, Api], Some(ClientRole::Admin)),
         // It has the epochs, and for spares the drained datacenters.
         LogStatus => (&[Log, View, Api], Some(ClientRole::Admin)),
         // Views follow; api nodes read for watchers and for the outcome of transactions.
@@ -196,6 +196,7 @@ mod tests {
         ViewSearch     - - A  - - a
         ViewIndexes    - - A  - - a
         ApiIndexes     - - -  r w a
+        LogAppendMarked L - A  - - a
     ";
 
     fn identity(uri: &str) -> Identity {

@@ -65,6 +65,24 @@ pub struct Appended {
 
 call!(LogAppend, items Proposals -> Appended);
 
+/// As [`LogAppend`], for a caller that acknowledges writes before their verdicts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogAppendMarked {
+    /// The call.
+    pub append: LogAppend,
+}
+
+/// As [`Appended`], with what the log knows of [fences](crate::command::Fence).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppendedMarked {
+    /// The indexes.
+    pub appended: Appended,
+    /// No entry after this one and up to those indexes is marked.
+    pub newest_mark: LogIndex,
+}
+
+call!(LogAppendMarked, items Proposals -> AppendedMarked);
+
 /// Reads committed entries, starting at an index.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogRead {

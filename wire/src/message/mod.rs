@@ -159,6 +159,7 @@ kinds! {
     ViewSearch = 157,
     ViewIndexes = 158,
     ApiIndexes = 159,
+    LogAppendMarked = 160,
 }
 
 impl Kind {

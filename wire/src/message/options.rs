@@ -20,6 +20,22 @@ pub struct RequestOptions {
     pub tenant: Option<Name>,
     /// SERVICE and LOAD may call the URLs that the operator has listed. Older gateways know no such right, so it must be asked for.
     pub federates: bool,
+    /// Whether it sees inferred facts; none for the setting of the database.
+    pub infer: Option<bool>,
+    /// What is done with the text of a query.
+    pub purpose: Purpose,
+}
+
+/// Work that reads one version and streams its result travels as a query, so it has the same limits, rights and hedges.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Purpose {
+    /// The query is answered.
+    #[default]
+    Answer,
+    /// The template of a CONSTRUCT has SHACL shapes. The result is the report on its default graph.
+    Validate,
+    /// The result lists the axioms that inference ignores, whatever the text is.
+    CheckAxioms,
 }
 
 /// As [`ApiQuery`], within a scope and with options.
@@ -83,6 +99,10 @@ pub struct ViewQueryWith {
     pub query: ViewQuery,
     /// See [`RequestOptions`].
     pub union_default_graph: Option<bool>,
+    /// See [`RequestOptions`].
+    pub infer: Option<bool>,
+    /// See [`RequestOptions`].
+    pub purpose: Purpose,
 }
 
 call!(ViewQueryWith -> ResultChunk);

@@ -12,8 +12,10 @@ use beam_wire::message::health::*;
 use beam_wire::message::hello::*;
 use beam_wire::message::history;
 use beam_wire::message::log::*;
+use beam_wire::message::log::{AppendedMarked, LogAppendMarked};
 use beam_wire::message::metrics::*;
 use beam_wire::message::node::*;
+use beam_wire::message::options::Purpose;
 use beam_wire::message::options::*;
 use beam_wire::message::query::*;
 use beam_wire::message::raft::*;
@@ -150,7 +152,10 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
         Kind::ViewQueryWith => {
             let (sparql, scope, wanted) = ("ASK {}".into(), Scope::default(), Wanted::Result);
             let query = ViewQuery { at: version(), sparql, base_iri: None, scope, wanted, repeatable: true };
-            samples.add("one", ViewQueryWith { query, union_default_graph: Some(true) });
+            samples.add(
+                "one",
+                ViewQueryWith { query, union_default_graph: Some(true), infer: None, purpose: Purpose::CheckAxioms },
+            );
             names::<ViewQueryWith>(kind)
         }
         Kind::ViewTraverseWith => {
@@ -171,6 +176,12 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             samples.add("two", Proposals { proposals: vec![first, second] });
             samples.add("two", Appended { epoch: Epoch(3), indexes: vec![LogIndex(1), LogIndex(300)] });
             names::<LogAppend>(kind)
+        }
+        Kind::LogAppendMarked => {
+            samples.add("client", LogAppendMarked { append: LogAppend { epoch: None, forwarded: false } });
+            let appended = Appended { epoch: Epoch(3), indexes: vec![LogIndex(300)] };
+            samples.add("one", AppendedMarked { appended, newest_mark: LogIndex(7) });
+            names::<LogAppendMarked>(kind)
         }
         Kind::LogRead => {
             samples.add("follow", LogRead { epoch: Some(Epoch(3)), from: LogIndex(1), follow: true });
@@ -735,6 +746,8 @@ fn query_with() -> ApiQueryWith {
     let options = RequestOptions {
         union_default_graph: Some(false),
         protects_settings: true,
+        infer: Some(true),
+        purpose: Purpose::Validate,
         tenant: Some(name("a")),
         federates: true,
     };

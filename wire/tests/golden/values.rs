@@ -239,5 +239,6 @@ pub fn verdicts() -> Vec<(&'static str, Verdict)> {
         ("before-genesis", Verdict::Rejected(Rejection::BeforeGenesis)),
         ("second-genesis", Verdict::Rejected(Rejection::SecondGenesis)),
         ("part-missing", Verdict::Rejected(Rejection::PartMissing)),
+        ("fenced", Verdict::Rejected(Rejection::Fenced)),
     ]
 }

@@ -109,7 +109,8 @@ impl Inverse<'_> {
             while let Some(page) = pages.try_next().await? {
                 let mut remaining = Vec::with_capacity(page.len());
                 for change in page {
-                    if !self.conflicts.skips(&change.fact) && !later.has(&change.fact).await? {
+                    let is_data = change.fact.graph != beam_wire::settings::RESERVED.shapes;
+                    if is_data && !self.conflicts.skips(&change.fact) && !later.has(&change.fact).await? {
                         remaining.push(change);
                     }
                 }

@@ -59,6 +59,12 @@ impl Past {
         if undone.graphs == GraphChoice::Only(RESERVED.settings) {
             return Err(CallError::never(Code::Invalid, "settings are not reverted: change them with `beam config`"));
         }
+        if undone.graphs == GraphChoice::Only(RESERVED.shapes) {
+            return Err(CallError::never(
+                Code::Invalid,
+                "shapes are not reverted: export the earlier ones with --at, and load them",
+            ));
+        }
         self.transactions.format.check_takes_bulks().await?;
         let progress = AtomicU64::new(0);
         let mut working = pin!(async {
@@ -132,9 +138,8 @@ impl Reverting<'_> {
         }
 
         let transact = Builder::new().build(checked.epoch, id, checked.index, self.reads(&conflicts));
-        // Its verdict also depends on its parts.
-        let preconditions = Preconditions { blind: false, ..Preconditions::of(&transact) };
         let bulk = Bulk { transact, clears: Vec::new(), parts };
+        let preconditions = Preconditions::of_bulk(&bulk);
         bulk.check_size().map_err(too_large)?;
         let version =
             match transactions.commit(preconditions, Command::Bulk(bulk).encode(), writer, true, deadline).await? {

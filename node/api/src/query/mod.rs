@@ -10,7 +10,7 @@ use crate::settings::Settings;
 use crate::source::Sources;
 use crate::version::Versions;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{DefaultGraph, Event, Limits, Options, Remote, execute};
+use beam_engine::{Event, Options, Remote, execute};
 use beam_engine::{QueryError, Reads, Text};
 use beam_fanout::Tally;
 use beam_fanout::exposure::{Exposure, Origin, Requests};
@@ -23,6 +23,7 @@ use beam_wire::message::options::{ApiExplainWith, ApiQueryWith, RequestOptions, 
 use beam_wire::message::query::{ApiExplain, ApiQueries, QueryPlan, ViewQuery, Wanted};
 use beam_wire::message::scope::{ApiQueryScoped, Scope};
 use beam_wire::quic::Handle;
+use beam_wire::settings::QuerySettings;
 use beam_wire::{CallError, Position, Version};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use futures::{FutureExt, TryFutureExt};
@@ -231,24 +232,40 @@ impl Queries {
             let memory_bytes_max = limits.memory_bytes_max;
             let source = Lookups { tally, memory_bytes_max, exposure: Some(exposure), ..self.sources.at(at, deadline) };
             let data = Remote { source: &source, facts_max: limits.facts_max, sizes: source.fanout.sizes().clone() };
-            let union_default_graph = options.union_default_graph;
+            let RequestOptions { union_default_graph, infer, purpose, .. } = options;
             let mut events = match &parsed {
                 Some(query) => {
-                    let run = |default_graph| -> BoxStream<'_, Result<Event, CallError>> {
+                    let (choices, limits, data) = (query.choices(union_default_graph, infer), &limits, &data);
+                    let run = move |settings| -> BoxStream<'_, Result<Event, CallError>> {
                         let (version, reads) = (Some(at), reads.then(Reads::default));
-                        let limits = Limits { default_graph, ..limits.clone() };
-                        let options = Options { wanted, version, repeatable, reads, ..Options::new(&self.env, limits) };
-                        execute(query, &data, options).err_into().boxed()
+                        let limits = choices.apply(settings, limits.clone());
+                        let schemas = Some(self.sources.schemas.clone());
+                        let options = Options {
+                            wanted,
+                            version,
+                            repeatable,
+                            reads,
+                            purpose,
+                            schemas,
+                            ..Options::new(&self.env, limits)
+                        };
+                        execute(query, data, options).err_into().boxed()
                     };
-                    match union_default_graph {
-                        None if query.reads_default_graph() => self.by_setting(at, deadline, run),
-                        chosen => run(DefaultGraph::chosen(chosen)),
+                    if choices.need_settings() {
+                        self.by_setting(at, deadline, run)
+                    } else {
+                        run(QuerySettings::default())
                     }
                 }
                 None => {
                     let scope = Scope { memory_bytes: Some(limits.memory_bytes_max as u64), ..scope };
                     let query = ViewQuery { at, sparql, base_iri, scope, wanted, repeatable };
-                    self.in_a_view(ViewQueryWith { query, union_default_graph }, exposure, deadline, &source.tally)
+                    self.in_a_view(
+                        ViewQueryWith { query, union_default_graph, infer, purpose },
+                        exposure,
+                        deadline,
+                        &source.tally,
+                    )
                 }
             };
             while let Some(event) =
@@ -263,17 +280,17 @@ impl Queries {
         }))
     }
 
-    /// The events of a query that reads the default graph which the setting gives. The first one waits until that is known.
+    /// The events of a query that depends on the settings. The first one waits until those are known.
     fn by_setting<'a>(
         &'a self,
         at: Version,
         deadline: Instant,
-        run: impl Fn(DefaultGraph) -> BoxStream<'a, Result<Event, CallError>> + Send + 'a,
+        run: impl Fn(QuerySettings) -> BoxStream<'a, Result<Event, CallError>> + Send + 'a,
     ) -> BoxStream<'a, Result<Event, CallError>> {
-        let begin = move |default_graph| {
-            let begun = run(default_graph).into_future();
+        let begin = move |settings| {
+            let begun = run(settings).into_future();
             begun.map(|(first, rest)| Ok(stream::iter(first).chain(rest))).boxed()
         };
-        self.settings.with_default_graph(at, deadline, begin).try_flatten_stream().boxed()
+        self.settings.run_with(at, deadline, begin).try_flatten_stream().boxed()
     }
 }

@@ -1,4 +1,4 @@
-//! Who may write the settings, and when. Nothing is inserted under the names of the union and of the default graph.
+//! Who may write the settings and the shapes, and when. Nothing is inserted under the names of the union and of the default graph.
 
 use super::Settings;
 use crate::transact::Transactions;
@@ -8,7 +8,7 @@ use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::Entry;
 use beam_wire::message::node::NodeKinds;
 use beam_wire::quic::{Lane, NodeAddress};
-use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, UNION_GRAPH};
+use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Role, Term, TermId};
 use futures::future::join_all;
 use std::time::Duration;
@@ -26,22 +26,36 @@ pub(crate) enum SettingsWrite {
     Deletes,
     /// No api node may be of an older release.
     Inserts,
+    /// The same for the graph of the shapes.
+    Shapes,
     /// Every api node must show that it is not.
     TurnsUnionOn,
 }
 
 impl SettingsWrite {
     pub(crate) fn of_transact(transact: &Transact) -> Result<SettingsWrite, CallError> {
-        SettingsWrite::of(&transact.terms, &[], [&transact.deletes, &transact.inserts])
+        let facts = [&transact.deletes[..], &transact.inserts];
+        let of_shapes =
+            if writes_shapes(&transact.terms, &[], facts) { SettingsWrite::Shapes } else { SettingsWrite::None };
+        Ok(of_shapes.max(SettingsWrite::of(&transact.terms, &[], facts)?))
     }
 
     pub(crate) fn of_part(part: &Part) -> Result<SettingsWrite, CallError> {
+        // The node that commits its transaction would not know that the shapes change.
+        if writes_shapes(&part.terms, &part.known, [&part.deletes, &part.inserts]) {
+            let message = "a large transaction cannot write shapes: load them by themselves, or by a SPARQL update. Nothing was changed";
+            return Err(CallError::never(Code::TooLarge, message));
+        }
         SettingsWrite::of(&part.terms, &part.known, [&part.deletes, &part.inserts])
     }
 
     pub(crate) fn of_bulk(bulk: &Bulk) -> Result<SettingsWrite, CallError> {
-        let clears = bulk.clears.contains(&beam_wire::fact::GraphPattern::Named(RESERVED.settings));
-        let of_clears = if clears { SettingsWrite::Deletes } else { SettingsWrite::None };
+        let of_clears =
+            match RESERVED.system().map(|graph| bulk.clears.contains(&beam_wire::fact::GraphPattern::Named(graph))) {
+                [_, true] => SettingsWrite::Shapes,
+                [true, _] => SettingsWrite::Deletes,
+                _ => SettingsWrite::None,
+            };
         Ok(of_clears.max(SettingsWrite::of_transact(&bulk.transact)?))
     }
 
@@ -57,17 +71,14 @@ impl SettingsWrite {
     pub(crate) fn of_insert(fact: &Fact) -> SettingsWrite {
         match fact {
             fact if *fact == RESERVED.union_is_on => SettingsWrite::TurnsUnionOn,
-            fact if fact.graph == RESERVED.settings => SettingsWrite::Inserts,
+            fact if RESERVED.is_system(&fact.graph) => SettingsWrite::Inserts,
             _ => SettingsWrite::None,
         }
     }
 
     /// The table of terms goes on with the ids in `known`. Receipts are no settings.
     fn of(terms: &[Term], known: &[TermId], [deletes, inserts]: [&[FactRef]; 2]) -> Result<SettingsWrite, CallError> {
-        let position = |name: &str, id: TermId| {
-            let with_text = terms.iter().position(|term| matches!(term, Term::Iri(iri) if iri == name));
-            with_text.or_else(|| Some(terms.len() + known.iter().position(|own| *own == id)?)).map(|i| i as u32)
-        };
+        let position = |name, id| position(terms, known, name, id);
         let is_filled = |graph: u32| inserts.iter().any(|fact| fact.graph == Some(graph));
         if position(UNION_GRAPH, RESERVED.union).is_some_and(is_filled) {
             return Err(QueryError::writes_union().into());
@@ -88,11 +99,28 @@ impl SettingsWrite {
     }
 }
 
+/// The number of an IRI in a table of terms.
+fn position(terms: &[Term], known: &[TermId], name: &str, id: TermId) -> Option<u32> {
+    let with_text = terms.iter().position(|term| matches!(term, Term::Iri(iri) if iri == name));
+    with_text.or_else(|| Some(terms.len() + known.iter().position(|own| *own == id)?)).map(|i| i as u32)
+}
+
+/// Whether some facts are in the graph of the shapes.
+pub(crate) fn writes_shapes(terms: &[Term], known: &[TermId], facts: [&[FactRef]; 2]) -> bool {
+    let graph = position(terms, known, SHAPES_GRAPH, RESERVED.shapes);
+    graph.is_some() && facts.into_iter().flatten().any(|fact| fact.graph == graph)
+}
+
 impl Settings {
     /// Refuses a write unless the client may make it, and no api node would ignore it.
     pub(crate) async fn check(&self, write: SettingsWrite, is_admin: bool) -> Result<(), CallError> {
         if write > SettingsWrite::None && !is_admin {
-            return Err(QueryError::writes_settings().into());
+            return Err(if write == SettingsWrite::Shapes {
+                QueryError::writes_shapes()
+            } else {
+                QueryError::writes_settings()
+            }
+            .into());
         }
         if write >= SettingsWrite::Inserts { Box::pin(self.check_releases(write)).await } else { Ok(()) }
     }
@@ -133,12 +161,7 @@ impl Transactions {
         let reading = async {
             let mut write = SettingsWrite::None;
             for entries in bulk.parts.iter().filter(|entries| entries.len() > 1) {
-                let mut joined = Vec::new();
-                for index in entries {
-                    if joined.len() <= JOINED_BYTES_MAX {
-                        joined.extend(self.piece_at(bulk.transact.epoch, *index).await?);
-                    }
-                }
+                let joined = self.part_at(bulk.transact.epoch, entries).await?;
                 write = write.max(SettingsWrite::of_joined(&joined)?);
             }
             Ok(write)
@@ -147,7 +170,18 @@ impl Transactions {
         self.env.timeout_at(deadline, reading).await.unwrap_or_else(timed_out)
     }
 
-    /// Nothing if the entry is no piece.
+    /// The body of the part with these entries, from the log.
+    pub(crate) async fn part_at(&self, epoch: Epoch, entries: &[LogIndex]) -> Result<Vec<u8>, CallError> {
+        let mut joined = Vec::new();
+        for index in entries {
+            if joined.len() <= JOINED_BYTES_MAX {
+                joined.extend(self.piece_at(epoch, *index).await?);
+            }
+        }
+        Ok(joined)
+    }
+
+    /// The bytes of a piece, or the body of any other entry.
     async fn piece_at(&self, epoch: Epoch, index: LogIndex) -> Result<Vec<u8>, CallError> {
         let mut reader = self.log.read(Some(epoch), index, true);
         while let Some(frame) = reader.next().await? {
@@ -158,7 +192,7 @@ impl Transactions {
             return Ok(if let Ok(Command::Piece(piece)) = Command::decode(body) {
                 piece.bytes.into()
             } else {
-                Vec::new()
+                body.to_vec()
             });
         }
         Err(CallError::elsewhere(Code::Unavailable, format!("a log node ended the stream before entry {index}")))

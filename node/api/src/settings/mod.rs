@@ -1,6 +1,6 @@
 //! What an api node does about the [settings](beam_wire::settings) of the database.
 //!
-//! [`union`] reads the setting that changes answers, [`guard`] decides who may write settings and when, [`keep`] brings them through a
+//! [`read`] reads those that change answers, [`guard`] decides who may write settings and when, [`keep`] brings them through a
 //! clear of all graphs, and [`prefixes`] is the one change of them that every writer may make.
 //!
 //! Views apply these facts like all others, so views of any release stay equal. An api node of an older release would ignore the
@@ -9,11 +9,11 @@
 mod guard;
 mod keep;
 mod prefixes;
-mod union;
+mod read;
 
-pub(crate) use guard::SettingsWrite;
+pub(crate) use guard::{SettingsWrite, writes_shapes};
 pub(crate) use prefixes::adding_prefixes;
-pub(crate) use union::Readings;
+pub(crate) use read::Readings;
 
 use crate::source::Sources;
 use beam_wire::Name;

@@ -70,5 +70,5 @@ pub async fn export<V: Views + Clone, W: Write + Send + 'static>(
 
 fn is_exported(graphs: GraphPattern, fact: &Fact) -> bool {
     let is_by_name = matches!(graphs, GraphPattern::Named(_));
-    graphs.matches(&fact.graph) && (is_by_name || fact.graph != RESERVED.settings)
+    graphs.matches(&fact.graph) && (is_by_name || !RESERVED.is_system(&fact.graph))
 }

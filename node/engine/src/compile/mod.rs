@@ -8,10 +8,12 @@ mod demands;
 mod expressions;
 mod formulas;
 mod hints;
+mod inferred;
 mod modifiers;
 mod parts;
 mod paths;
 mod patterns;
+pub mod prepared;
 mod providers;
 
 use super::Result;
@@ -58,6 +60,9 @@ pub struct Compiled {
 
 /// Compiles a query, and gives the context its statistics.
 pub async fn compile(cx: &mut Context<'_>, query: &Query) -> Result<Compiled> {
+    if cx.options.limits.infers() {
+        cx.schema = Some(Box::pin(crate::inference::schema_of(cx)).await?);
+    }
     let mut compiled = compile_with(cx, query, &[]).await?;
     let mut candidates = Vec::new();
     for probe in std::mem::take(&mut compiled.probes) {

@@ -25,7 +25,7 @@ impl Compiler<'_> {
     pub(super) fn pattern(&mut self, pattern: &Pattern) -> Result<Block> {
         let block = match pattern {
             Pattern::Triples(triples) => self.triples(triples),
-            Pattern::Path(way) => self.path([&way.subject, &way.object], &way.path),
+            Pattern::Path(way) => self.inferred_path([&way.subject, &way.object], &way.path),
             Pattern::Values(values) => self.table(values),
             Pattern::Sequence(elements) => {
                 elements.iter().try_fold(Block::default(), |block, element| self.element(block, element))
@@ -110,17 +110,20 @@ impl Compiler<'_> {
 
     pub(super) fn triples(&mut self, patterns: &[TriplePattern]) -> Result<Block> {
         let mut block = Block { reads_graph: !patterns.is_empty(), ..Block::default() };
-        for pattern in self.searches(&mut block, patterns)? {
-            let first = block.steps.len();
-            let slots = self.slots(&mut block, pattern)?;
-            let triple = self.triple(slots)?;
-            let vars = &vars_of(&slots) | &(&triple.vars() - &self.each_graph);
-            self.add(&mut block, Action::Triple(triple), vars);
-            // A triple term can be taken apart once its fact has been found.
-            block.steps[first..].reverse();
-            self.settle()?;
-        }
+        let others = self.searches(&mut block, patterns)?;
+        self.add_triples(&mut block, &others)?;
         Ok(block)
+    }
+
+    pub(super) fn add_stated(&mut self, block: &mut Block, pattern: &TriplePattern) -> Result<()> {
+        let first = block.steps.len();
+        let slots = self.slots(block, pattern)?;
+        let triple = self.triple(slots)?;
+        let vars = &vars_of(&slots) | &(&triple.vars() - &self.each_graph);
+        self.add(block, Action::Triple(triple), vars);
+        // A triple term can be taken apart once its fact has been found.
+        block.steps[first..].reverse();
+        self.settle()
     }
 
     fn slots(&mut self, block: &mut Block, pattern: &TriplePattern) -> Result<[Slot; 3]> {
@@ -152,7 +155,7 @@ impl Compiler<'_> {
         let name = self.graph.map_or(Ok(None), |graph| graph.term_id(&self.cx.ids))?;
         let graphs = self.current_graphs()?;
         self.triples.push(Estimated::new(slots, &graphs));
-        let has_reserved_name = name.is_some_and(|name| is_alias(&name) || name == RESERVED.settings);
+        let has_reserved_name = name.is_some_and(|name| is_alias(&name) || RESERVED.is_system(&name));
         Ok(Triple {
             number: self.triples.len() - 1,
             slots,
@@ -192,10 +195,10 @@ impl Compiler<'_> {
         self.labelled_values(values, "values")
     }
 
-    pub(super) fn labelled_values(&mut self, values: Batch, label: &'static str) -> Block {
+    pub(super) fn labelled_values(&mut self, values: Batch, label: impl Into<String>) -> Block {
         let certain: Bits = values.columns.iter().filter(|(_, ids)| !ids.contains(&UNBOUND)).map(|c| c.0).collect();
         let maybe = values.vars();
-        let provider = Box::new(provider::Values { rows: values, certain: certain.clone(), label });
+        let provider = Box::new(provider::Values { rows: values, certain: certain.clone(), label: label.into() });
         let steps = vec![self.step(Action::Provider(provider), maybe.clone(), certain.clone())];
         Block { steps, certain, maybe, ..Block::default() }
     }

@@ -21,12 +21,17 @@ use beam_wire::message::scope::Dataset;
 /// The work of checking one byte of an IRI, in nanoseconds.
 const IRI_BYTE_STEPS: usize = 8;
 
+/// GraphDB's name for the stated facts.
+const EXPLICIT: &str = "http://www.ontotext.com/explicit";
+
 /// A query that can be evaluated.
 #[derive(Debug)]
 pub struct Query {
     /// Whether it has SERVICE.
     pub calls_out: bool,
     pub(super) algebra: algebra::Query,
+    /// It has `FROM` [`EXPLICIT`].
+    pub(super) is_explicit: bool,
     /// The hash of the text and the base. It seeds the labels of new blank nodes, so that a retry on another replica makes the same ones.
     pub(super) hash: blake3::Hash,
     pub(super) footprint: Footprint,
@@ -70,7 +75,7 @@ impl<'a> Text<'a> {
     /// Parses a query. An error of syntax names the mistake, its place and the remedy.
     pub async fn query(self, limits: &Limits, env: &Env) -> Result<Query, QueryError> {
         let mut calls_out = false;
-        let (algebra, footprint) = metered(limits, env, |meter| {
+        let (mut algebra, footprint) = metered(limits, env, |meter| {
             let mut query =
                 beam_sparql::parse_query(self.sparql, &self.options(meter)).map_err(|e| refusal(e, meter))?;
             let mut rewriter = Rewriter::new(meter);
@@ -82,7 +87,8 @@ impl<'a> Text<'a> {
         .await?;
         let mut hasher = blake3::Hasher::new();
         hasher.update(self.base.unwrap_or_default().as_bytes()).update(b"\n").update(self.sparql.as_bytes());
-        Ok(Query { algebra, calls_out, hash: hasher.finalize(), footprint })
+        let is_explicit = take_explicit(&mut algebra.dataset);
+        Ok(Query { algebra, is_explicit, calls_out, hash: hasher.finalize(), footprint })
     }
 
     /// Parses an update, as [`Text::query`] does a query.
@@ -136,6 +142,14 @@ impl<'a> Text<'a> {
     }
 }
 
+/// Removes [`EXPLICIT`], which names no graph, and returns whether it was there.
+fn take_explicit(dataset: &mut Option<algebra::Dataset>) -> bool {
+    let was_there =
+        dataset.as_mut().is_some_and(|own| own.default.extract_if(.., |graph| *graph == EXPLICIT).count() > 0);
+    dataset.take_if(|own| was_there && own.default.is_empty() && own.named.as_ref().is_none_or(Vec::is_empty));
+    was_there
+}
+
 async fn metered<T>(
     limits: &Limits,
     env: &Env,
@@ -147,6 +161,6 @@ async fn metered<T>(
     Ok((parsed, Footprint { bytes: meter.reserved(), held: Some(meter.into_held()) }))
 }
 
-fn refusal(error: beam_sparql::Error, meter: &Meter<'_>) -> QueryError {
+pub fn refusal(error: beam_sparql::Error, meter: &Meter<'_>) -> QueryError {
     if error == beam_sparql::Error::Stopped { meter.refusal() } else { error.into() }
 }

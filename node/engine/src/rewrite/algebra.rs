@@ -8,7 +8,7 @@ use beam_sparql::algebra::{
     Element, Expression, Graphs, Modify, Name, Operation, Path, PathPattern, Pattern, Quads, Service, TermPattern,
     Transfer, TriplePattern, Values,
 };
-use beam_wire::settings::{DEFAULT_GRAPH, SETTINGS_GRAPH, UNION_GRAPH};
+use beam_wire::settings::{DEFAULT_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
 use beam_wire::term::DEPTH_MAX;
 use oxrdf::{BlankNode, NamedNode, Term, Variable};
 use std::collections::HashMap;
@@ -21,6 +21,17 @@ const NODE_STEPS: usize = 50;
 
 /// The prefix of the variables that rewrites make. No text can name them.
 const HIDDEN: &str = "_:";
+
+/// The subject of the facts that ADD, COPY and MOVE read.
+const TRANSFERRED: &str = "_:s";
+
+/// Whether an operation stands for ADD, COPY or MOVE. These read only stated facts.
+pub fn is_transfer(modify: &Modify) -> bool {
+    let first = modify.insert.first().and_then(|quads| quads.triples.first());
+    first.is_some_and(
+        |triple| matches!(&triple.subject, TermPattern::Variable(subject) if subject.as_str() == TRANSFERRED),
+    )
+}
 
 /// Rewrites one query, or one operation.
 pub struct Rewriter<'a> {
@@ -274,11 +285,11 @@ fn transfer(kind: Transfer, from: Option<NamedNode>, to: Option<NamedNode>) -> R
         return Ok(Vec::new());
     }
     // The union has the facts of the target, which would be lost if that were cleared first.
-    let has_target = is(&from, UNION_GRAPH) && to.is_some() && !is(&to, SETTINGS_GRAPH);
+    let has_target = is(&from, UNION_GRAPH) && to.is_some() && !is(&to, SETTINGS_GRAPH) && !is(&to, SHAPES_GRAPH);
     let clear = |graph: &Option<NamedNode>| Operation::Clear(graph.clone().map_or(Graphs::Default, Graphs::One));
     let before = (kind != Transfer::Add && !has_target).then(|| clear(&to));
     let after = (kind == Transfer::Move).then(|| clear(&from));
-    let [s, p, o] = ["s", "p", "o"].map(Variable::new_unchecked);
+    let [s, p, o] = [TRANSFERRED, "p", "o"].map(Variable::new_unchecked);
     let triples = vec![TriplePattern {
         subject: TermPattern::Variable(s),
         predicate: Name::Variable(p),

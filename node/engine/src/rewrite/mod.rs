@@ -13,7 +13,7 @@ mod extensions;
 mod graph;
 mod variables;
 
-pub use algebra::Rewriter;
+pub use algebra::{Rewriter, is_transfer};
 pub use graph::needs_each_graph;
 
 /// An enum with the list of its variants. Each must give its reason.

@@ -119,12 +119,15 @@ impl TextSearch {
             let patterns = indexes.iter().map(|(index, _)| all_of(index)).chain(TextIndex::patterns());
             patterns.for_each(|pattern| lock(reads).record(&pattern));
         }
-        let graphs = match arguments.graph {
-            Some(only) => Vec::from_iter(self.graphs.contains(&only).then_some(only)),
-            None => self.graphs.ids(),
-        };
+        let graphs =
+            match arguments.graph.map(|only| if only == RESERVED.default { TermId::DEFAULT_GRAPH } else { only }) {
+                Some(only) => Vec::from_iter(self.graphs.contains(&only).then_some(only)),
+                None => self.graphs.ids(),
+            };
+        // As in Jena, a limit does not hide a subject that the query names.
+        let limit = if self.results[0].var().is_some() { arguments.limit } else { usize::MAX };
         // One hit more than fits ends the query below.
-        let limit = arguments.limit.min(cx.memory.max / HIT_BYTES + 1);
+        let limit = limit.min(cx.memory.max / HIT_BYTES + 1);
         let is_merged = self.graph.is_none() && self.results.len() <= Self::GRAPH;
         let mut held = cx.memory.hold("the hits of text:query");
         let mut best = Vec::new();

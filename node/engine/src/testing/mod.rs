@@ -69,7 +69,7 @@ impl Memory {
     }
 
     fn limits(&self) -> Limits {
-        Limits { default_graph: DefaultGraph::chosen(Some(self.is_union)), ..Limits::default() }
+        Limits { default_graph: DefaultGraph { is_union: self.is_union, is_setting: false }, ..Limits::default() }
     }
 }
 

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 const SUITES: [(&str, &str); 4] =
     [("w3c", "sparql11"), ("w3c-more", "sparql10"), ("w3c-more", "sparql11"), ("w3c-more", "sparql12")];
 
-/// Groups of features that Beam does not have.
+/// Groups that need more than a database.
 const OTHER_GROUPS: [&str; 2] = ["entailment", "service"];
 
 /// Tests that don't apply to a query engine.
@@ -70,6 +70,22 @@ struct Manifest {
 }
 
 impl Manifest {
+    /// That of a folder, with its tests.
+    fn of(folder: &Path) -> (Manifest, Vec<Term>) {
+        let base = format!("{BASE}{}/manifest.ttl", folder.file_name().unwrap().display());
+        let graph = read(&folder.join("manifest.ttl"), &base, GraphName::DefaultGraph)
+            .into_iter()
+            .map(oxrdf::Triple::from)
+            .collect();
+        let manifest = Manifest { graph, root: folder.parent().unwrap().to_owned() };
+        let tests = manifest
+            .graph
+            .triples_for_predicate(&mf("entries"))
+            .flat_map(|list| manifest.list(list.object.into_owned()))
+            .collect();
+        (manifest, tests)
+    }
+
     fn one(&self, subject: &Term, predicate: &NamedNode) -> Option<Term> {
         self.all(subject, predicate).into_iter().next()
     }
@@ -358,16 +374,7 @@ pub fn run_suites(database: &mut dyn Database) {
     folders.sort();
     for folder in folders {
         let name = folder.file_name().unwrap().to_str().unwrap().to_owned();
-        let base = format!("{BASE}{name}/manifest.ttl");
-        let quads = read(&folder.join("manifest.ttl"), &base, GraphName::DefaultGraph);
-        let graph = quads.into_iter().map(oxrdf::Triple::from).collect();
-        let manifest = Manifest { graph, root: folder.parent().unwrap().to_owned() };
-        let lists = manifest
-            .graph
-            .triples_for_predicate(&mf("entries"))
-            .map(|triple| triple.object.into_owned())
-            .collect::<Vec<_>>();
-        let tests: Vec<Term> = lists.into_iter().flat_map(|list| manifest.list(list)).collect();
+        let (manifest, tests) = Manifest::of(&folder);
         assert!(!tests.is_empty() || name.ends_with("protocol"), "{} has no tests", folder.display());
         for test in tests {
             let Some(Term::NamedNode(kind)) = manifest.one(&test, &rdf::TYPE.into_owned()) else { continue };
@@ -399,4 +406,21 @@ pub fn run_suites(database: &mut dyn Database) {
     }
     eprintln!("w3c: {others} tests of protocols are not for a query engine");
     assert!(failures.is_empty(), "{} fail:\n{}", failures.len(), failures.join("\n\n"));
+}
+
+/// Panics unless a database that infers passes all tests of the regime RDFS.
+pub fn run_entailment(database: &mut dyn Database) {
+    let Some(suite) = suite("w3c-more", "sparql11") else { return };
+    let (manifest, mut tests) = Manifest::of(&suite.join("entailment"));
+    let regime = NamedNode::new_unchecked("http://www.w3.org/ns/sparql-service-description#entailmentRegime");
+    tests.retain(|test| {
+        let named = manifest.one(&manifest.one(test, &mf("action")).unwrap(), &regime).unwrap();
+        let regimes = if named.is_blank_node() { manifest.list(named) } else { vec![named] };
+        regimes.iter().any(|own| own.to_string().ends_with("/RDFS>"))
+    });
+    assert!(tests.len() >= 36, "{} tests", tests.len());
+    let failures = Vec::from_iter(
+        tests.iter().filter_map(|test| Some(format!("{test}: {}", query_test(database, &manifest, test).err()?))),
+    );
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
 }

@@ -20,7 +20,7 @@ pub mod answer;
 mod effect;
 mod fact_map;
 mod load;
-mod overlay;
+pub mod overlay;
 mod reads;
 mod template;
 
@@ -31,6 +31,7 @@ pub use reads::Reads;
 use crate::dataset::includes;
 use crate::meter::Meter;
 use crate::parse::Footprint;
+use crate::rewrite::is_transfer;
 use crate::rights::{graph_name, only};
 use crate::{BATCH_MAX, Limits, Memory, Options, Query, QueryError, Source, Update};
 use answer::{Answer, evaluate};
@@ -115,7 +116,7 @@ pub async fn plan_update(
             maps: Vec::new(),
             reads: Reads::default(),
         };
-        limits.default_graph.record(&mut plan.reads);
+        limits.record_settings(&mut plan.reads);
         plan.update(update).await?;
         plan.finish().await
     };
@@ -165,6 +166,7 @@ impl Plan<'_> {
         Err(QueryError::Denied(match graphs {
             _ if self.limits.rights.may_write(graphs) => return Ok(()),
             In::Default => graph_name(None),
+            In::Named(id) if id == RESERVED.shapes => return Err(QueryError::writes_shapes()),
             In::Named(id) if id == RESERVED.settings => return Err(QueryError::writes_settings()),
             In::Named(id) => {
                 self.planned.terms.get(&id).map_or("one of its graphs".into(), |graph| graph_name(Some(graph)))
@@ -189,7 +191,9 @@ impl Plan<'_> {
             }
             Operation::Modify(modify) => {
                 let map = FactMap::of(modify, self.limits.default_graph.is_union);
-                match map.filter(|(map, _)| map.is_within(&self.limits.rights)) {
+                let is_of_stated =
+                    |map: &FactMap| !self.limits.infers() || is_transfer(modify) || map.clears().is_some();
+                match map.filter(|(map, _)| map.is_within(&self.limits.rights) && is_of_stated(map)) {
                     Some((map, terms)) => {
                         terms.into_iter().try_for_each(|term| keep(&mut self.planned, &self.meter, term).map(drop))?;
                         match map.clears() {
@@ -276,10 +280,17 @@ impl Plan<'_> {
         let algebra =
             algebra::Query { form: Form::Select, dataset: modify.using.clone(), pattern, base: modify.base.clone() };
         let footprint = Footprint { bytes: self.memory.used(), held: None };
-        let query = Query { algebra, calls_out: self.limits.web.is_some(), hash: blake3::hash(&[]), footprint };
+        let query = Query {
+            algebra,
+            is_explicit: false,
+            calls_out: self.limits.web.is_some(),
+            hash: blake3::hash(&[]),
+            footprint,
+        };
         let overlay = Overlay::new(self.source, &self.planned);
-        let options =
-            Options { reads: Some(std::mem::take(&mut self.reads)), ..Options::new(self.env, self.limits.clone()) };
+        let limits =
+            Limits { inference: self.limits.inference.filter(|_| !is_transfer(modify)), ..self.limits.clone() };
+        let options = Options { reads: Some(std::mem::take(&mut self.reads)), ..Options::new(self.env, limits) };
         let Answer { rows, reads, .. } = evaluate(&query, &overlay, options).await?;
         self.reads = reads;
         // Every solution's deletes come before any solution's inserts.

@@ -61,7 +61,7 @@ impl Planned {
     }
 
     /// Adds inserted facts to the index, in which all are from now on.
-    pub(super) fn add_to_index(&mut self, facts: &[Fact]) {
+    pub(crate) fn add_to_index(&mut self, facts: &[Fact]) {
         self.index.get_or_insert_default().extend(facts.iter().copied().flat_map(entries));
     }
 

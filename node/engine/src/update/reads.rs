@@ -34,6 +34,11 @@ impl Reads {
         }
     }
 
+    /// Records several patterns.
+    pub(crate) fn extend(&mut self, patterns: &[Pattern]) {
+        patterns.iter().for_each(|pattern| self.record(pattern))
+    }
+
     fn insert(&mut self, path: AccessPath) {
         if self.paths.contains(&AccessPath::Everything) {
             return;

@@ -25,7 +25,7 @@ pub async fn content_checksum<V: Views>(
     let (mut count, mut hash) = (0, SetHash::default());
     let mut pages = facts::stream(env, views, Wanted { at, graphs: GraphPattern::Any, idle });
     while let Some(page) = pages.try_next().await? {
-        for Fact { subject, predicate, object, graph } in page.iter().filter(|fact| fact.graph != RESERVED.settings) {
+        for Fact { subject, predicate, object, graph } in page.iter().filter(|fact| !RESERVED.is_system(&fact.graph)) {
             count += 1;
             hash += SetHash::of_parts(MEMBER, &[&subject.0, &predicate.0, &object.0, &graph.0]);
         }

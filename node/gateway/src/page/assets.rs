@@ -56,6 +56,7 @@ pub const ASSETS: &[(&str, &str)] = &[
     ("question.js", include_str!("assets/question.js")),
     ("rates.js", include_str!("assets/rates.js")),
     ("raw.js", include_str!("assets/raw.js")),
+    ("report.js", include_str!("assets/report.js")),
     ("result-tabs.js", include_str!("assets/result-tabs.js")),
     ("result.js", include_str!("assets/result.js")),
     ("results.css", include_str!("assets/results.css")),

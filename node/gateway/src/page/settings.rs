@@ -20,6 +20,7 @@ pub(super) async fn read(exchange: &Exchange<'_>) -> Result<Response, Problem> {
         "union_default_graph": settings.union_default_graph,
         "prefixes": settings.prefixes,
         "text_indexes": indexes,
+        "inference": settings.inference.name(),
     })))
 }
 

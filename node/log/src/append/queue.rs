@@ -47,11 +47,14 @@ type Answer = Result<LogIndex, LogCallError>;
 
 /// The callers that wait for an answer, by a number: the sequence of their origin, if this node has given it.
 #[derive(Default)]
-struct Waiting(Mutex<BTreeMap<u64, oneshot::Sender<Answer>>>);
+struct Waiting {
+    callers: Mutex<BTreeMap<u64, oneshot::Sender<Answer>>>,
+    mark_of_leaders: AtomicU64,
+}
 
 impl Waiting {
     fn callers(&self) -> MutexGuard<'_, BTreeMap<u64, oneshot::Sender<Answer>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.callers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The caller may be gone, or have its answer already.
@@ -96,7 +99,8 @@ impl InFlight for Queued {
         self.reserved.bytes
     }
 
-    fn committed(self, at: Version) {
+    fn committed(self, at: Version, newest_mark: LogIndex) {
+        self.caller.waiting.mark_of_leaders.fetch_max(newest_mark.0, Ordering::SeqCst);
         self.answer(Ok(at.index));
     }
 }
@@ -151,6 +155,11 @@ impl Queue {
 
     fn next_number(&self) -> u64 {
         self.sequence.fetch_add(1, Ordering::Relaxed)
+    }
+
+    /// The newest mark in the answers to forwarded proposals.
+    pub(super) fn mark_of_leaders(&self) -> u64 {
+        self.waiting.mark_of_leaders.load(Ordering::SeqCst)
     }
 
     /// Whether a client waits for an answer.

@@ -94,6 +94,7 @@ impl LogStore {
             memberships,
             leaders,
             time: Timestamp::default(),
+            newest_mark: last.map_or(0, |id| id.index),
             last,
             purged: metadata.purged,
             committed: metadata.committed,
@@ -255,6 +256,11 @@ impl LogStore {
     /// The disk's space, at most a second ago.
     pub fn space(&self) -> DiskSpace {
         self.shared.state().space.1
+    }
+
+    /// No later entry of this store has a marked fence. Entries that it has not appended since its start count as marked.
+    pub fn newest_mark(&self) -> u64 {
+        self.shared.state().newest_mark
     }
 
     /// The time for the next stamps: that of a clock, unless the log has a later one.

@@ -9,7 +9,7 @@ use super::{BETWEEN_ROUNDS, RemoteLog, no_log_node, not_responding};
 use beam_wire::command::Stamp;
 use beam_wire::env::{Env, Task};
 use beam_wire::error::{CallError, Code};
-use beam_wire::ids::Version;
+use beam_wire::ids::{LogIndex, Version};
 use beam_wire::message::log::{BODY_BYTES_MAX, LogAppend, Proposal};
 use beam_wire::quic::directory::NodeAddress;
 use bytes::Bytes;
@@ -54,6 +54,8 @@ pub struct Receipt {
     pub version: Version,
     /// Whether it was sent more than once, so that it may also be at an earlier index.
     pub is_resent: bool,
+    /// No entry after this one and up to its own has a marked [fence](beam_wire::command::Fence).
+    pub newest_mark: LogIndex,
 }
 
 struct Job {
@@ -74,10 +76,10 @@ impl InFlight for Job {
         self.body.len()
     }
 
-    fn committed(self, at: Version) {
+    fn committed(self, at: Version, newest_mark: LogIndex) {
         *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = None;
         // The receiver is gone if its caller is.
-        let _ = self.done.send(Ok(Receipt { version: at, is_resent: self.sends.into_inner() > 1 }));
+        let _ = self.done.send(Ok(Receipt { version: at, newest_mark, is_resent: self.sends.into_inner() > 1 }));
     }
 }
 
@@ -240,10 +242,17 @@ impl Stream {
 
     /// Appends at one log node until that fails. What it has not answered is to be sent again.
     async fn append_at(&mut self, node: &NodeAddress) -> Result<Ended, CallError> {
+        match self.append_with(node, true).await {
+            Err(error) if error.code == Code::UnknownKind => self.append_with(node, false).await,
+            ended => ended,
+        }
+    }
+
+    async fn append_with(&mut self, node: &NodeAddress, has_marks: bool) -> Result<Ended, CallError> {
         let mut replacement = self.log.replacement(node);
         let opening = async {
             let peer = self.log.peer(node).await?;
-            Pipeline::open(&self.log.env, &peer, &LogAppend { epoch: None, forwarded: false }).await
+            Pipeline::open(&self.log.env, &peer, LogAppend { epoch: None, forwarded: false }, has_marks).await
         };
         let mut pipeline = tokio::select! { biased;
             pipeline = opening => pipeline?,

@@ -7,9 +7,10 @@
 
 use beam_wire::env::Env;
 use beam_wire::error::{CallError, Code};
-use beam_wire::ids::Version;
-use beam_wire::message::log::{Appended, LogAppend, Proposal, Proposals};
+use beam_wire::ids::{LogIndex, Version};
+use beam_wire::message::log::{Appended, AppendedMarked, LogAppend, LogAppendMarked, Proposal, Proposals};
 use beam_wire::quic::{CallOptions, ItemWriter, Peer, ReplyReader};
+use futures::future::Either::{self, Left, Right};
 use std::collections::VecDeque;
 use std::pin::pin;
 use tokio::time::Instant;
@@ -19,20 +20,20 @@ pub trait InFlight {
     fn proposal(&self) -> Proposal;
     /// What it counts for in [`Pipeline::in_flight_bytes`].
     fn bytes(&self) -> usize;
-    /// It is committed at this version.
-    fn committed(self, at: Version);
+    /// It is committed at this version. No entry between `newest_mark` and that version has a marked fence.
+    fn committed(self, at: Version, newest_mark: LogIndex);
 }
 
 /// A stream of appends to one log node.
 pub struct Pipeline<P> {
-    items: ItemWriter<LogAppend>,
+    items: Either<ItemWriter<LogAppendMarked>, ItemWriter<LogAppend>>,
     sending: bool,
     unanswered: Unanswered<P>,
 }
 
 struct Unanswered<P> {
     env: Env,
-    replies: ReplyReader<LogAppend>,
+    replies: Either<ReplyReader<LogAppendMarked>, ReplyReader<LogAppend>>,
     proposals: VecDeque<P>,
     bytes: usize,
     /// When the node last answered; or, after a pause, when it was sent the first proposal.
@@ -40,8 +41,15 @@ struct Unanswered<P> {
 }
 
 impl<P: InFlight> Pipeline<P> {
-    pub async fn open(env: &Env, peer: &Peer, call: &LogAppend) -> Result<Self, CallError> {
-        let (items, replies) = peer.call(call, CallOptions::default()).await?.split();
+    /// With `has_marks`, the stream to a log node of an earlier release fails with `UnknownKind`.
+    pub async fn open(env: &Env, peer: &Peer, append: LogAppend, has_marks: bool) -> Result<Self, CallError> {
+        let (items, replies) = if has_marks {
+            let (items, replies) = peer.call(&LogAppendMarked { append }, CallOptions::default()).await?.split();
+            (Left(items), Left(replies))
+        } else {
+            let (items, replies) = peer.call(&append, CallOptions::default()).await?.split();
+            (Right(items), Right(replies))
+        };
         let (env, heard) = (env.clone(), env.now());
         let unanswered = Unanswered { env, replies, proposals: VecDeque::new(), bytes: 0, heard };
         Ok(Self { items, sending: false, unanswered })
@@ -58,11 +66,18 @@ impl<P: InFlight> Pipeline<P> {
         unanswered.bytes += batch.iter().map(P::bytes).sum::<usize>();
         unanswered.proposals.extend(batch);
         *sending = true;
-        let mut sent = pin!(items.send(&frame));
+        let mut sent = pin!(match items {
+            Left(items) => Left(items.send(&frame)),
+            Right(items) => Right(items.send(&frame)),
+        });
         loop {
             tokio::select! { biased;
                 done = &mut sent => {
                     *sending = false;
+                    // A node that has refused the call has stopped its stream. The reason is in the replies.
+                    while done.as_ref().is_err_and(|error| error.code != Code::TooLarge) {
+                        unanswered.next().await?;
+                    }
                     return done;
                 }
                 answered = unanswered.next() => answered?,
@@ -113,7 +128,13 @@ impl<P: InFlight> Pipeline<P> {
 
 impl<P: InFlight> Unanswered<P> {
     async fn next(&mut self) -> Result<(), CallError> {
-        let Some(Appended { epoch, indexes }) = self.replies.next().await? else {
+        let reply = match &mut self.replies {
+            Left(replies) => replies.next().await?,
+            Right(replies) => {
+                replies.next().await?.map(|appended| AppendedMarked { appended, newest_mark: LogIndex(u64::MAX) })
+            }
+        };
+        let Some(AppendedMarked { appended: Appended { epoch, indexes }, newest_mark }) = reply else {
             return Err(CallError::elsewhere(Code::Disconnected, "the log node closed the stream of appends"));
         };
         self.heard = self.env.now();
@@ -125,7 +146,7 @@ impl<P: InFlight> Unanswered<P> {
                 ));
             };
             self.bytes -= proposal.bytes();
-            proposal.committed(Version { epoch, index });
+            proposal.committed(Version { epoch, index }, newest_mark.min(index));
         }
         Ok(())
     }

@@ -3,7 +3,7 @@
 use super::load;
 use super::session::{Flow, Session};
 use crate::cli::query::Format;
-use crate::cli::sparql::DefaultGraph;
+use crate::cli::sparql::Visible;
 use anyhow::{Context, Result, bail};
 use beam_client::Position;
 use beam_wire::settings::check_prefix;
@@ -62,12 +62,14 @@ pub async fn run(session: &mut Session, command: &str) -> Result<Flow> {
             session.forget_database_prefixes();
             load::run(&session.client, &session.connection, argument).await?;
         }
-        ("graphs", "") => session.query(GRAPHS, DefaultGraph { union_default_graph: Some(false) }).await?,
+        ("graphs", "") => {
+            session.query(GRAPHS, Visible { union_default_graph: Some(false), infer: Some(false) }).await?
+        }
         ("union", _) => {
             if !argument.is_empty() {
-                session.default_graph.union_default_graph = Some(switch(name, argument)?);
+                session.visible.union_default_graph = Some(switch(name, argument)?);
             }
-            match session.default_graph.union_default_graph {
+            match session.visible.union_default_graph {
                 Some(is_on) => println!("union is {}", on_or_off(is_on)),
                 None => {
                     let is_on = session.client.settings(Position::Latest).await?.union_default_graph;

@@ -14,7 +14,7 @@ mod words;
 
 use super::connect::Connection;
 use super::query::Format;
-use super::sparql::DefaultGraph;
+use super::sparql::Visible;
 use super::{Exit, causes, runtime};
 use anyhow::{Context, Result};
 use input::{Input, Splitter, What};
@@ -36,7 +36,7 @@ pub struct Args {
     #[arg(long)]
     keep_going: bool,
     #[command(flatten)]
-    default_graph: DefaultGraph,
+    visible: Visible,
     #[command(flatten)]
     connection: Connection,
 }
@@ -44,7 +44,7 @@ pub struct Args {
 pub fn run(args: Args) -> Result<()> {
     let runtime = runtime()?;
     let (client, topology) = runtime.block_on(args.connection.open())?;
-    let mut session = Session::new(client, args.connection, args.format, args.default_graph);
+    let mut session = Session::new(client, args.connection, args.format, args.visible);
     let ended = if std::io::stdin().is_terminal() {
         eprintln!("cluster {}; .help lists the commands", topology.cluster);
         at_prompt(&runtime, &mut session)

@@ -123,7 +123,7 @@ async fn search(
     place: Place,
     names: &mut BTreeSet<String>,
 ) -> Result<(), ClientError> {
-    let statement = Statement::new(wanted.query(place)).union_default_graph(true);
+    let statement = Statement::new(wanted.query(place)).union_default_graph(true).infer(false);
     let mut answer = client.query_statement(&statement, Position::Recent).await?;
     while let Some(row) = answer.next().await? {
         if let [Some(Term::Iri(iri))] = row.as_slice() {

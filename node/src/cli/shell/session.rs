@@ -6,7 +6,7 @@ use super::prologue::{is_update, keyword};
 use crate::cli::connect::Connection;
 use crate::cli::query::{self, Format, Found, Query};
 use crate::cli::sparql::hint::{self, Caller};
-use crate::cli::sparql::{DefaultGraph, known_prefixes};
+use crate::cli::sparql::{Visible, known_prefixes};
 use crate::cli::{Output, update};
 use anyhow::{Result, ensure};
 use beam_client::{Client, Position};
@@ -21,7 +21,7 @@ pub struct Session {
     pub(super) connection: Connection,
     /// None chooses by the kind of result.
     pub(super) format: Option<Format>,
-    pub(super) default_graph: DefaultGraph,
+    pub(super) visible: Visible,
     pub(super) timing: bool,
     pub(super) declared: Declared,
     /// The prefixes of the database and the common ones; none until they are needed.
@@ -46,9 +46,9 @@ pub enum Flow {
 }
 
 impl Session {
-    pub fn new(client: Client, connection: Connection, format: Option<Format>, default_graph: DefaultGraph) -> Session {
+    pub fn new(client: Client, connection: Connection, format: Option<Format>, visible: Visible) -> Session {
         let declared = Declared::default();
-        Session { client, connection, format, default_graph, timing: false, declared, known: None, last_query: None }
+        Session { client, connection, format, visible, timing: false, declared, known: None, last_query: None }
     }
 
     /// Carries out a statement or command. Dropping the future stops it.
@@ -60,18 +60,18 @@ impl Session {
             What::Statement(text) if is_update(text) => self.update(text).await?,
             What::Statement(text) => {
                 self.last_query = Some(text.clone());
-                self.query(text, self.default_graph).await?;
+                self.query(text, self.visible).await?;
             }
         }
         Ok(Flow::Next)
     }
 
     /// Runs a query, and prints its result.
-    pub(super) async fn query(&mut self, text: &str, default_graph: DefaultGraph) -> Result<()> {
+    pub(super) async fn query(&mut self, text: &str, visible: Visible) -> Result<()> {
         let known = self.prefixes_for(text).await?;
         let written = Written::new(text, Request::Query, &known);
         self.declared.add_those_of(&written);
-        let statement = default_graph.statement(&written);
+        let statement = visible.statement(&written);
         let query = Query { client: &self.client, written: &written, statement, position: Position::Latest };
         let began = self.client.env().now();
         let mut answer = query.ask().await?;
@@ -91,7 +91,7 @@ impl Session {
         let known = self.prefixes_for(text).await?;
         let written = Written::new(text, Request::Query, &known);
         self.declared.add_those_of(&written);
-        let statement = self.default_graph.statement(&written);
+        let statement = self.visible.statement(&written);
         let query = Query { client: &self.client, written: &written, statement, position: Position::Latest };
         query.print_plan(analyze, self.format.filter(|format| *format == Format::Json)).await
     }
@@ -100,7 +100,7 @@ impl Session {
         let known = self.prefixes_for(text).await?;
         let written = Written::new(text, Request::Update, &known);
         self.declared.add_those_of(&written);
-        let statement = self.default_graph.statement(&written);
+        let statement = self.visible.statement(&written);
         let began = self.client.env().now();
         update::commit(&self.client, &written, &statement, Output::Table, Caller::Shell).await?;
         self.print_time_since(began);

@@ -96,19 +96,23 @@ impl Counting<'_> {
             return Ok(in_default);
         }
         if self.is_merged {
-            return self.read(predicate, self.graphs.clone(), &[AccessPath::Predicate(predicate)]).await;
+            return self.read(predicate, self.graphs.clone()).await;
         }
-        if self.graphs.contains(&RESERVED.settings) {
+        let left_out =
+            Graphs::from_ids(RESERVED.system().into_iter().filter(|graph| !self.graphs.contains(graph)).collect());
+        if left_out.listed() == Some(&[]) {
             return Ok(in_default + in_named);
         }
-        let paths = [AccessPath::Graph(RESERVED.settings), AccessPath::Predicate(predicate)];
-        let in_settings = self.read(predicate, Graphs::Only(vec![RESERVED.settings]), &paths).await?;
-        Ok(in_default + in_named - in_settings)
+        let in_system = match self.remembered(Some(predicate), &RESERVED.system().map(AccessPath::Graph)) {
+            Some(count) => count,
+            None => self.read(predicate, left_out).await?,
+        };
+        Ok(in_default + in_named - in_system)
     }
 
-    /// Counts the facts of a predicate in some graphs. Each of the access paths contains all of these facts.
-    async fn read(&mut self, predicate: TermId, graphs: Graphs, paths: &[AccessPath]) -> Result<u64> {
-        if let Some(count) = self.remembered(Some(predicate), paths) {
+    /// Counts the facts of a predicate in some graphs.
+    async fn read(&mut self, predicate: TermId, graphs: Graphs) -> Result<u64> {
+        if let Some(count) = self.remembered(Some(predicate), &[AccessPath::Predicate(predicate)]) {
             return Ok(count);
         }
         let keys = vec![[0, self.ids.number([predicate])?[0], 0]];
@@ -132,10 +136,10 @@ impl Counting<'_> {
         Ok(self.remember(Some(predicate), count))
     }
 
-    /// An earlier count, if one of the access paths that contain its facts was not written between the two versions.
+    /// An earlier count, if the access paths that together contain its facts were not written between the two versions.
     fn remembered(&self, predicate: Option<TermId>, paths: &[AccessPath]) -> Option<u64> {
         let (then, count) = self.data.service.counts.known().get(&(predicate, self.hash)).copied()?;
-        paths.iter().any(|path| self.data.is_unchanged(then, || path.hash())).then_some(count)
+        paths.iter().all(|path| self.data.is_unchanged(then, || path.hash())).then_some(count)
     }
 
     fn remember(&self, predicate: Option<TermId>, count: u64) -> u64 {

@@ -54,10 +54,12 @@ fn of_layer(
     pages: usize,
 ) -> Result<Option<GraphSizes>> {
     let (segment, mut sizes, mut read) = (layer.segment().clone(), GraphSizes::default(), 0);
-    let settings = RESERVED.settings;
-    let left_out = if graphs.contains(&settings) { None } else { data.checked(segment.local_id(&settings))? };
+    let mut left_out = Vec::new();
+    for graph in RESERVED.system().iter().filter(|graph| !graphs.contains(graph)) {
+        left_out.extend(data.checked(segment.local_id(graph))?);
+    }
     let mut add = |graph, facts| {
-        if Some(graph) != left_out {
+        if !left_out.contains(&graph) {
             sizes.graphs.push(graph);
             sizes.facts.push(facts);
         }

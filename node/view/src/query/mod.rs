@@ -17,7 +17,7 @@ mod value_orders;
 
 pub use counts::Counts;
 pub use indexed::KnownChanges;
-pub use setting::UnionSetting;
+pub use setting::LastSettings;
 pub use statistics::Statistics;
 
 use crate::lookup::{LookupError, check_version, facts_at};
@@ -125,7 +125,8 @@ impl ViewData {
 
     /// The local ids of the graphs that are listed, or else of those that are left out. Ascending.
     fn graph_ids(&self, graphs: &Graphs) -> Result<Vec<Id>> {
-        let special = [TermId::DEFAULT_GRAPH, RESERVED.settings];
+        let mut special = [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes];
+        special.sort_unstable();
         let left_out = special.iter().filter(|graph| graphs.listed().is_none() && !graphs.contains(graph));
         let named = graphs.listed().unwrap_or_default().iter().chain(left_out);
         named.filter_map(|graph| self.id(graph).transpose()).collect()
@@ -191,6 +192,10 @@ impl Data for ViewData {
 
     fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
         facts::read(self, ids, read)
+    }
+
+    fn is_same_at(&self, other: LogIndex, paths: &[u64]) -> bool {
+        paths.iter().all(|path| self.is_unchanged(other, || *path))
     }
 
     fn indexed(&self, property: Property<'_>, keys: usize) -> Result<Option<Indexed>> {

@@ -1,43 +1,46 @@
-//! Reads the setting `union-default-graph` for a whole query. Most queries get it from memory.
+//! Reads the settings for a whole query. Most queries get them from memory.
 
 use super::{Result, ViewData};
 use crate::lookup::{At, Lookup, Request};
-use beam_engine::DefaultGraph;
-use beam_wire::command::AccessPath;
-use beam_wire::settings::RESERVED;
-use beam_wire::{Fact, LogIndex, Range, Space};
+use beam_engine::{Data, Reads};
+use beam_wire::settings::QuerySettings;
+use beam_wire::{LogIndex, Range, Space};
 use std::sync::{LazyLock, Mutex};
 
-/// The hash of the access path of the setting.
-static PATH: LazyLock<u64> = LazyLock::new(|| {
-    let Fact { subject, predicate, object, .. } = RESERVED.union_is_on;
-    AccessPath::SubjectPredicateObject(subject, predicate, object).hash()
+/// The hashes of the access paths of the settings.
+static PATHS: LazyLock<Vec<u64>> = LazyLock::new(|| {
+    let mut reads = Reads::default();
+    QuerySettings::patterns().iter().for_each(|pattern| reads.record(pattern));
+    reads.hashes()
 });
 
-/// The value that was read last, with the index of its version.
+/// The values that were read last, with the index of their version.
 #[derive(Default)]
-pub struct UnionSetting(Mutex<Option<(LogIndex, bool)>>);
+pub struct LastSettings(Mutex<Option<(LogIndex, QuerySettings)>>);
 
 impl ViewData {
-    /// Whether the union is the default graph at this version. The view must hold all subjects.
-    pub fn is_union_on(&self) -> Result<bool> {
-        let last = || self.service.union.0.lock().expect("no holder panics");
+    /// The settings at this version. The view must hold all subjects.
+    pub fn settings(&self) -> Result<QuerySettings> {
+        let last = || self.service.settings.0.lock().expect("no holder panics");
         let known = *last();
-        if let Some((_, is_on)) = known.filter(|(then, _)| self.is_unchanged(*then, || *PATH)) {
-            return Ok(is_on);
+        if let Some((_, settings)) = known.filter(|(then, _)| self.is_same_at(*then, &PATHS)) {
+            return Ok(settings);
         }
         let service = &self.service;
-        let patterns = &[DefaultGraph::setting()];
-        let request = Request { at: At::Exact(self.at), space: Space::Subject, range: Range::ALL, patterns, limit: 1 };
+        let patterns = &QuerySettings::patterns();
+        let request =
+            Request { at: At::Exact(self.at), space: Space::Subject, range: Range::ALL, patterns, limit: u64::MAX };
         let opened = Lookup::open(&service.store, &service.shared, &request);
         let mut lookup = opened.map_err(|error| service.refuse(error))?;
-        let is_on = loop {
+        let mut facts = Vec::new();
+        let settings = loop {
             let slice = lookup.slice().map_err(|error| service.refuse(error))?;
-            if slice.done || !slice.facts.is_empty() {
-                break !slice.facts.is_empty();
+            facts.extend(slice.facts.into_iter().map(|(_, fact)| fact));
+            if slice.done {
+                break QuerySettings::of(&facts);
             }
         };
-        *last() = Some((self.at.index, is_on));
-        Ok(is_on)
+        *last() = Some((self.at.index, settings));
+        Ok(settings)
     }
 }

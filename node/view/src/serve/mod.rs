@@ -130,7 +130,12 @@ async fn serve_query(instances: Vec<Arc<Instance>>, call: Incoming) -> Result<()
     match call.kind {
         Kind::ViewQuery => {
             let call: Handle<ViewQuery> = call.open()?;
-            let request = ViewQueryWith { query: call.request.clone(), union_default_graph: None };
+            let request = ViewQueryWith {
+                query: call.request.clone(),
+                union_default_graph: None,
+                infer: None,
+                purpose: Default::default(),
+            };
             let service = whole(instances, request.query.at)?;
             service.counted(Box::pin(service.clone().query(call, request, trace))).await
         }

@@ -7,7 +7,7 @@ use super::inline;
 use super::service::ViewService;
 use crate::query::ViewData;
 use async_fn_stream::try_fn_stream;
-use beam_engine::{DefaultGraph, Event, Options, execute, execute_fragment};
+use beam_engine::{Event, Options, execute, execute_fragment};
 use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Text};
 use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, query_text};
@@ -94,7 +94,7 @@ impl ViewService {
         request: ViewQueryWith,
         trace: u128,
     ) -> Result<(), CallError> {
-        let ViewQueryWith { query, union_default_graph } = request;
+        let ViewQueryWith { query, union_default_graph, infer, purpose } = request;
         let ViewQuery { at, sparql, base_iri, scope, wanted, repeatable } = query;
         Space::ALL.into_iter().try_for_each(|space| self.check_held(space, &Range::ALL))?;
         let text = query_text(&sparql);
@@ -104,8 +104,17 @@ impl ViewService {
         self.wait_for(at, call.deadline).await?;
         let memory_bytes_max = scope.memory_bytes.map_or(MEMORY_BYTES, |bytes| bytes as usize);
         let limits = Limits { memory_bytes_max, rights: Rights::of(&scope)?, control, ..Limits::default() };
-        let (service, mut options) =
-            (self.detached(), Options { wanted, repeatable, version: Some(at), ..self.options(limits) });
+        let (service, mut options) = (
+            self.detached(),
+            Options {
+                wanted,
+                repeatable,
+                purpose,
+                schemas: Some(self.schemas.clone()),
+                version: Some(at),
+                ..self.options(limits)
+            },
+        );
         let is_small = sparql.len() <= inline::TEXT_BYTES_MAX;
         let (limits, env) = (options.limits.clone(), self.env.clone());
         let mut parsing = Box::pin(maybe_done(async move {
@@ -123,10 +132,9 @@ impl ViewService {
             parsing.as_mut().await;
             let query = parsing.as_mut().take_output().expect("it is done")?;
             let data = ViewData::whole(service, at)?;
-            options.limits.default_graph = match union_default_graph {
-                None if query.reads_default_graph() => DefaultGraph::by_setting(data.is_union_on()?),
-                chosen => DefaultGraph::chosen(chosen),
-            };
+            let choices = query.choices(union_default_graph, infer);
+            let settings = choices.need_settings().then(|| data.settings()).transpose()?;
+            options.limits = choices.apply(settings.unwrap_or_default(), options.limits);
             let mut events = execute(&query, &data, options);
             while let Some(event) = events.try_next().await? {
                 let chunk = match event {

@@ -7,7 +7,7 @@ use crate::ViewOptions;
 use crate::bootstrap::shared_scan::SharedScan;
 use crate::error::ViewError;
 use crate::lookup::{LookupError, SharedState};
-use crate::query::{Counts, KnownChanges, Statistics, UnionSetting};
+use crate::query::{Counts, KnownChanges, LastSettings, Statistics};
 use crate::refusal::Refusal;
 use crate::status::SharedStatus;
 use crate::storage::{HeldRanges, Store};
@@ -66,8 +66,10 @@ pub struct Parts {
     pub counts: Counts,
     /// What has changed since the adjacency lists were written.
     pub known_changes: KnownChanges,
-    /// Whether queries read the union of all graphs.
-    pub union: UnionSetting,
+    /// The schemas that inference has read.
+    pub schemas: beam_engine::Schemas,
+    /// The settings of queries.
+    pub settings: LastSettings,
     /// Allows one scan of all data at a time.
     pub scanning: Arc<Semaphore>,
     /// The queries that its node refuses and runs.
@@ -102,7 +104,8 @@ impl ViewService {
             statistics: Statistics::default(),
             counts: Counts::default(),
             known_changes: KnownChanges::default(),
-            union: UnionSetting::default(),
+            schemas: Default::default(),
+            settings: LastSettings::default(),
             scanning: Arc::new(Semaphore::new(1)),
             guard: options.guard.clone(),
             slices: Arc::new(Semaphore::new(SLICES_MAX)),

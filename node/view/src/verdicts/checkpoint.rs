@@ -8,6 +8,7 @@
 //! head                    postcard: index judged, rules
 //! slots/ number(4, BE)    8,192 slots, little-endian indexes; missing means never written
 //! last-clear              postcard: the last entry that cleared a graph; missing without one
+//! last-mark               postcard: the last commit that may have changed the shapes; missing without one
 //! log/   number(8, BE)    postcard: outcome codes and committed ids of 1,024 indexes
 //! part/  index(8, BE)     the body of an entry with a part of a large transaction; or, if that is evicted, two zero bytes and
 //!                         postcard: id, whether it is a piece, whether it deletes, hash
@@ -22,7 +23,7 @@
 //! Reading a checkpoint computes the hash again. An incomplete or modified checkpoint is never used. Older programs
 //! write no hash: the one on disk is then of another index, and is ignored.
 
-use super::judge::{VerdictState, hash_id};
+use super::judge::{VerdictState, hash_id, hash_mark};
 use super::outcomes::{Outcome, Outcomes};
 use super::parts::{StagedPart, StagedParts, StoredParts};
 use super::timeline;
@@ -41,6 +42,7 @@ const PIECE_INDEXES: u64 = 1024;
 
 const HEAD: &[u8] = b"head";
 const CLEARED: &[u8] = b"last-clear";
+const MARKED: &[u8] = b"last-mark";
 const LOG: &[u8] = b"log/";
 pub(super) const PART: &[u8] = b"part/";
 const HASH: &[u8] = b"sum";
@@ -100,6 +102,9 @@ pub fn write(batch: &mut Batch<'_>, verdicts: &mut VerdictState, outcomes: &Outc
     }
     if verdicts.history().cleared() > last {
         batch.put_checkpoint_piece(CLEARED, &codec::encode(&verdicts.history().cleared()));
+    }
+    if verdicts.marked > last {
+        batch.put_checkpoint_piece(MARKED, &codec::encode(&verdicts.marked));
     }
     let head = Head { judged, rules: verdicts.rules().cloned() };
     batch.put_checkpoint_piece(HEAD, &codec::encode(&head));
@@ -197,6 +202,7 @@ enum Record<'a> {
     Slots { number: usize, chunk: &'a [u8] },
     Log(Piece),
     Cleared(LogIndex),
+    Marked(LogIndex),
     Part(LogIndex, TransactionId, StagedPart),
     Hash(LogIndex, SetHash),
     Time,
@@ -210,6 +216,9 @@ impl Record<'_> {
         if key == HASH {
             let (index, hash) = codec::decode(value).map_err(|_| damaged("the hash"))?;
             return Ok(Record::Hash(index, hash));
+        }
+        if key == MARKED {
+            return Ok(Record::Marked(codec::decode(value).map_err(|_| damaged("the last mark"))?));
         }
         if key == CLEARED {
             return Ok(Record::Cleared(codec::decode(value).map_err(|_| damaged("the last clear"))?));
@@ -264,6 +273,7 @@ impl Verifier {
                 ids.for_each(|(index, id)| self.computed += hash_id(id, *index));
             }
             Record::Cleared(index) => self.computed += hash_clear(*index),
+            Record::Marked(index) => self.computed += hash_mark(*index),
             Record::Part(index, _, part) if *index <= self.judged => self.computed += part.hash(),
             Record::Part(..) | Record::Time => {}
             Record::Hash(index, hash) => self.stored = Some((*index, *hash)),
@@ -292,6 +302,7 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
     let history = WriteHistory::new(head.rules.as_ref().map_or(0, |rules| 1 << rules.slots_log2));
     let (mut outcomes, mut committed, mut staged) = (Outcomes::default(), Vec::new(), StagedParts::default());
     let (lowest, window) = (head.lowest(), head.rules.as_ref().map(|rules| rules.window));
+    let mut marked = LogIndex(0);
     for piece in pieces {
         let (key, value) = piece?;
         let record = Record::read(&key, &value)?;
@@ -310,6 +321,7 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
                 committed.extend(piece.committed.into_iter().filter(|(index, _)| *index >= lowest));
             }
             Record::Cleared(index) => history.clear(index),
+            Record::Marked(index) => marked = index,
             Record::Part(index, id, part) if index <= head.judged => staged.add(index, id, part),
             Record::Head(_) | Record::Slots { .. } | Record::Part(..) | Record::Hash(..) | Record::Time => {}
         }
@@ -320,6 +332,7 @@ pub fn load(snapshot: &Snapshot) -> Result<(VerdictState, Outcomes), StorageErro
     }
     let mut verdicts = VerdictState::restore(head.judged, head.rules, history, committed, staged, hash);
     verdicts.set_known_from(outcomes.first());
+    verdicts.marked = marked;
     Ok((verdicts, outcomes))
 }
 

@@ -12,8 +12,8 @@ use super::parts::{Completeness, StagedPart, StagedParts, StoredParts};
 use super::write_history::{SLOTS_PER_CHUNK, SlotSet, WriteHistory, hash_clear, hash_slot};
 use crate::storage::{Rules, StorageError};
 use beam_wire::command::{
-    AccessPath, Bulk, Command, CommandError, FORMAT, FactRef, Genesis, JOINED_BYTES_MAX, LIMITS_FORMAT, NewEpoch, Part,
-    Rejection, Transact, Verdict,
+    AccessPath, Bulk, Command, CommandError, FORMAT, FactRef, Fence, Genesis, JOINED_BYTES_MAX, LIMITS_FORMAT,
+    NewEpoch, Part, Rejection, Transact, Verdict,
 };
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::log::Entry;
@@ -39,6 +39,8 @@ pub struct VerdictState {
     committed: VecDeque<(LogIndex, TransactionId)>,
     /// Whether an id from before this index was committed is not known, however recent it is.
     known_from: LogIndex,
+    /// The last committed transaction with a marked [`Fence`].
+    pub(super) marked: LogIndex,
     /// The parts of large transactions that are not committed yet.
     staged: StagedParts,
     /// The hash of history, ids and staged parts.
@@ -173,6 +175,7 @@ impl VerdictState {
             ids: HashMap::new(),
             committed: VecDeque::new(),
             known_from: LogIndex(0),
+            marked: LogIndex(0),
             staged: StagedParts::default(),
             hash: SetHash::default(),
         }
@@ -281,6 +284,12 @@ impl VerdictState {
             Entry::Skip => Judged::NoData,
             Entry::Data { body, .. } => self.judge_body(index, body, stored)?,
         };
+        if let (Judged::Committed(_) | Judged::Bulk(_), Entry::Data { body, .. }) = (&judged, entry)
+            && Fence::of(body).is_marked
+        {
+            self.hash -= hash_mark(std::mem::replace(&mut self.marked, index));
+            self.hash += hash_mark(index);
+        }
         self.judged = index;
         self.drop_expired();
         Ok(judged)
@@ -324,11 +333,13 @@ impl VerdictState {
                 self.rules = Some(Rules { epoch: begin.epoch, ..rules.clone() });
                 Ok(Judged::EpochBegan(begin))
             }
-            (Command::Transact(transact), Some(rules)) => match self.refusal(index, rules, &transact) {
-                Some(verdict) => Ok(Judged::Refused(verdict)),
-                None => Ok(Judged::Committed(Box::new(self.commit(index, transact, ids)))),
-            },
-            (Command::Bulk(bulk), Some(rules)) => match self.refusal(index, rules, &bulk.transact) {
+            (Command::Transact(transact), Some(rules)) => {
+                match self.refusal(index, rules, &transact, Fence::of(body)) {
+                    Some(verdict) => Ok(Judged::Refused(verdict)),
+                    None => Ok(Judged::Committed(Box::new(self.commit(index, transact, ids)))),
+                }
+            }
+            (Command::Bulk(bulk), Some(rules)) => match self.refusal(index, rules, &bulk.transact, Fence::of(body)) {
                 Some(verdict) => Ok(Judged::Refused(verdict)),
                 None => match self.staged.complete(&bulk, stored, has_limits)? {
                     Completeness::Missing => rejected(Rejection::PartMissing),
@@ -369,7 +380,7 @@ impl VerdictState {
     }
 
     /// The verdict on a transaction that is not committed; none if it is.
-    fn refusal(&self, index: LogIndex, rules: &Rules, transact: &Transact) -> Option<Verdict> {
+    fn refusal(&self, index: LogIndex, rules: &Rules, transact: &Transact, fence: Fence) -> Option<Verdict> {
         let Transact { epoch, id, read_index, reads, .. } = transact;
         if *epoch != rules.epoch {
             return Some(Verdict::Rejected(Rejection::WrongEpoch));
@@ -383,7 +394,8 @@ impl VerdictState {
         }
         let written = reads.iter().map(|hash| self.history.last_write(*hash));
         let seen = if is_planted(Bug::ConflictOffByOne) { read_index.next() } else { *read_index };
-        written.into_iter().find(|with| *with > seen).map(|with| Verdict::Conflict { with })
+        let conflict = written.into_iter().find(|with| *with > seen).map(|with| Verdict::Conflict { with });
+        conflict.or((!fence.admits(self.marked, index)).then_some(Verdict::Rejected(Rejection::Fenced)))
     }
 
     /// The verdict on an entry whose transaction cannot be committed any more, or not yet.
@@ -462,4 +474,13 @@ impl VerdictState {
 /// The hash of a committed id.
 pub(super) fn hash_id(id: &TransactionId, index: LogIndex) -> SetHash {
     SetHash::of(&[&[4], &id.born.0.to_be_bytes()[..], &id.random.to_be_bytes(), &index.0.to_be_bytes()].concat())
+}
+
+/// The hash of the last marked commit.
+pub(super) fn hash_mark(index: LogIndex) -> SetHash {
+    if index == LogIndex(0) {
+        SetHash::default()
+    } else {
+        SetHash::of(&[&b"mark"[..], &index.0.to_be_bytes()].concat())
+    }
 }

@@ -11,6 +11,7 @@
 //! | `i − born` above the window W; `born` before a [blank checkpoint](checkpoint::write_blank) | expired |
 //! | its id was committed within the last W indexes | duplicate of that index |
 //! | something that it read was written after `read_index` | conflict |
+//! | its fence names an index before the last marked commit, or at or after `i` | rejected |
 //! | a part that it names is not in the log, has expired, or is of another transaction | rejected |
 //! | some pieces form no valid part; from format 3 on, also one that is too large | rejected |
 //! | otherwise | committed |

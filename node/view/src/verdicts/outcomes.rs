@@ -92,7 +92,7 @@ impl Outcome {
     }
 }
 
-const REASONS: [Rejection; 8] = [
+const REASONS: [Rejection; 9] = [
     Rejection::Malformed,
     Rejection::FormatNotInForce,
     Rejection::WrongEpoch,
@@ -101,6 +101,7 @@ const REASONS: [Rejection; 8] = [
     Rejection::BeforeGenesis,
     Rejection::SecondGenesis,
     Rejection::PartMissing,
+    Rejection::Fenced,
 ];
 
 fn reason(rejection: Rejection) -> u64 {
@@ -113,6 +114,7 @@ fn reason(rejection: Rejection) -> u64 {
         Rejection::BeforeGenesis => 5,
         Rejection::SecondGenesis => 6,
         Rejection::PartMissing => 7,
+        Rejection::Fenced => 8,
     }
 }
 

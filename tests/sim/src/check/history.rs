@@ -14,7 +14,7 @@ use super::{Checker, Seen, Violation};
 use crate::recorder::Recorder;
 use crate::work::data::{self, Change, Query, Row};
 use beam_client::ChangeSet;
-use beam_wire::command::Verdict;
+use beam_wire::command::{Rejection, Verdict};
 use beam_wire::{Epoch, LogIndex, Position, Version};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -140,6 +140,10 @@ impl Check<'_> {
             if index > 0 {
                 let difference = self.step(&mut model, &mut replay, Version { epoch, index: LogIndex(index) });
                 model.apply(&difference);
+                if let Some(thing) = crate::work::shapes::breach(&model.facts) {
+                    let text = format!("{} has too many owners at entry {index} of epoch {epoch}", data::text(thing));
+                    self.found.push(Violation { checker: Checker::Shapes, at: self.recorder.now(), text });
+                }
                 replay.differences.push(difference);
             }
             while let Some(read) = reads.next_if(|read| read.version.index.0 == index) {
@@ -161,6 +165,7 @@ impl Check<'_> {
         let written = match model.judge(index, &replay.steps[index as usize - 1]) {
             Some(Ok(written)) => written,
             Some(Err(Verdict::Conflict { .. })) => return self.count(Seen::Conflict),
+            Some(Err(Verdict::Rejected(Rejection::Fenced))) => return self.count(Seen::Fenced),
             Some(Err(Verdict::Duplicate { .. })) => return self.count(Seen::Duplicate),
             _ => return Difference::default(),
         };

@@ -47,6 +47,8 @@ pub enum Checker {
     Resources,
     /// The same seed gives the same packets.
     Determinism,
+    /// Every version conforms to its shapes.
+    Shapes,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -73,6 +75,10 @@ pub enum Seen {
     AnsweredInThePast,
     DatacenterLostAtOnce,
     DatacenterLostAtRest,
+    /// A write was refused, because it would have broken the shapes.
+    RefusedByShapes,
+    /// Views rejected an entry for its fence.
+    Fenced,
 }
 
 impl Seen {
@@ -91,5 +97,7 @@ impl Seen {
         Seen::AnsweredInThePast,
         Seen::DatacenterLostAtOnce,
         Seen::DatacenterLostAtRest,
+        Seen::RefusedByShapes,
+        Seen::Fenced,
     ];
 }

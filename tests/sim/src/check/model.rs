@@ -3,6 +3,7 @@
 
 use super::log::Step;
 use crate::work::data::{Facts, Quad};
+use beam_wire::command::Fence;
 use beam_wire::command::{AccessPath, Command, FactRef, Part, Rejection, Transact, Verdict};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::api::FactChange;
@@ -56,6 +57,8 @@ pub struct Model {
     committed: BTreeMap<TransactionId, u64>,
     /// Ids from before this index have expired.
     known_from: u64,
+    /// The last commit with a marked fence.
+    marked: u64,
     parts: BTreeMap<u64, Part>,
 }
 
@@ -68,6 +71,7 @@ impl Model {
             Step::Rebase(epoch) => {
                 (self.epoch, self.known_from) = (Some(*epoch), index);
                 self.slots.fill(index - 1);
+                self.marked = 0;
                 return None;
             }
         };
@@ -78,9 +82,15 @@ impl Model {
             }
             Command::Begin(begin) => self.epoch = Some(begin.epoch),
             Command::Part(part) if part.id.born.0 < index => drop(self.parts.insert(index, part)),
-            Command::Transact(transact) => return Some(self.commit(index, &transact, &[], &[])),
+            Command::Transact(transact) => return Some(self.commit(index, Fence::of(body), &transact, &[], &[])),
             Command::Bulk(bulk) => {
-                return Some(self.commit(index, &bulk.transact, &bulk.clears, &Vec::from_iter(bulk.entries())));
+                return Some(self.commit(
+                    index,
+                    Fence::of(body),
+                    &bulk.transact,
+                    &bulk.clears,
+                    &Vec::from_iter(bulk.entries()),
+                ));
             }
             _ => {}
         }
@@ -97,15 +107,22 @@ impl Model {
     fn commit(
         &mut self,
         index: u64,
+        fence: Fence,
         transact: &Transact,
         clears: &[GraphPattern],
         parts: &[LogIndex],
     ) -> Result<Written, Verdict> {
         self.check(index, transact)?;
+        if fence.checked_at.0 < self.marked || fence.checked_at.0 >= index {
+            return Err(Verdict::Rejected(Rejection::Fenced));
+        }
         let part = |at: &LogIndex| self.parts.get(&at.0).filter(|part| part.id == transact.id).cloned();
         let parts: Vec<Part> =
             parts.iter().map(part).collect::<Option<_>>().ok_or(Verdict::Rejected(Rejection::PartMissing))?;
         self.committed.insert(transact.id, index);
+        if fence.is_marked {
+            self.marked = index;
+        }
         let mut written = Written::default();
         if !clears.is_empty() {
             // Any reader may have read a cleared fact.

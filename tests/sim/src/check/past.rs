@@ -66,8 +66,10 @@ impl Asked {
     /// What some entries together have done to the subset.
     fn net(&self, differences: &[Difference]) -> Difference {
         let Subset { graph, subject } = &self.subset;
-        let is_wanted =
-            |([s, ..], g): &&Quad| (graph.is_none() || g == graph) && subject.as_ref().is_none_or(|own| own == s);
+        let is_wanted = |([s, ..], g): &&Quad| {
+            (graph.is_none() && *g != Some(beam_wire::Term::Iri(beam_client::SETTINGS_GRAPH.into())) || g == graph)
+                && subject.as_ref().is_none_or(|own| own == s)
+        };
         let mut net = Difference::default();
         for Difference { deleted, inserted } in differences {
             net.deleted.extend(deleted.iter().filter(is_wanted).filter(|quad| !net.inserted.remove(quad)).cloned());

@@ -78,8 +78,8 @@ impl Query {
 
     /// The right answer, sorted.
     pub fn rows(&self, facts: &Facts) -> Vec<Row> {
-        let settings = Some(Term::Iri(beam_client::SETTINGS_GRAPH.into()));
-        let all = || facts.iter().filter(|(_, g)| *g != settings).map(|([s, p, o], g)| (g.as_ref(), s, p, o));
+        let system = [beam_client::SETTINGS_GRAPH, beam_client::SHAPES_GRAPH].map(|name| Some(Term::Iri(name.into())));
+        let all = || facts.iter().filter(|(_, g)| !system.contains(g)).map(|([s, p, o], g)| (g.as_ref(), s, p, o));
         let row = |terms: &[&Term]| terms.iter().map(|term| Some((*term).clone())).collect::<Row>();
         let [value, link, is] = ["value", "link", "is"].map(iri);
         let links = |graph: &Term| {
@@ -269,11 +269,11 @@ fn register(number: usize) -> Term {
     iri(&format!("register:{number}"))
 }
 
-fn iri(name: &str) -> Term {
+pub fn iri(name: &str) -> Term {
     Term::Iri(format!("urn:{name}"))
 }
 
-fn integer(number: u64) -> Term {
+pub fn integer(number: u64) -> Term {
     Term::Literal { lexical: number.to_string(), datatype: format!("{XSD}integer") }
 }
 

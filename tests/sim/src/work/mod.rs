@@ -3,6 +3,7 @@
 pub mod data;
 mod past;
 mod reads;
+pub mod shapes;
 mod writes;
 
 pub use reads::read_latest;
@@ -115,7 +116,7 @@ pub async fn run(site: &Site) {
             }
         }
     });
-    join_all(working).await;
+    tokio::join!(biased; join_all(working), Box::pin(shapes::run(site)));
 }
 
 impl<'a> Worker<'a> {
@@ -180,6 +181,7 @@ impl<'a> Worker<'a> {
         let Site { recorder, has_had_disaster, .. } = self.site;
         let is_excused = match error.code() {
             _ if error.is_retryable() => true,
+            _ if matches!(error, ClientError::Violation(_)) => what == shapes::CLAIM,
             Some(Code::OutcomeUnknown | Code::TooOld | Code::Deadline) => true,
             // Two nodes were lost while they ran a query, so it goes to no third one.
             Some(Code::Internal) => error.to_string().contains("stopped responding while they ran this request"),

@@ -48,9 +48,18 @@ pub(super) async fn write(worker: &Worker<'_>, job: Job) -> bool {
 
 /// Writes a few facts without conditions.
 pub async fn write_once(worker: &Worker<'_>, limit: Duration) -> Result<Version, ClientError> {
-    let (number, change) = (next_number(worker), Change::draw_facts(&worker.chance, 12, false));
+    write_blind(worker, "a write", Change::draw_facts(&worker.chance, 12, false), limit).await
+}
+
+pub(super) async fn write_blind(
+    worker: &Worker<'_>,
+    what: &str,
+    change: Change,
+    limit: Duration,
+) -> Result<Version, ClientError> {
+    let number = next_number(worker);
     let client = worker.client.within(limit);
-    record(worker, "a write", limit, number, &change, client.write(builder(number, &change))).await
+    record(worker, what, limit, number, &change, client.write(builder(number, &change))).await
 }
 
 /// A transaction that only reads, or that its program refuses. It gets no verdict, and must be as good as a query of the latest version.

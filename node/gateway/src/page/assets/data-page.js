@@ -8,6 +8,7 @@ import { downloadGraph } from "./download.js";
 import { count, number } from "./format.js";
 import { currentVersion } from "./gateway.js";
 import { problemView } from "./problem.js";
+import { showValidation } from "./report.js";
 import { learn, vocabulary } from "./vocabulary.js";
 
 /** @returns {import("./main.js").Page} */
@@ -24,6 +25,11 @@ export function dataPage() {
   byId("invitation").hidden = true;
   for (const element of byId("data").querySelectorAll(".for-writers")) element.hidden = !mayWrite();
   let loading = new AbortController();
+  byId("validate").addEventListener("click", () => byId("shapes").click());
+  byId("shapes").addEventListener("change", ({ target }) => {
+    showValidation(byId("validation"), [...target.files], loading.signal);
+    target.value = "";
+  });
 
   function draw() {
     for (const name of ["classes", "predicates"]) {

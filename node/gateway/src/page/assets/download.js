@@ -42,11 +42,11 @@ export async function downloadGraph(iri) {
 }
 
 /** @type {(request: import("./gateway.js").Request, kind: string) => Promise<void>} Runs the query again. */
-export async function downloadResult({ text, at, union }, kind) {
+export async function downloadResult({ text, at, union, infer }, kind) {
   const chosen = await chooseFormat("Download the whole result", kind === "fact" ? FACT_FORMATS : ROW_FORMATS);
   if (!chosen) return;
   const { accept, format, extension } = chosen;
-  const request = (signal) => queryResponse(text, { at, union, accept, format, signal });
+  const request = (signal) => queryResponse(text, { at, union, infer, accept, format, signal });
   save(`result.${extension}`, request, "The query may have reached its time limit. Try again, or use beam query.");
 }
 

@@ -5,8 +5,8 @@ import { askForToken, token } from "./token.js";
 
 /**
  * @typedef {{text: string, type: string, version: string | null, isTruncated: boolean}} Answer
- * @typedef {{text: string, at: string, union?: boolean}} Request Without `union`, the database's setting decides.
- * @typedef {{at?: string, union?: boolean, accept?: string, format?: string, timeoutS?: number, signal?: AbortSignal}} Options
+ * @typedef {{text: string, at: string, union?: boolean, infer?: boolean}} Request Without these two, the settings decide.
+ * @typedef {{at?: string, union?: boolean, infer?: boolean, accept?: string, format?: string, timeoutS?: number, signal?: AbortSignal}} Options
  * @typedef {{after: string, until: string, graph?: string, subject?: string}} Span The changes between two versions.
  * @typedef {"refuse" | "skip" | "force"} OnConflict
  */
@@ -27,7 +27,7 @@ export const READ_MIB_MAX = 8;
 const QUERY = "application/sparql-query";
 const UPDATE = "application/sparql-update";
 const PARSED_FORMATS = "application/sparql-results+json, application/n-triples";
-const REPORT = { Prefer: "return=representation" };
+const REPORT = { Prefer: "return=representation", Accept: "application/json, application/problem+json" };
 
 /** The version of this page's last write. A read of the recent version is at least as new, so it shows that write. */
 let written = "";
@@ -54,8 +54,9 @@ export async function query(text, options) {
 }
 
 /** @type {(text: string, options: Options) => Promise<Response>} */
-export function queryResponse(text, { at = "latest", union, accept = PARSED_FORMATS, format, timeoutS, signal }) {
-  const path = address("sparql", { at, "union-default-graph": union, format, timeout: timeoutS });
+export function queryResponse(text, options) {
+  const { at = "latest", union, infer, accept = PARSED_FORMATS, format, timeoutS, signal } = options;
+  const path = address("sparql", { at, "union-default-graph": union, infer, format, timeout: timeoutS });
   return send(path, { method: "POST", headers: { "Content-Type": QUERY, Accept: accept }, body: text, signal });
 }
 
@@ -70,19 +71,19 @@ export async function currentVersion(signal) {
 }
 
 /** @type {(request: Request, analyze: boolean, signal: AbortSignal) => Promise<{operators: any[]}>} */
-export async function plan({ text, at, union }, analyze, signal) {
-  const path = address("api/plan", { at, "union-default-graph": union, analyze });
+export async function plan({ text, at, union, infer }, analyze, signal) {
+  const path = address("api/plan", { at, "union-default-graph": union, infer, analyze });
   return (await send(path, { method: "POST", headers: { "Content-Type": QUERY }, body: text, signal })).json();
 }
 
 /**
  * @param {string} text
- * @param {{union?: boolean, signal: AbortSignal}} options
+ * @param {{union?: boolean, infer?: boolean, signal: AbortSignal}} options
  * @returns {Promise<{version: string, inserted: number | null, deleted: number | null, exact: boolean}>}
  */
-export async function update(text, { union, signal }) {
+export async function update(text, { union, infer, signal }) {
   const request = { method: "POST", headers: { "Content-Type": UPDATE, ...REPORT }, body: text, signal };
-  const path = address("sparql", { "union-default-graph": union });
+  const path = address("sparql", { "union-default-graph": union, infer });
   return outcomeOf(await send(path, { ...request, doubt: " The update may have committed." }));
 }
 
@@ -142,6 +143,13 @@ export async function revert(span, conflicts) {
 export async function checkSyntax(text, isUpdate, signal) {
   const headers = { "Content-Type": isUpdate ? UPDATE : QUERY };
   await send("api/check", { method: "POST", headers, body: text, signal });
+}
+
+/** @type {(shapes: File[], signal: AbortSignal) => Promise<{text: string, isTruncated: boolean}>} The report. */
+export async function validate(shapes, signal) {
+  const body = new FormData();
+  for (const file of shapes) body.append("file", file);
+  return readCapped(await send("shacl", { method: "POST", headers: { Accept: "application/n-triples" }, body, signal }));
 }
 
 /** Makes all graphs together the default graph, for all clients. */

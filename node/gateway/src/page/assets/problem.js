@@ -3,14 +3,15 @@
 import { html } from "./dom.js";
 
 export class Problem extends Error {
-  /** @param {{title: string, detail?: string, code?: string, line?: number, column?: number, status?: number}} document */
-  constructor({ title, detail, code, line, column, status }) {
+  /** @param {{title: string, detail?: string, code?: string, line?: number, column?: number, status?: number, report?: string}} document */
+  constructor({ title, detail, code, line, column, status, report }) {
     super(detail || title);
     this.name = title;
     this.code = code;
     this.line = line;
     this.column = column;
     this.status = status;
+    this.report = report;
   }
 }
 

@@ -12,7 +12,7 @@ import { emptyHint, recentHint } from "./hints.js";
 import { remember, startHistory } from "./history.js";
 import { isUpdate } from "./lexer.js";
 import { planView } from "./plan.js";
-import { problemView } from "./problem.js";
+import { refusalView } from "./report.js";
 import { parseResult } from "./result.js";
 import { resultTabs } from "./result-tabs.js";
 import { queryLink } from "./routes.js";
@@ -33,6 +33,8 @@ const draft = stored("sessionStorage", "draft", EXAMPLES["Some facts"]);
 const chosenUnion = stored("sessionStorage", "union", null);
 /** @type {boolean | null} The same, as the opened link says. */
 let linkedUnion = null;
+/** How the user or a link has set the switch "inference". Null for the database's setting. */
+const chosenInference = stored("sessionStorage", "infer", null);
 /** @type {Editor} */
 let editor;
 /** Ends all that belongs to the last request: the request itself, its hints, and the measurement of its plan. */
@@ -52,19 +54,20 @@ export function queryPage() {
   });
   editor.text = draft.get();
   startHistory();
-  drawUnion();
+  drawSwitches();
 
   byId("run").addEventListener("click", () => submit());
   byId("explain").addEventListener("click", () => submit(explain));
   byId("cancel").addEventListener("click", cancel);
   byId("share").addEventListener("click", share);
   byId("union").addEventListener("change", ({ target }) => chooseUnion(target.checked));
+  byId("infer").addEventListener("change", ({ target }) => chosenInference.set(target.checked));
   byId("at").addEventListener("change", () => (byId("version").hidden = byId("at").value !== "exact"));
   byId("query").addEventListener("click", ({ target }) => {
     // A link to the current address fires no `hashchange`, but the text may have been edited since.
     if (target.closest("a")?.href === location.href) dispatchEvent(new HashChangeEvent("hashchange"));
   });
-  changes.addEventListener("settings", drawUnion);
+  changes.addEventListener("settings", drawSwitches);
   changes.addEventListener("data", () => sampleVocabulary(true));
   changes.addEventListener("language", () => {
     if (outcome) show(outcome);
@@ -103,7 +106,8 @@ function openLink(parameters) {
   editor.text = text;
   setPosition(parameters.get("at") ?? "latest");
   linkedUnion = parameters.has("union") ? parameters.get("union") === "true" : null;
-  drawUnion();
+  if (parameters.has("infer")) chosenInference.set(parameters.get("infer") === "true");
+  drawSwitches();
   if (isUpdate(text)) {
     begin({ text: "", at: "" });
     const notice = "Opening an update does not run it. Read it, then choose Run update.";
@@ -139,7 +143,7 @@ async function run(send) {
   const ended = await send(request, signal).catch((error) => {
     if (signal.aborted) return { summary: "Cancelled." };
     if (editor.text === request.text) editor.markError(error);
-    return { summary: "", draw: () => problemView(error) };
+    return { summary: "", draw: () => refusalView(error) };
   });
   if (signal === attempt.signal) finish(ended);
 }
@@ -163,11 +167,11 @@ function finish(ended) {
 
 /** @type {Send} */
 async function runQuery(request, signal) {
-  const { text, at, union } = request;
+  const { text, at, union, infer } = request;
   const start = performance.now();
   const waiting = new AbortController();
   if (at === "latest") advise(recentHint(readRecent, AbortSignal.any([signal, waiting.signal])), signal);
-  const answer = await query(text, { at, union, signal });
+  const answer = await query(text, { at, union, infer, signal });
   waiting.abort();
   fill(byId("advice"));
   const elapsed = duration(performance.now() - start);
@@ -188,11 +192,11 @@ async function explain(request, signal) {
 }
 
 /** @type {Send} */
-async function runUpdate({ text, union }, signal) {
+async function runUpdate({ text, union, infer }, signal) {
   const words = { title: "This update empties graphs", verb: "Run the update" };
   if (!(await mayEmpty(await emptiedBy(text, signal), words, signal))) return { summary: "The update was not run." };
   const start = performance.now();
-  const committed = await update(text, { union, signal }).catch((error) => {
+  const committed = await update(text, { union, infer, signal }).catch((error) => {
     if (!signal.aborted) throw error;
   });
   if (!committed) return { summary: "Cancelled. The update may still commit." };
@@ -241,21 +245,23 @@ function show({ summary, draw }) {
 
 function currentRequest() {
   const at = byId("at").value === "exact" ? byId("version").value.trim() : byId("at").value;
-  return { text: editor.text, at, union: linkedUnion ?? chosenUnion.get() ?? undefined };
+  const union = linkedUnion ?? chosenUnion.get() ?? undefined;
+  return { text: editor.text, at, union, infer: chosenInference.get() ?? undefined };
 }
 
-function linkOf({ text, at, union }) {
-  return queryLink(text, at, union);
+function linkOf({ text, at, union, infer }) {
+  return queryLink(text, at, union, infer);
 }
 
 function chooseUnion(union) {
   chosenUnion.set(union === settings.union_default_graph ? null : union);
   linkedUnion = null;
-  drawUnion();
+  drawSwitches();
 }
 
-function drawUnion() {
+function drawSwitches() {
   byId("union").checked = currentRequest().union ?? settings.union_default_graph;
+  byId("infer").checked = currentRequest().infer ?? settings.inference !== "none";
 }
 
 function setPosition(at) {

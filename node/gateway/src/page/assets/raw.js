@@ -22,7 +22,7 @@ const FACT_FORMATS = [
 ];
 
 /** @type {(request: import("./gateway.js").Request, first: import("./gateway.js").Answer, kind: string) => HTMLElement} */
-export function rawView({ text: source, union }, first, kind) {
+export function rawView({ text: source, union, infer }, first, kind) {
   const formats = kind === "fact" ? FACT_FORMATS : ROW_FORMATS;
   const format = choice("format", formats, first.type, reformat);
   const body = html("div");
@@ -44,7 +44,7 @@ export function rawView({ text: source, union }, first, kind) {
     fill(body, html("p", { class: "empty" }, "Running…"));
     try {
       const accept = format.value;
-      show(accept === first.type ? first : await query(source, { at: first.version, union, accept, signal }));
+      show(accept === first.type ? first : await query(source, { at: first.version, union, infer, accept, signal }));
     } catch (error) {
       if (!signal.aborted) fill(body, problemView(error));
     }

@@ -34,7 +34,7 @@ export function parseResult({ text, type, isTruncated }) {
 export async function select(text, options) {
   for (let attempt = 1; ; attempt++) {
     try {
-      return parseResult(await query(text, { at: "recent", union: true, ...options })).rows;
+      return parseResult(await query(text, { at: "recent", union: true, infer: false, ...options })).rows;
     } catch (error) {
       if (error.status !== 429 || attempt === BUSY_ATTEMPTS_MAX) throw error;
       await sleep(BUSY_PAUSE_MS);

@@ -11,11 +11,13 @@ export function currentRoute() {
 /**
  * @param {string} text a query or update
  * @param {boolean} [union] whether it reads all graphs; without it, the editor's switch decides
+ * @param {boolean} [infer] the same for inferred facts
  */
-export function queryLink(text, at = "latest", union = undefined) {
+export function queryLink(text, at = "latest", union = undefined, infer = undefined) {
   const parameters = new URLSearchParams({ q: text });
   if (at !== "latest") parameters.set("at", at);
   if (union !== undefined) parameters.set("union", union);
+  if (infer !== undefined) parameters.set("infer", infer);
   return `#/query?${parameters}`;
 }
 

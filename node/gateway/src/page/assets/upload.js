@@ -6,7 +6,8 @@ import { byId, fill, html } from "./dom.js";
 import { bytes, count } from "./format.js";
 import { upload } from "./gateway.js";
 import { iriOf } from "./prefixes.js";
-import { Problem, problemView } from "./problem.js";
+import { Problem } from "./problem.js";
+import { refusalView } from "./report.js";
 import { ask } from "./question.js";
 import { isIri } from "./syntax.js";
 import { toast } from "./toast.js";
@@ -105,7 +106,7 @@ async function send(form) {
     report(outcome);
   } catch (error) {
     const cancelled = isSent ? "Cancelled. The upload may still commit." : "Cancelled. Nothing was changed.";
-    fill(byId("upload-outcome"), signal.aborted ? html("p", { class: "notice" }, cancelled) : problemView(error));
+    fill(byId("upload-outcome"), signal.aborted ? html("p", { class: "notice" }, cancelled) : refusalView(error));
     if (!signal.aborted && !byId("upload").open) byId("upload").showModal();
   } finally {
     sending = null;

@@ -4,7 +4,7 @@ use super::LogStore;
 use super::writer::{Report, Request};
 use crate::storage::files::change::Change;
 use crate::storage::read_budget::entry_bytes;
-use crate::types::{Entry, IoFlushed, LogId, LogTypes, Vote, time_of};
+use crate::types::{Entry, IoFlushed, LogId, LogTypes, Vote, is_marked, time_of};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::probe::{Branch, reached};
 use futures::{Stream, StreamExt, stream};
@@ -145,6 +145,11 @@ impl RaftLogStorage<LogTypes> for LogStore {
         }
         state.time = state.time.max(entries.iter().rev().find_map(time_of).unwrap_or_default());
         for entry in &entries {
+            let index = entry.log_id.index;
+            // After a snapshot, entries are missing.
+            if is_marked(entry) || state.purged.is_some_and(|id| id.index + 1 == index) {
+                state.newest_mark = state.newest_mark.max(index);
+            }
             state.leaders.push(entry.log_id);
             state.memberships.push(entry);
             state.cache.push(entry.clone());

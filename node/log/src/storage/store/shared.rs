@@ -41,6 +41,8 @@ pub struct State {
     pub leaders: Leaders,
     /// The latest time in a stamp that this node has appended or given out since its start.
     pub time: Timestamp,
+    /// See [`LogStore::newest_mark`](super::LogStore::newest_mark).
+    pub newest_mark: u64,
     pub last: Option<LogId>,
     pub purged: Option<LogId>,
     pub committed: Option<LogId>,

@@ -1,0 +1,189 @@
+//! Keeps the SHACL shapes of the database at every commit.
+//!
+//! Views cannot judge shapes, which need facts of other partitions. So a write is [validated] here, and all that the validation has read
+//! joins its read set. Its [`Fence`] names the version of the shapes, and views reject it if these have changed since.
+//!
+//! Without shapes, a write reads nothing, and may be acknowledged before its verdict. That is safe because the log answers each append
+//! with the newest entry that is marked as a change of shapes. Only if this node knows nothing of that entry does it wait for the verdict.
+
+mod validated;
+
+use crate::transact::{Preconditions, Transactions, wrong_epoch};
+use beam_engine::{Limits, QueryError, Shapes, Write};
+use beam_wire::command::{Fence, Rejection, Stamp, Verdict, Writer};
+use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Position, Version};
+use bytes::Bytes;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a busy node lets a large write go first, after that has asked for it: some round trips around the world.
+const YIELD_FOR: Duration = Duration::from_millis(1500);
+const FENCED: Verdict = Verdict::Rejected(Rejection::Fenced);
+
+/// What an api node knows of the shapes.
+#[derive(Default)]
+pub(crate) struct ShapesInForce {
+    state: Mutex<State>,
+    /// Writes of many facts would mostly conflict with one another, so they take turns.
+    turn: tokio::sync::Mutex<()>,
+}
+
+#[derive(Default)]
+struct State {
+    known: Option<Known>,
+    /// When a write of this node last got past the fence.
+    passed: Option<Instant>,
+    yields_until: Option<Instant>,
+}
+
+#[derive(Clone)]
+struct Known {
+    /// The version that was read. At index 0, nothing was.
+    at: Version,
+    /// No marked transaction was committed after it and up to this index.
+    through: LogIndex,
+    facts: Arc<[Fact]>,
+    /// An earlier release may have stored ill-formed ones.
+    shapes: Result<Arc<Shapes>, QueryError>,
+}
+
+impl ShapesInForce {
+    /// An epoch is taken to have no shapes until they are read.
+    fn known(&self, epoch: Epoch) -> Known {
+        let mut state = self.state();
+        let at = Version { epoch, index: LogIndex(0) };
+        state.known.take_if(|known| known.at.epoch != epoch);
+        state
+            .known
+            .get_or_insert_with(|| Known { at, through: at.index, facts: [].into(), shapes: Ok(Arc::default()) })
+            .clone()
+    }
+
+    /// A transaction that was checked with some shapes has got past the fence.
+    fn passed(&self, checked: &Known, at: Version, now: Instant) {
+        let mut state = self.state();
+        state.passed = Some(now);
+        if let Some(known) = state.known.as_mut().filter(|known| known.at == checked.at) {
+            known.through = known.through.max(at.index);
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("no holder panics")
+    }
+}
+
+impl Transactions {
+    /// As [`Transactions::append`], for the entry that commits a transaction. It is validated, and gets a stamp, whose time the log sets.
+    pub(crate) async fn commit(
+        &self,
+        preconditions: Preconditions,
+        body: Bytes,
+        writer: &Writer,
+        wait: bool,
+        deadline: Instant,
+    ) -> Result<(Version, Option<Verdict>), CallError> {
+        let mut known = self.shapes.known(preconditions.epoch);
+        loop {
+            let is_read = known.at.index > LogIndex(0);
+            let has_stamps = is_read || self.has_stamps(preconditions).await?;
+            // Views that a recovery has started over have forgotten the last mark.
+            if has_stamps && !is_read && preconditions.epoch > Epoch(1) {
+                let at = Box::pin(self.newest_in(preconditions.epoch, deadline)).await?;
+                known = Box::pin(self.read_shapes(at, deadline)).await?;
+            }
+            self.yield_to_large(deadline).await;
+            if preconditions.changes_shapes || !known.shapes.as_ref().is_ok_and(|shapes| shapes.is_empty()) {
+                let (at, verdict) =
+                    Box::pin(self.commit_validated(preconditions, &body, known, writer, deadline)).await?;
+                return Ok((at, Some(verdict)));
+            }
+            let fence = Fence { checked_at: known.at.index, is_marked: false };
+            let stamped = if has_stamps { Stamp::untimed(writer.clone()).put_with(fence, &body) } else { body.clone() };
+            let (at, verdict) = self.append(preconditions, stamped, (!wait).then_some(known.through), deadline).await?;
+            if verdict.is_none_or(|verdict| verdict == Verdict::Committed) {
+                self.shapes.passed(&known, at, self.env.now());
+            }
+            if verdict != Some(FENCED) {
+                return Ok((at, verdict));
+            }
+            known = Box::pin(self.after_fence(&known, at, deadline)).await?;
+        }
+    }
+
+    /// Fails if the transaction may need a fence, and cannot have one.
+    async fn has_stamps(&self, Preconditions { epoch, changes_shapes, .. }: Preconditions) -> Result<bool, CallError> {
+        match self.format.has_stamps(epoch).await {
+            None if changes_shapes || epoch > Epoch(1) => {
+                Err(CallError::later(Code::Unavailable, 500, "no view has answered which command format is in force"))
+            }
+            Some(false) if changes_shapes => Err(CallError::never(
+                Code::Unsupported,
+                "shapes need command format 3: run `beam log upgrade 3`. Nothing was changed",
+            )),
+            has_stamps => Ok(has_stamps == Some(true)),
+        }
+    }
+
+    /// The newest version that this node has heard of.
+    async fn newest_in(&self, epoch: Epoch, deadline: Instant) -> Result<Version, CallError> {
+        let mut at = self.versions.resolve_snapshot(Position::Recent, deadline).await?;
+        if at.epoch < epoch {
+            at = self.versions.tail(deadline).await?;
+        }
+        if at.epoch == epoch { Ok(at) } else { Err(wrong_epoch(epoch, at)) }
+    }
+
+    /// The shapes at an entry that was fenced off. If they are the same, the mark was that of a write that asks to go first.
+    async fn after_fence(&self, old: &Known, at: Version, deadline: Instant) -> Result<Known, CallError> {
+        // What is ahead of the log was read in a database that another has replaced.
+        self.shapes.state().known.take_if(|known| known.at == old.at && old.at >= at);
+        let new = self.read_shapes(at, deadline).await?;
+        let (mut state, now) = (self.shapes.state(), self.env.now());
+        if new.facts == old.facts && state.passed.take().is_some_and(|passed| now < passed + YIELD_FOR) {
+            state.yields_until = Some(now + YIELD_FOR);
+        }
+        Ok(new)
+    }
+
+    /// A write spends at most half of its time on that.
+    async fn yield_to_large(&self, deadline: Instant) {
+        let (until, now) = (self.shapes.state().yields_until, self.env.now());
+        if let Some(until) = until.filter(|until| *until > now) {
+            self.env.sleep_until(until.min(now + deadline.saturating_duration_since(now) / 2)).await;
+        }
+    }
+
+    async fn read_shapes(&self, at: Version, deadline: Instant) -> Result<Known, CallError> {
+        let new = self.shapes_after(&Write::clearing(&[], &self.settings.sources.limits), at, deadline).await?;
+        let known = &mut self.shapes.state().known;
+        if known.as_ref().is_none_or(|known| known.at < at) {
+            *known = Some(new.clone());
+        }
+        Ok(new)
+    }
+
+    /// The shapes of a version with a write laid over it.
+    async fn shapes_after(&self, write: &Write, at: Version, deadline: Instant) -> Result<Known, CallError> {
+        let source = &self.settings.sources.at(at, deadline);
+        let old = self.shapes.known(at.epoch);
+        let (facts, shapes) = match write.shape_facts(source).await {
+            Ok(facts) if *facts == *old.facts && old.shapes.is_ok() => (old.facts, old.shapes),
+            Ok(facts) => {
+                (facts[..].into(), write.shapes(&facts, source, self.limits(deadline), &self.env).await.map(Arc::new))
+            }
+            Err(error) => ([].into(), Err(error)),
+        };
+        match shapes {
+            Err(error @ (QueryError::Source(_) | QueryError::Deadline | QueryError::Evaluation(_))) => {
+                Err(error.into())
+            }
+            shapes => Ok(Known { at, through: at.index, facts, shapes }),
+        }
+    }
+
+    fn limits(&self, deadline: Instant) -> Limits {
+        Limits { deadline: Some(deadline), ..self.settings.sources.limits.clone() }
+    }
+}

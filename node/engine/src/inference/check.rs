@@ -1,0 +1,157 @@
+//! Lists the axioms that inference ignores, or follows only in part.
+
+use super::read::Axioms;
+use super::schema::{ClassRule, Concept, Direction, Kind, PropertyRule, Schema};
+use super::vocabulary::{IDS, OWL, id_of};
+use super::{Expander, schema_of};
+use crate::context::{Context, Cx, Options};
+use crate::dataset::Dataset;
+use crate::meter::Meter;
+use crate::provider::terms_with;
+use crate::{Data, Event, Query, QueryError, Result, Summary};
+use async_fn_stream::try_fn_stream;
+use beam_rdf::convert::from_oxrdf;
+use beam_wire::message::api::{QueryReply, Shape};
+use beam_wire::settings::Inference;
+use beam_wire::{Term, TermId, codec};
+use futures::stream::BoxStream;
+use std::collections::BTreeSet;
+
+/// So many axioms are listed for each term of OWL.
+const LISTED_MAX: usize = 100;
+
+/// The reasons for the predicates and the classes of OWL that have no effect.
+const UNSUPPORTED: [(&str, &str); 3] = [
+    (
+        "equality is not inferred",
+        "sameAs hasKey FunctionalProperty InverseFunctionalProperty maxCardinality maxQualifiedCardinality",
+    ),
+    (
+        "contradictions are not looked for: use SHACL",
+        "disjointWith propertyDisjointWith complementOf differentFrom AllDifferent AllDisjointClasses AllDisjointProperties \
+         AsymmetricProperty IrreflexiveProperty NegativePropertyAssertion",
+    ),
+    (
+        "it is not supported",
+        "allValuesFrom oneOf hasSelf disjointUnionOf ReflexiveProperty cardinality qualifiedCardinality minCardinality \
+         minQualifiedCardinality withRestrictions imports",
+    ),
+];
+
+/// The subject of an axiom, its predicate or class, and the reason.
+type Finding = (TermId, TermId, &'static str);
+
+/// The default graph of the query must be the union.
+pub fn check<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStream<'a, Result<Event>> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let dataset = Dataset::of(&query.algebra, &options.limits);
+        let cx = &Context::new(data, options, dataset);
+        let schema = schema_of(cx).await?;
+        let mut findings = unsupported(cx).await?;
+        findings.extend(schema.ignored.iter().map(|ignored| (ignored.subject, ignored.predicate, ignored.reason)));
+        findings.extend(cx.meter("the rules of the schema").run(|meter| incomplete(&schema, meter)).await?);
+        let variables = ["subject", "axiom", "about", "reason"].map(String::from).into();
+        out.emit(Event::Head(Shape::Solutions { variables })).await;
+        for (subject, axiom, reason) in findings {
+            let ids = cx.ids.number([subject, axiom].into_iter().chain(named_near(&schema, subject)))?;
+            let mut row = Vec::from_iter(terms_with(cx, ids).await?.into_iter().map(|term| from_oxrdf(term).ok()));
+            row.resize(3, None);
+            row.push(Some(Term::string(reason)));
+            out.emit(Event::Rows(codec::encode(&QueryReply::Rows(vec![row])).into())).await;
+        }
+        out.emit(Event::End(Summary::default())).await;
+        Ok(())
+    }))
+}
+
+/// A class by which a person finds a blank node in the ontology.
+fn named_near(schema: &Schema, subject: TermId) -> Option<TermId> {
+    let near = [Direction::Down, Direction::Up]
+        .into_iter()
+        .flat_map(|direction| schema.reach(Concept::class(subject), direction));
+    near.map(|concept| concept.term).find(TermId::is_iri).filter(|named| *named != subject)
+}
+
+async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
+    let mut words = Vec::new();
+    for (reason, names) in UNSUPPORTED {
+        words.extend(names.split(' ').map(|name| (id_of(&[OWL, name].concat()), reason)));
+    }
+    if cx.options.limits.inference < Some(Inference::Owl) {
+        let of_owl = IDS.of_owl().into_iter().chain([IDS.symmetric, IDS.transitive]);
+        words.extend(of_owl.map(|word| (word, "it needs `beam config set inference owl`")));
+    }
+    let mut findings = Vec::new();
+    for (word, reason) in words {
+        let mut axioms = Axioms::new(cx, &cx.dataset.default);
+        axioms.read_predicates(&[word], LISTED_MAX).await?;
+        axioms.read_instances(&[word], LISTED_MAX).await?;
+        let subjects =
+            BTreeSet::from_iter(axioms.pairs(word).chain(axioms.pairs(IDS.rdf_type)).map(|[subject, _]| subject));
+        findings.extend(subjects.into_iter().take(LISTED_MAX).map(|subject| (subject, word, reason)));
+    }
+    Ok(findings)
+}
+
+/// Expands each rule, as a query would.
+fn incomplete(schema: &Schema, meter: &Meter<'_>) -> Result<BTreeSet<Finding>> {
+    let predicate = |concept: Concept| match schema.class_rules.get(&concept.term).and_then(|rules| rules.first()) {
+        _ if concept.kind != Kind::Class => IDS.chain,
+        Some(ClassRule::Intersection(_)) => IDS.intersection,
+        _ => IDS.some_values,
+    };
+    let mut findings = unused_values(schema);
+    let classes = schema.class_rules.keys().copied().map(Concept::class);
+    for concept in classes.chain(schema.property_rules.keys().copied().map(Concept::role)) {
+        let mut expander = Expander::new(schema, meter, 0);
+        let node = expander.fresh();
+        let expanded = match concept.kind {
+            Kind::Class => expander.members(&node, concept.term, &BTreeSet::new()).map(drop),
+            _ => expander.ways(concept.term, true).map(drop),
+        };
+        findings.extend(
+            expander
+                .recursive
+                .iter()
+                .map(|own| (own.term, predicate(*own), "it is recursive, and is applied only once")),
+        );
+        match expanded {
+            Err(QueryError::Limit(_)) => {
+                findings.extend([(concept.term, predicate(concept), "it needs too many rules: queries for it fail")])
+            }
+            other => other?,
+        }
+        meter.set_reserved(0);
+    }
+    Ok(findings)
+}
+
+/// The `owl:hasValue` whose facts other rules would need.
+fn unused_values(schema: &Schema) -> BTreeSet<Finding> {
+    let mut needed = BTreeSet::new();
+    let mut values = Vec::new();
+    for rule in schema.class_rules.values().flatten() {
+        match rule {
+            ClassRule::SomeValues { property, .. } => {
+                needed.extend([Concept::role(*property), Concept::role(*property).inverse()])
+            }
+            ClassRule::HasValue { property, .. } => needed.extend([Concept::role(*property)]),
+            ClassRule::Intersection(_) => {}
+        }
+    }
+    for (property, rules) in &schema.property_rules {
+        let both = |term: &TermId| [Concept::role(*term), Concept::role(*term).inverse()];
+        for rule in rules {
+            match rule {
+                PropertyRule::ValueOf { class, .. } => values.push((*class, Concept::role(*property).inverse())),
+                PropertyRule::Chain(links) => needed.extend(links.iter().flat_map(both)),
+                _ => needed.extend(both(property)),
+            }
+        }
+    }
+    values.retain(|(_, from_value)| {
+        schema.reach(*from_value, Direction::Up).iter().any(|own| own.kind == Kind::Class || needed.contains(own))
+    });
+    let reason = "ranges, chains, transitivity and restrictions do not see the value that it gives to members";
+    values.into_iter().map(|(class, _)| (class, IDS.has_value, reason)).collect()
+}

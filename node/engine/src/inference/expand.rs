@@ -1,0 +1,347 @@
+//! Backward chaining: from a triple pattern to the stated facts that give it a match.
+//!
+//! With `:Dog rdfs:subClassOf :Animal` and `:feeds rdfs:range :Animal`, the pattern `?x a :Animal` has two goals: `?x a ?c` with `?c`
+//! among the two classes, and `[] :feeds ?x`. A variable class or predicate is not expanded for each of its values. Its goals read stated
+//! facts, and look up what these [imply](super::Implies).
+//!
+//! A class that is needed for itself on the same node adds nothing, and is skipped. A rule that needs itself on another node is applied
+//! only once, and is [reported](Expander::recursive).
+
+use super::schema::{ClassRule, Concept, Direction, Kind, PropertyRule, Schema};
+use super::vocabulary::{IDS, id_of};
+use crate::meter::Meter;
+use crate::{QueryError, Result};
+use beam_sparql::algebra::{Name, Path, TermPattern, TriplePattern};
+use beam_wire::TermId;
+use oxrdf::{NamedNode, Term, Variable};
+use std::collections::BTreeSet;
+
+/// Up to so many properties get a pattern each, which has statistics and adjacency lists.
+const PATTERNS_MAX: usize = 32;
+/// The searches in the schema for one pattern, and how deep rules nest.
+const SEARCHES_MAX: usize = 20_000;
+const DEPTH_MAX: usize = 24;
+/// The work and the memory of a concept that a search has found.
+const CONCEPT_STEPS: usize = 100;
+const CONCEPT_BYTES: usize = 64;
+
+pub enum Goal {
+    Stated(TriplePattern),
+    Path([TermPattern; 2], Path),
+    OneOf(Variable, Vec<TermId>),
+    Implies([(End, Kind); 2]),
+    All(Vec<Goal>),
+    /// Each binding of these terms once. The other variables of the goals are their own.
+    Any(Vec<TermPattern>, Vec<Goal>),
+}
+
+pub enum End {
+    Pattern(TermPattern),
+    Known(TermId),
+}
+
+pub struct Expander<'a> {
+    schema: &'a Schema,
+    meter: &'a Meter<'a>,
+    /// No other expander of the query has the same.
+    number: usize,
+    variables: usize,
+    searches: usize,
+    /// The rules that are being expanded, by their subject and their position.
+    open: Vec<(Concept, usize)>,
+    /// The subjects of the rules that have needed themselves.
+    pub recursive: BTreeSet<Concept>,
+}
+
+impl<'a> Expander<'a> {
+    pub fn new(schema: &'a Schema, meter: &'a Meter<'a>, number: usize) -> Expander<'a> {
+        Expander { schema, meter, number, variables: 0, searches: 0, open: Vec::new(), recursive: BTreeSet::new() }
+    }
+
+    /// The goals of which any gives a match. None if no axiom is about the pattern.
+    pub fn triple(
+        &mut self,
+        TriplePattern { subject, predicate, object }: &TriplePattern,
+    ) -> Result<Option<Vec<Goal>>> {
+        let goals = match (predicate, object) {
+            _ if matches!(subject, TermPattern::Literal(_) | TermPattern::Triple(_)) => return Ok(None),
+            (Name::Variable(predicate), _) => self.any_property([subject, object], predicate)?,
+            (Name::Iri(iri), _) => match id_of(iri.as_str()) {
+                property if property == IDS.rdf_type => self.types(subject, object)?,
+                property if self.schema.terms.contains_key(&property) => {
+                    self.related([subject, object], property, true)?
+                }
+                _ => return Ok(None),
+            },
+        };
+        Ok((!matches!(goals[..], [Goal::Stated(_)])).then_some(goals))
+    }
+
+    /// A path in which each property stands for all that implies it.
+    pub fn path(&mut self, path: &Path) -> Result<Path> {
+        let mut all = |parts: &[Path]| parts.iter().map(|part| self.path(part)).collect::<Result<_>>();
+        Ok(match path {
+            Path::Sequence(parts) => Path::Sequence(all(parts)?),
+            Path::Alternative(parts) => Path::Alternative(all(parts)?),
+            Path::Reverse(inner) => Path::Reverse(self.path(inner)?.into()),
+            Path::ZeroOrMore(inner) => Path::ZeroOrMore(self.path(inner)?.into()),
+            Path::OneOrMore(inner) => Path::OneOrMore(self.path(inner)?.into()),
+            Path::ZeroOrOne(inner) => Path::ZeroOrOne(self.path(inner)?.into()),
+            Path::Iri(iri) if self.schema.terms.contains_key(&id_of(iri.as_str())) => {
+                self.ways(id_of(iri.as_str()), true)?
+            }
+            Path::Iri(_) | Path::Except(_) => path.clone(),
+        })
+    }
+
+    fn types(&mut self, node: &TermPattern, class: &TermPattern) -> Result<Vec<Goal>> {
+        match class {
+            TermPattern::Variable(_) => self.any_class(node, class),
+            TermPattern::Iri(iri) if self.schema.terms.contains_key(&id_of(iri.as_str())) => {
+                self.members(node, id_of(iri.as_str()), &BTreeSet::new())
+            }
+            _ => self.related([node, class], IDS.rdf_type, false),
+        }
+    }
+
+    /// A goal further up holds anyway if the node is in one of the `skipped` concepts.
+    pub fn members(&mut self, node: &TermPattern, class: TermId, skipped: &BTreeSet<Concept>) -> Result<Vec<Goal>> {
+        let mut below = self.below(Concept::class(class))?;
+        below.retain(|concept| !skipped.contains(concept));
+        let skipped = skipped.iter().chain(&below).copied().collect();
+        let (classes, roles): (Vec<_>, Vec<_>) = below.into_iter().partition(|concept| concept.kind == Kind::Class);
+        let mut goals = self.with_value(node, IDS.rdf_type, classes.iter().map(|class| class.term).collect())?;
+        let any = self.fresh();
+        goals.extend(self.stated([node, &any], &roles));
+        for role in roles {
+            goals.extend(
+                self.chains(role.term)?
+                    .into_iter()
+                    .map(|chain| Goal::Path(role.oriented([node.clone(), any.clone()]), chain)),
+            );
+        }
+        for class in classes {
+            goals.extend(self.by_definition(node, class, &skipped)?);
+        }
+        Ok(goals)
+    }
+
+    fn by_definition(&mut self, node: &TermPattern, class: Concept, skipped: &BTreeSet<Concept>) -> Result<Vec<Goal>> {
+        let mut goals = Vec::new();
+        for (position, rule) in self.schema.class_rules.get(&class.term).into_iter().flatten().enumerate() {
+            match rule {
+                ClassRule::HasValue { property, value } => {
+                    goals.extend(self.with_value(node, *property, vec![*value])?)
+                }
+                ClassRule::Intersection(parts) if parts.iter().any(|part| skipped.contains(&Concept::class(*part))) => {
+                }
+                ClassRule::Intersection(parts) => goals.extend(self.within((class, position), |this| {
+                    let member = |part: &TermId| Ok(Goal::Any(vec![node.clone()], this.members(node, *part, skipped)?));
+                    parts.iter().map(member).collect::<Result<_>>().map(Goal::All)
+                })?),
+                ClassRule::SomeValues { property, class: filler } => {
+                    goals.extend(self.within((class, position), |this| {
+                        let value = this.fresh();
+                        let link = Goal::Any(
+                            vec![node.clone(), value.clone()],
+                            this.related([node, &value], *property, false)?,
+                        );
+                        Ok(Goal::All(vec![
+                            link,
+                            Goal::Any(vec![value.clone()], this.members(&value, *filler, &BTreeSet::new())?),
+                        ]))
+                    })?)
+                }
+            }
+        }
+        Ok(goals)
+    }
+
+    fn any_class(&mut self, node: &TermPattern, class: &TermPattern) -> Result<Vec<Goal>> {
+        let implying =
+            |goal, from| Goal::All(vec![goal, Goal::Implies([from, (End::Pattern(class.clone()), Kind::Class)])]);
+        let any = self.fresh();
+        let stated = self.related([node, &any], IDS.rdf_type, false)?;
+        let mut goals =
+            Vec::from_iter(stated.into_iter().map(|goal| implying(goal, (End::Pattern(any.clone()), Kind::Class))));
+        for kind in [Kind::Forward, Kind::Inverse] {
+            let (fact, predicate) = self.any_fact([node, &any], kind);
+            goals.push(implying(fact, (predicate, kind)));
+            for &term in self.schema.property_rules.keys() {
+                let ends = Concept { term, kind }.oriented([node.clone(), any.clone()]);
+                goals.extend(
+                    self.chains(term)?
+                        .into_iter()
+                        .map(|chain| implying(Goal::Path(ends.clone(), chain), (End::Known(term), kind))),
+                );
+            }
+        }
+        for &term in self.schema.class_rules.keys() {
+            let skipped = self.below(Concept::class(term))?.into_iter().collect();
+            let defined = self.by_definition(node, Concept::class(term), &skipped)?;
+            goals.extend(defined.into_iter().map(|goal| implying(goal, (End::Known(term), Kind::Class))));
+        }
+        Ok(goals)
+    }
+
+    fn any_property(&mut self, ends: [&TermPattern; 2], predicate: &Variable) -> Result<Vec<Goal>> {
+        let wanted = || (End::Pattern(TermPattern::Variable(predicate.clone())), Kind::Forward);
+        let mut goals = Vec::new();
+        for kind in [Kind::Forward, Kind::Inverse] {
+            let (fact, stated) = self.any_fact(ends, kind);
+            goals.push(Goal::All(vec![fact, Goal::Implies([(stated, kind), wanted()])]));
+            for role in self.schema.property_rules.keys().map(|&term| Concept { term, kind }) {
+                if self.schema.reach(role, Direction::Up).iter().any(|above| above.kind == Kind::Forward) {
+                    let derived = Goal::Any(ends.map(Clone::clone).into(), self.by_rules(ends, role, true)?);
+                    goals.push(Goal::All(vec![derived, Goal::Implies([(End::Known(role.term), kind), wanted()])]));
+                }
+            }
+        }
+        Ok(goals)
+    }
+
+    /// Facts that follow from the classes of a node count only for a pattern of the query itself, which `is_asked`.
+    fn related(&mut self, ends: [&TermPattern; 2], property: TermId, is_asked: bool) -> Result<Vec<Goal>> {
+        let roles = self.below(Concept::role(property))?;
+        let is_transitive = self.schema.rules_of(roles[0]).contains(&PropertyRule::Transitive);
+        let mut goals = if is_transitive { Vec::new() } else { self.stated(ends, &roles) };
+        for role in roles {
+            goals.extend(self.by_rules(ends, role, is_asked)?);
+        }
+        Ok(goals)
+    }
+
+    fn by_rules(&mut self, ends: [&TermPattern; 2], role: Concept, is_asked: bool) -> Result<Vec<Goal>> {
+        let [subject, object] = role.oriented(ends);
+        let along = |path| Goal::Path([subject.clone(), object.clone()], path);
+        let object_is = |end| Goal::Implies([(end, Kind::Plain), (End::Pattern(object.clone()), Kind::Plain)]);
+        let mut goals = Vec::from_iter(self.chains(role.term)?.into_iter().map(along));
+        for rule in self.schema.rules_of(role) {
+            match rule {
+                PropertyRule::Transitive => goals.push(along(Path::OneOrMore(self.ways(role.term, false)?.into()))),
+                PropertyRule::Types if is_asked => goals.extend(self.types(subject, object)?),
+                PropertyRule::ValueOf { class, value } if is_asked => {
+                    let members = Goal::Any(vec![subject.clone()], self.members(subject, *class, &BTreeSet::new())?);
+                    goals.push(Goal::All(vec![members, object_is(End::Known(*value))]));
+                }
+                PropertyRule::Reflexive(classes) if is_asked => {
+                    let any = self.fresh();
+                    let mut nodes = self.stated([subject, &any], &[role, role.inverse()]);
+                    nodes.extend(self.with_value(subject, IDS.rdf_type, classes.clone())?);
+                    goals.push(Goal::All(vec![
+                        Goal::Any(vec![subject.clone()], nodes),
+                        object_is(End::Pattern(subject.clone())),
+                    ]));
+                }
+                _ => {}
+            }
+        }
+        Ok(goals)
+    }
+
+    /// All that implies a property, as one path. Inside of a closure, further closures would add nothing.
+    pub fn ways(&mut self, property: TermId, has_closures: bool) -> Result<Path> {
+        let mut ways = Vec::new();
+        for role in self.below(Concept::role(property))? {
+            let mut own = self.chains(role.term)?;
+            own.extend(self.iri(role.term).map(Path::Iri));
+            if has_closures && self.schema.rules_of(role).contains(&PropertyRule::Transitive) {
+                own = vec![Path::OneOrMore(self.ways(role.term, false)?.into())];
+            }
+            ways.extend(
+                own.into_iter().map(|way| if role.kind == Kind::Inverse { Path::Reverse(way.into()) } else { way }),
+            );
+        }
+        Ok(if ways.len() == 1 { ways.remove(0) } else { Path::Alternative(ways) })
+    }
+
+    fn chains(&mut self, property: TermId) -> Result<Vec<Path>> {
+        let role = Concept::role(property);
+        let mut chains = Vec::new();
+        for (position, rule) in self.schema.rules_of(role).iter().enumerate() {
+            if let PropertyRule::Chain(links) = rule {
+                let links =
+                    self.within((role, position), |this| links.iter().map(|link| this.ways(*link, true)).collect())?;
+                chains.extend(links.map(Path::Sequence));
+            }
+        }
+        Ok(chains)
+    }
+
+    /// The node has one of some values.
+    fn with_value(&mut self, node: &TermPattern, property: TermId, values: Vec<TermId>) -> Result<Vec<Goal>> {
+        if let [only] = values[..]
+            && let Some(iri) = self.iri(only)
+        {
+            return self.related([node, &TermPattern::Iri(iri)], property, false);
+        }
+        let value = self.variable();
+        let links = self.related([node, &TermPattern::Variable(value.clone())], property, false)?;
+        Ok(links.into_iter().map(|link| Goal::All(vec![Goal::OneOf(value.clone(), values.clone()), link])).collect())
+    }
+
+    fn stated(&mut self, ends: [&TermPattern; 2], roles: &[Concept]) -> Vec<Goal> {
+        if roles.len() <= PATTERNS_MAX {
+            return roles
+                .iter()
+                .filter_map(|role| Some(fact(ends, role.kind, Name::Iri(self.iri(role.term)?))))
+                .collect();
+        }
+        let predicate = self.variable();
+        let of_kind = |kind| {
+            let terms = roles.iter().filter(|role| role.kind == kind).map(|role| role.term).collect();
+            Goal::All(vec![Goal::OneOf(predicate.clone(), terms), fact(ends, kind, Name::Variable(predicate.clone()))])
+        };
+        [Kind::Forward, Kind::Inverse].map(of_kind).into()
+    }
+
+    /// A stated fact, and its predicate.
+    fn any_fact(&mut self, ends: [&TermPattern; 2], kind: Kind) -> (Goal, End) {
+        let predicate = Name::Variable(self.variable());
+        (fact(ends, kind, predicate.clone()), End::Pattern(predicate.into()))
+    }
+
+    /// Expands a rule, unless that is under way already.
+    fn within<T>(&mut self, rule: (Concept, usize), expand: impl FnOnce(&mut Self) -> Result<T>) -> Result<Option<T>> {
+        if self.open.contains(&rule) {
+            self.recursive.insert(rule.0);
+            return Ok(None);
+        }
+        self.open.push(rule);
+        let expanded = expand(self);
+        self.open.pop();
+        expanded.map(Some)
+    }
+
+    fn below(&mut self, concept: Concept) -> Result<Vec<Concept>> {
+        self.searches += 1;
+        if self.searches > SEARCHES_MAX || self.open.len() > DEPTH_MAX {
+            return Err(QueryError::Limit(format!(
+                "a pattern needs more than {SEARCHES_MAX} rules, or rules nested {DEPTH_MAX} deep; name its class and its property, or \
+                 run `beam config set inference rdfs`"
+            )));
+        }
+        let below = self.schema.reach(concept, Direction::Down);
+        self.meter.take(below.len() * CONCEPT_BYTES)?;
+        self.meter.spend(below.len() * CONCEPT_STEPS)?;
+        Ok(below)
+    }
+
+    fn iri(&self, term: TermId) -> Option<NamedNode> {
+        if let Term::NamedNode(iri) = &self.schema.terms[&term] { Some(iri.clone()) } else { None }
+    }
+
+    fn variable(&mut self) -> Variable {
+        self.variables += 1;
+        Variable::new_unchecked(format!("_:{}.{}", self.number, self.variables))
+    }
+
+    pub fn fresh(&mut self) -> TermPattern {
+        TermPattern::Variable(self.variable())
+    }
+}
+
+fn fact([from, to]: [&TermPattern; 2], kind: Kind, predicate: Name) -> Goal {
+    let [subject, object] = if kind == Kind::Inverse { [to, from] } else { [from, to] }.map(Clone::clone);
+    Goal::Stated(TriplePattern { subject, predicate, object })
+}

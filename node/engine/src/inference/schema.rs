@@ -1,0 +1,132 @@
+//! Axioms as a graph of implications, and the definitions that are more than that.
+//!
+//! Its nodes are classes and *roles*, which are properties in one direction. An edge leads from a class to a superclass, from a role to
+//! a wider role, and from a role to its domain. A range is the domain of the inverse role. So one search below a class finds all classes
+//! and roles that make a node its member.
+
+use beam_wire::TermId;
+use beam_wire::fact::Pattern;
+use foldhash::{HashMap, HashSet};
+use oxrdf::Term;
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Kind {
+    Class,
+    Forward,
+    Inverse,
+    /// Any term. It implies only itself.
+    Plain,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Concept {
+    pub term: TermId,
+    pub kind: Kind,
+}
+
+#[derive(Clone, Copy)]
+pub enum Direction {
+    Up,
+    Down,
+}
+
+/// What makes a node a member of a class.
+pub enum ClassRule {
+    Intersection(Vec<TermId>),
+    SomeValues { property: TermId, class: TermId },
+    HasValue { property: TermId, value: TermId },
+}
+
+/// What gives a property further facts.
+#[derive(PartialEq)]
+pub enum PropertyRule {
+    Transitive,
+    Chain(Vec<TermId>),
+    /// All members of the class have the value.
+    ValueOf {
+        class: TermId,
+        value: TermId,
+    },
+    /// It is `rdf:type`.
+    Types,
+    /// It links to itself each node of its facts, and each instance of these classes.
+    Reflexive(Vec<TermId>),
+}
+
+/// An axiom that has no effect, or not all that it should.
+pub struct Ignored {
+    pub subject: TermId,
+    pub predicate: TermId,
+    pub reason: &'static str,
+}
+
+#[derive(Default)]
+pub struct Schema {
+    /// By [`Direction`].
+    edges: [HashMap<Concept, Vec<Concept>>; 2],
+    pub class_rules: BTreeMap<TermId, Vec<ClassRule>>,
+    pub property_rules: BTreeMap<TermId, Vec<PropertyRule>>,
+    /// All that its axioms name, and the vocabulary.
+    pub terms: HashMap<TermId, Term>,
+    pub ignored: Vec<Ignored>,
+    /// What was read for it.
+    pub reads: Vec<Pattern>,
+    pub bytes: usize,
+}
+
+impl Concept {
+    pub fn class(term: TermId) -> Concept {
+        Concept { term, kind: Kind::Class }
+    }
+
+    pub fn role(term: TermId) -> Concept {
+        Concept { term, kind: Kind::Forward }
+    }
+
+    /// A role in the other direction.
+    pub fn inverse(self) -> Concept {
+        Concept { kind: if self.kind == Kind::Forward { Kind::Inverse } else { Kind::Forward }, ..self }
+    }
+
+    /// The two ends of a role, as the subject and the object of its property.
+    pub fn oriented<T>(self, [from, to]: [T; 2]) -> [T; 2] {
+        if self.kind == Kind::Inverse { [to, from] } else { [from, to] }
+    }
+}
+
+impl Schema {
+    pub fn add_edge(&mut self, from: Concept, to: Concept) {
+        let mirrored = (to.kind != Kind::Class).then(|| (from.inverse(), to.inverse()));
+        for (from, to) in [(from, to)].into_iter().chain(mirrored) {
+            self.edges[Direction::Up as usize].entry(from).or_default().push(to);
+            self.edges[Direction::Down as usize].entry(to).or_default().push(from);
+        }
+    }
+
+    /// A concept, and then all that it implies, or that imply it.
+    pub fn reach(&self, start: Concept, direction: Direction) -> Vec<Concept> {
+        let mut reached = vec![start];
+        let mut seen = HashSet::default();
+        let mut next = 0;
+        while let Some(concept) = reached.get(next) {
+            let neighbours = self.edges[direction as usize].get(concept).into_iter().flatten();
+            reached.extend(neighbours.filter(|other| **other != start && seen.insert(**other)));
+            next += 1;
+        }
+        reached
+    }
+
+    pub fn rules_of(&self, role: Concept) -> &[PropertyRule] {
+        self.property_rules.get(&role.term).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether a fact with this property makes its subject, or its object, a member of a class.
+    pub fn gives_class(&self, property: &str, is_object: bool, class: &str) -> bool {
+        let [property, class] = [property, class].map(super::vocabulary::id_of);
+        let role = Concept { term: property, kind: if is_object { Kind::Inverse } else { Kind::Forward } };
+        let is_plain = |rule: &PropertyRule| matches!(rule, PropertyRule::Transitive | PropertyRule::Chain(_));
+        self.reach(role, Direction::Up).contains(&Concept::class(class))
+            && self.reach(role, Direction::Down).iter().all(|below| self.rules_of(*below).iter().all(is_plain))
+    }
+}

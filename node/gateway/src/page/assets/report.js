@@ -1,0 +1,53 @@
+// Reports of SHACL validations: of chosen files, and of writes that the shapes have refused.
+
+import { fill, html } from "./dom.js";
+import { count } from "./format.js";
+import { validate } from "./gateway.js";
+import { parseTriples } from "./ntriples.js";
+import { knownPrefixes } from "./prefixes.js";
+import { problemView } from "./problem.js";
+import { tableView } from "./table.js";
+
+const SH = "http://www.w3.org/ns/shacl#";
+const COLUMNS = new Map([
+  [`${SH}focusNode`, "node"],
+  [`${SH}resultPath`, "path"],
+  [`${SH}value`, "value"],
+  [`${SH}resultMessage`, "problem"],
+  [`${SH}resultSeverity`, "severity"],
+]);
+
+/** @param {Error & {report?: string}} error of a write */
+export function refusalView(error) {
+  if (!error.report) return problemView(error);
+  const message = "The data would not conform to the shapes of the database, so nothing was changed.";
+  return html("div", {}, problemView({ name: "Refused by the shapes", message }), resultsView(resultsOf(error.report)));
+}
+
+/** @type {(place: HTMLElement, files: File[], signal: AbortSignal) => Promise<void>} */
+export async function showValidation(place, files, signal) {
+  fill(place, html("p", { class: "muted" }, "Validating…"));
+  try {
+    const { text, isTruncated } = await validate(files, signal);
+    const rows = resultsOf(isTruncated ? text.slice(0, text.lastIndexOf("\n")) : text);
+    const found = `does not conform: ${isTruncated ? "more than " : ""}${count(rows.length, "result")}`;
+    const verdict = `The data ${rows.length > 0 || isTruncated ? found : "conforms"}.`;
+    fill(place, html("p", { class: "notice" }, verdict), resultsView(rows));
+  } catch (error) {
+    fill(place, !signal.aborted && problemView(error));
+  }
+}
+
+function resultsOf(report) {
+  const results = new Map();
+  for (const { subject, predicate, object } of parseTriples(report)) {
+    const column = COLUMNS.get(predicate.value);
+    if (column) results.set(subject.value, { [column]: object, ...results.get(subject.value) });
+  }
+  return [...results.values()];
+}
+
+function resultsView(rows) {
+  const result = { kind: "row", columns: [...COLUMNS.values()], rows };
+  return rows.length > 0 && html("div", { class: "card" }, tableView(result, knownPrefixes(`PREFIX sh: <${SH}>`)));
+}

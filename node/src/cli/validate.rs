@@ -1,0 +1,126 @@
+//! `beam validate`: checks a version against SHACL shapes, and prints the report.
+
+use super::connect::Connection;
+use super::query::position_of;
+use super::{runtime, sparql, table};
+use anyhow::{Result, bail, ensure};
+use beam_client::{Client, DEFAULT_GRAPH, Position, SHAPES_GRAPH, Statement, Term, ValidationReport, ValidationResult};
+use beam_rdf::format::Format as RdfFormat;
+use beam_rdf::prefixes::Prefixes;
+use beam_rdf::write::Triples;
+use beam_wire::shacl::{RESULTS_MAX, SH};
+use std::io::Write;
+use std::path::PathBuf;
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// An RDF file with shapes; may be repeated. By default, the shapes of the database
+    #[arg(long, value_name = "FILE")]
+    shapes: Vec<PathBuf>,
+    /// Check only this graph: an IRI, or `default`. By default, all graphs together
+    #[arg(long, value_name = "GRAPH")]
+    graph: Option<String>,
+    /// The version to check, as in `beam query`
+    #[arg(long, default_value = "latest", allow_hyphen_values = true)]
+    at: String,
+    /// A table for people, or the standard report in a format of RDF
+    #[arg(long, value_enum, default_value = "table")]
+    format: Format,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Format {
+    Table,
+    #[value(alias = "turtle")]
+    Ttl,
+    #[value(alias = "ntriples")]
+    Nt,
+    #[value(alias = "json")]
+    Jsonld,
+    #[value(alias = "rdfxml")]
+    Rdf,
+}
+
+pub fn run(args: Args) -> Result<()> {
+    let (mut shapes, mut declared) = (Vec::new(), vec![("sh".to_owned(), SH.to_owned())]);
+    for (number, path) in (1..).zip(&args.shapes) {
+        let mut quads = beam_rdf::read::open(path, None, number)?;
+        for quad in &mut quads {
+            shapes.push(quad?.fact);
+        }
+        declared.extend(quads.progress().prefixes());
+    }
+    let graph = args
+        .graph
+        .as_deref()
+        .map(|graph| if graph == "default" { DEFAULT_GRAPH } else { graph.trim_matches(['<', '>']) });
+    runtime()?.block_on(args.connection.with_client(async |client| {
+        let position = position_of(&args.at, client).await?;
+        if args.shapes.is_empty() {
+            shapes = client.graph(Some(&Term::Iri(SHAPES_GRAPH.into())), position).await?.all().await?.triples;
+        }
+        let is_of_shacl = |term: &Term| matches!(term, Term::Iri(iri) if iri.starts_with(SH));
+        ensure!(
+            shapes.iter().flatten().any(is_of_shacl),
+            "there are no shapes: give --shapes a file with terms of <{SH}>"
+        );
+        let report = client.validate(&Statement::validation(&shapes, graph)?, position).await?;
+        let mut prefixes = sparql::known_prefixes(client, Position::Recent).await?;
+        declared.iter().for_each(|(name, namespace)| prefixes.declare(name, namespace));
+        let results = report.results();
+        print(&report, &results, args.format, &prefixes)?;
+        match results.len() {
+            0 => say_that_it_conforms(client, graph, position).await,
+            1 => bail!("the data does not conform: 1 result"),
+            RESULTS_MAX => bail!("the data does not conform. The validation has ended after {RESULTS_MAX} results"),
+            count => bail!("the data does not conform: {count} results"),
+        }
+    }))
+}
+
+/// A misspelt graph conforms to most shapes.
+async fn say_that_it_conforms(client: &Client, graph: Option<&str>, position: Position) -> Result<()> {
+    let from = graph.map(|iri| format!("FROM <{iri}>")).unwrap_or_default();
+    let any_fact = Statement::new(format!("ASK {from} {{ ?s ?p ?o }}")).union_default_graph(true).infer(false);
+    let is_empty = client.query_statement(&any_fact, position).await?.boolean() == Some(false);
+    eprintln!("The data conforms{}.", if is_empty { ", but it has no facts" } else { "" });
+    Ok(())
+}
+
+fn print(report: &ValidationReport, results: &[ValidationResult], format: Format, prefixes: &Prefixes) -> Result<()> {
+    let mut out = std::io::BufWriter::new(std::io::stdout().lock());
+    let format = match format {
+        Format::Table if results.is_empty() => return Ok(()),
+        Format::Table => {
+            let mut rows = table::Rows::new(&["node", "path", "value", "problem", "severity"].map(String::from));
+            for ValidationResult { focus, path, value, message, severity, .. } in results.iter().cloned() {
+                rows.add(
+                    &[Some(focus), path, value, Some(Term::string(shortened(&message, prefixes))), Some(severity)],
+                    prefixes,
+                );
+            }
+            let note = rows.print(&mut out)?;
+            out.flush()?;
+            eprintln!("{note}");
+            return Ok(());
+        }
+        Format::Ttl => RdfFormat::Turtle,
+        Format::Nt => RdfFormat::NTriples,
+        Format::Jsonld => RdfFormat::JsonLd,
+        Format::Rdf => RdfFormat::RdfXml,
+    };
+    let mut triples = Triples::start(format, out).with_prefixes(prefixes.iter());
+    triples.write(&report.triples)?;
+    Ok(triples.finish()?.flush()?)
+}
+
+/// A message with prefixed names for its IRIs.
+fn shortened(message: &str, prefixes: &Prefixes) -> String {
+    let short = |piece: &str| {
+        let (before, iri) = piece.strip_suffix('>')?.rsplit_once('<')?;
+        Some(format!("{before}{}", prefixes.shorten(iri)?))
+    };
+    message.split_inclusive('>').map(|piece| short(piece).unwrap_or_else(|| piece.into())).collect()
+}

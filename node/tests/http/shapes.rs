@@ -1,0 +1,41 @@
+//! Reports over HTTP show what their callers may read.
+
+use crate::cluster::{Expect, Home};
+
+const SHAPES: &str = "PREFIX sh: <http://www.w3.org/ns/shacl#> <urn:S> sh:targetClass <urn:Car> ; sh:path <urn:price> ; sh:maxInclusive 9 .";
+const GRAPH: &str = "graph=http://rdf4j.org/schema/rdf4j%23SHACLShapeGraph";
+
+#[test]
+fn a_report_has_no_value_of_a_hidden_graph() {
+    let home = Home::small();
+    let open = home.dev();
+    let [own, all] = ["own --role writer --read urn:own", "all --role writer"].map(|arguments| home.token(arguments));
+    let beam = home.gateway("--tokens tokens.json");
+    open.put("graph=urn:hidden", "<urn:car> <urn:price> 'secret' .").expect(201);
+    beam.put(GRAPH, SHAPES).bearer_auth(&all).refused(403, "only admins");
+    open.put(GRAPH, SHAPES).expect(201);
+    let car = "<urn:car> a <urn:Car> .";
+    for (token, sees_all) in [(&own, false), (&all, true)] {
+        let update = || beam.update(&format!("INSERT DATA {{ GRAPH <urn:own> {{ {car} }} }}"));
+        let put = || beam.put("graph=urn:own", car);
+        for write in [
+            update(),
+            update().header("idempotency-key", "a"),
+            put(),
+            put().header("accept", "application/problem+json"),
+        ] {
+            let report = write.bearer_auth(token).expect(422).text();
+            assert!(
+                report.contains("MaxInclusiveConstraintComponent") && report.contains("secret") == sees_all,
+                "{report}"
+            );
+        }
+        let validation =
+            beam.post("/shacl", "text/turtle", SHAPES.replace("targetClass <urn:Car>", "targetNode <urn:car>"));
+        assert_eq!(validation.bearer_auth(token).expect(200).text().contains("secret"), sees_all);
+    }
+    beam.post("/shacl?graph=urn:hidden", "text/turtle", SHAPES).bearer_auth(&own).refused(403, "urn:hidden");
+    std::fs::write(home.path("car.ttl"), car).unwrap();
+    assert!(home.run("load car.ttl").unwrap_err().contains("must be at most 9"));
+    assert_eq!(open.query("SELECT ?g { GRAPH ?g { ?s ?p ?o } }").rows(), "urn:hidden");
+}

@@ -1,0 +1,159 @@
+//! Inference by rewriting gives what forward chaining stores.
+
+use crate::cluster::{Cluster, PREFIXES, rows, select};
+use beam_client::{GraphSet, Inference, Position, Scope, Statement};
+use beam_engine::testing::{Database, Memory, w3c};
+use oxrdf::{Dataset, GraphName};
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng, rngs::StdRng};
+use spareval::{QueryEvaluator, QueryResults};
+
+/// Rules of OWL 2 RL, for lists of two: the conclusion, and the premises.
+const RULES: [(&str, &str); 13] = [
+    ("?x a ?d", "?c rdfs:subClassOf|owl:equivalentClass|^owl:equivalentClass ?d . ?x a ?c"),
+    ("?x ?q ?y", "?p rdfs:subPropertyOf|owl:equivalentProperty|^owl:equivalentProperty ?q . ?x ?p ?y"),
+    ("?x a ?c", "{ ?p rdfs:domain ?c . ?x ?p ?y } UNION { ?p rdfs:range ?c . ?y ?p ?x }"),
+    ("?y ?q ?x", "?p owl:inverseOf|^owl:inverseOf ?q . ?x ?p ?y"),
+    ("?y ?p ?x", "?p a owl:SymmetricProperty . ?x ?p ?y"),
+    ("?x ?p ?z", "?p a owl:TransitiveProperty . ?x ?p ?y . ?y ?p ?z"),
+    ("?x ?p ?z", "?p owl:propertyChainAxiom (?q ?r) . ?x ?q ?y . ?y ?r ?z"),
+    ("?x a ?c", "?c owl:intersectionOf (?d ?e) . ?x a ?d, ?e"),
+    ("?x a ?d, ?e", "?c owl:intersectionOf (?d ?e) . ?x a ?c"),
+    ("?x a ?c", "?c owl:unionOf (?d ?e) . ?x a ?f FILTER(?f IN (?d, ?e))"),
+    ("?x a ?c", "?c owl:someValuesFrom ?d ; owl:onProperty ?p . ?x ?p ?y . ?y a ?d"),
+    ("?x a ?c", "?c owl:hasValue ?y ; owl:onProperty ?p . ?x ?p ?y"),
+    ("?x ?p ?y", "?c owl:hasValue ?y ; owl:onProperty ?p . ?x a ?c"),
+];
+const AXIOMS: [&str; 14] = [
+    ":C% rdfs:subClassOf :C%",
+    ":C% owl:equivalentClass :C%",
+    ":p% rdfs:subPropertyOf :p%",
+    ":p% owl:equivalentProperty :p%",
+    ":p% rdfs:domain :C%",
+    ":p% rdfs:range :C%",
+    ":p% owl:inverseOf :p%",
+    ":p% a owl:SymmetricProperty",
+    ":p% a owl:TransitiveProperty",
+    ":p% owl:propertyChainAxiom (:p% :p%)",
+    ":C% owl:equivalentClass [ owl:intersectionOf (:C% :C%) ]",
+    ":C% owl:unionOf (:C% :C%)",
+    ":C% owl:equivalentClass [ owl:onProperty :p% ; owl:someValuesFrom :C% ]",
+    ":C% owl:equivalentClass [ owl:onProperty :p% ; owl:hasValue :n% ]",
+];
+const PATTERNS: [&str; 11] = [
+    "?x a :C%",
+    ":n% a ?c",
+    "?x :p% ?y",
+    "?x :p% ?x",
+    ":n% ?p ?y",
+    "?x ?p ?y FILTER STRSTARTS(STR(?x), 'x:n')",
+    "?x a :C% ; :p% ?y . ?y a :C%",
+    "?x :p%+ :n%",
+    "VALUES (?c ?p) { (:C% :p%) } ?x a ?c OPTIONAL { ?x ?p ?y }",
+    "?x :p% [] FILTER NOT EXISTS { ?x a :C% }",
+    "SELECT (COUNT(*) AS ?n) { [] a :C% }",
+];
+
+/// Replaces each `%` by a digit below a limit.
+pub fn numbered(template: &str, limit: u8, random: &mut StdRng) -> String {
+    template.chars().map(|c| if c == '%' { char::from(b'0' + random.random_range(0..limit)) } else { c }).collect()
+}
+
+/// By Oxigraph's engine.
+fn closure(mut facts: Dataset) -> Memory {
+    let evaluator = QueryEvaluator::new();
+    let parse = |(then, given)| {
+        spargebra::SparqlParser::new().parse_query(&format!("{PREFIXES} CONSTRUCT {{ {then} }} {{ {given} }}"))
+    };
+    let rules = RULES.map(|rule| parse(rule).unwrap());
+    let mut before = 0;
+    while std::mem::replace(&mut before, facts.len()) < facts.len() {
+        for rule in &rules {
+            let known = facts.clone();
+            let Ok(QueryResults::Graph(triples)) = evaluator.prepare(rule).execute(&known) else {
+                panic!("{rule} has no triples")
+            };
+            facts.extend(triples.map(|triple| triple.unwrap().in_graph(GraphName::DefaultGraph)));
+        }
+    }
+    Memory::new(facts.iter().map(|quad| quad.into_owned()))
+}
+
+fn ignored(cluster: &Cluster) -> Vec<beam_client::Row> {
+    let listing =
+        async { cluster.client.query_statement(&Statement::ignored_axioms(), Position::Latest).await?.all().await };
+    cluster.runtime.block_on(listing).unwrap().rows
+}
+
+/// Where an axiom is reported as ignored, answers may be missing, but none is wrong.
+#[test]
+fn random_schemas_agree_with_their_closure() {
+    for partitions in [1, 2] {
+        let mut cluster = Cluster::start(partitions);
+        cluster.infer = Some(true);
+        let random = &mut StdRng::seed_from_u64(partitions as u64);
+        let mut complete = 0;
+        for _ in 0..20 {
+            let axioms = Vec::from_iter((0..7).map(|_| *AXIOMS.choose(random).unwrap())).join(" . ");
+            let facts =
+                numbered(&format!("{axioms} . {}", ":n% a :C% . :n% :p% :n% . :n% :p% :n% . ".repeat(5)), 5, random);
+            let stored =
+                closure(cluster.update(&format!("{PREFIXES} CLEAR ALL; INSERT DATA {{ {facts} }}"), None).unwrap());
+            let is_complete = ignored(&cluster).is_empty();
+            complete += usize::from(is_complete);
+            for pattern in
+                PATTERNS[..if is_complete { PATTERNS.len() } else { 8 }].iter().map(|own| numbered(own, 5, random))
+            {
+                let (found, mut expected) = (rows(&cluster, &pattern), rows(&stored, &pattern));
+                expected.retain(|row| is_complete || found.contains(row));
+                assert_eq!(found, expected, "{pattern} on {partitions} in {facts}");
+            }
+        }
+        assert!(complete >= 8, "{complete}");
+    }
+}
+
+#[test]
+fn the_w3c_tests_of_rdfs_pass() {
+    for partitions in [1, 2] {
+        let mut cluster = Cluster::start(partitions);
+        cluster.runtime.block_on(cluster.client.set_inference(Inference::Rdfs)).unwrap();
+        w3c::run_entailment(&mut cluster);
+    }
+}
+
+#[test]
+fn versions_rights_graphs_and_updates_have_their_own_answers() {
+    for partitions in [1, 2] {
+        let mut cluster = Cluster::start(partitions);
+        let animals = |cluster: &Cluster| rows(cluster, "?x a :Animal").concat();
+        let schema = "GRAPH :schema { :Dog rdfs:subClassOf :Animal . :feeds rdfs:range :Animal ; owl:inverseOf :fedBy . :a owl:sameAs :b }";
+        cluster
+            .write(&format!(
+                "INSERT DATA {{ :rex a :Dog . :ann :feeds :tom, 'fish' GRAPH :g {{ :bo a :Dog }} {schema} }}"
+            ))
+            .unwrap();
+        assert_eq!(animals(&cluster), "");
+        cluster.runtime.block_on(cluster.client.set_inference(Inference::Rdfs)).unwrap();
+        assert_eq!(animals(&cluster), "<x:rex> <x:tom> ");
+        assert_eq!(rows(&cluster, ":ann :feeds ?x . ?x a :Animal"), ["<x:tom> "]);
+        assert_eq!(rows(&cluster, "GRAPH ?g { ?x a :Animal }"), ["<x:g> <x:bo> "]);
+        assert_eq!((rows(&cluster, "?x :fedBy ?y").len(), ignored(&cluster).len()), (0, 2));
+        cluster.runtime.block_on(async {
+            let query = Statement::new(select("?x a :Animal"));
+            let plan = format!("{:?}", cluster.client.explain_statement(&query, Position::Latest, false).await);
+            assert!(["inferred", "x:Dog", "x:feeds"].iter().all(|part| plan.contains(part)), "{plan}");
+            let scope = Scope { read: Some(GraphSet { default: true, named: [].into() }), ..Scope::default() };
+            let mut answer = cluster.client.query_statement(&query.scope(scope), Position::Latest).await.unwrap();
+            assert_eq!(answer.next().await.unwrap(), None, "the schema is hidden");
+        });
+        let before = cluster.version();
+        cluster.write("COPY :g TO :copy; INSERT { ?x :is :alive } WHERE { ?x a :Animal }; DROP GRAPH :schema").unwrap();
+        assert_eq!(
+            ["?x a :Animal", "GRAPH :copy { ?s ?p ?o }", "?x :is :alive"].map(|own| rows(&cluster, own).len()),
+            [0, 1, 2]
+        );
+        cluster.position = before;
+        assert_eq!(animals(&cluster), "<x:rex> <x:tom> ");
+    }
+}

@@ -1,0 +1,169 @@
+//! Reports of SHACL validations, and the error of a write that would break the shapes.
+
+use crate::{CallError, Code, Term, codec};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// The namespace of SHACL.
+pub const SH: &str = "http://www.w3.org/ns/shacl#";
+/// A validation ends with so many results.
+pub const RESULTS_MAX: usize = 100_000;
+
+/// Errors have only a message, and older clients know no further code. So this separates the encoded report from the text for people.
+const REPORT_MARK: &str = "\nreport: ";
+/// The results that the text for people names.
+const RESULTS_SHOWN: usize = 5;
+/// No path of a shape is nested deeper, and none is printed longer.
+const PATH_PARTS_MAX: usize = 64;
+
+/// The standard report of a validation.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ValidationReport {
+    /// The report as RDF.
+    pub triples: Vec<[Term; 3]>,
+}
+
+/// One way in which a node breaks a shape.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ValidationResult {
+    /// The node that was validated.
+    pub focus: Term,
+    /// The IRI of a property, or a string with a path in the syntax of SPARQL.
+    pub path: Option<Term>,
+    /// The value at fault, if it is a single one.
+    pub value: Option<Term>,
+    /// The first `sh:message` of the shape, or else what the constraint expects.
+    pub message: String,
+    /// The shape with the constraint.
+    pub shape: Term,
+    /// The kind of constraint, such as `sh:MinCountConstraintComponent`.
+    pub component: Term,
+    /// `sh:Violation`, unless the shape has another severity.
+    pub severity: Term,
+}
+
+/// The first object of each subject, by the local name of the predicate.
+type Objects<'r> = BTreeMap<(&'r Term, &'r str), &'r Term>;
+
+impl ValidationReport {
+    /// Whether the data has no result of any severity.
+    pub fn conforms(&self) -> bool {
+        self.triples.iter().any(|[_, predicate, object]| local_name(predicate) == "conforms" && text(object) == "true")
+    }
+
+    /// Its results.
+    pub fn results(&self) -> Vec<ValidationResult> {
+        let objects = Objects::from_iter(self.triples.iter().rev().map(|[s, p, o]| ((s, local_name(p)), o)));
+        let result = |node| {
+            let get = |name| objects.get(&(node, name)).copied();
+            let path = |path: &Term| match path {
+                Term::Iri(_) => path.clone(),
+                _ => Term::string(path_text(&objects, path, "/", PATH_PARTS_MAX)),
+            };
+            Some(ValidationResult {
+                focus: get("focusNode")?.clone(),
+                path: get("resultPath").map(path),
+                value: get("value").cloned(),
+                message: get("resultMessage").map(text).unwrap_or_default().into(),
+                shape: get("sourceShape")?.clone(),
+                component: get("sourceConstraintComponent")?.clone(),
+                severity: get("resultSeverity")?.clone(),
+            })
+        };
+        self.triples
+            .iter()
+            .filter(|[_, predicate, _]| local_name(predicate) == "result")
+            .filter_map(|[.., node]| result(node))
+            .collect()
+    }
+}
+
+fn path_text(objects: &Objects<'_>, path: &Term, separator: &str, room: usize) -> String {
+    let get = |node, name| objects.get(&(node, name)).copied().filter(|_| room > 0);
+    let inner = |path, separator| path_text(objects, path, separator, room - 1);
+    let operators =
+        [("inversePath", "^", ""), ("zeroOrMorePath", "", "*"), ("oneOrMorePath", "", "+"), ("zeroOrOnePath", "", "?")];
+    if let Some(text) = operators
+        .iter()
+        .find_map(|(name, before, after)| Some(format!("{before}{}{after}", inner(get(path, name)?, "/"))))
+    {
+        return text;
+    }
+    if let Some(list) = get(path, "alternativePath") {
+        return inner(list, "|");
+    }
+    let cells = std::iter::successors(Some(path), |cell| get(cell, "rest")).take(room);
+    let parts = Vec::from_iter(cells.filter_map(|cell| Some(inner(get(cell, "first")?, "/"))));
+    if parts.is_empty() { shown(path) } else { format!("({})", parts.join(separator)) }
+}
+
+fn text(term: &Term) -> &str {
+    match term {
+        Term::Iri(text)
+        | Term::Blank(text)
+        | Term::Literal { lexical: text, .. }
+        | Term::LangLiteral { lexical: text, .. } => text,
+        Term::Triple(_) => "a triple term",
+    }
+}
+
+fn local_name(term: &Term) -> &str {
+    text(term).rsplit('#').next().unwrap_or_default()
+}
+
+/// The beginning of a term, for a message.
+pub fn shown(term: &Term) -> String {
+    match term {
+        Term::Iri(iri) => format!("<{iri:.200}>"),
+        Term::Blank(label) => format!("_:{label:.200}"),
+        other => format!("{:?}", format!("{:.200}", text(other))),
+    }
+}
+
+/// Why a write was refused by the shapes of the database.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Violation {
+    /// The first results.
+    pub report: ValidationReport,
+    /// The same with only the nodes and values that the write has itself, for a user who may not read all graphs.
+    pub restricted: ValidationReport,
+}
+
+impl Violation {
+    /// The violation that an error stands for.
+    pub fn of(error: &CallError) -> Option<Violation> {
+        let (_, encoded) = error.message.rsplit_once(REPORT_MARK).filter(|_| error.code == Code::Rejected)?;
+        codec::decode(&BASE64_STANDARD.decode(encoded).ok()?).ok()
+    }
+
+    /// Drops all that [`Violation::restricted`] does not have.
+    pub fn restrict(self) -> Violation {
+        Violation { report: self.restricted.clone(), ..self }
+    }
+}
+
+impl From<Violation> for CallError {
+    fn from(violation: Violation) -> CallError {
+        CallError::never(
+            Code::Rejected,
+            format!("{violation}{REPORT_MARK}{}", BASE64_STANDARD.encode(codec::encode(&violation))),
+        )
+    }
+}
+
+impl fmt::Display for Violation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the data would not conform to the SHACL shapes, so this transaction has changed nothing")?;
+        let results = self.report.results();
+        for ValidationResult { focus, path, value, message, .. } in results.iter().take(RESULTS_SHOWN) {
+            let terms = Vec::from_iter(
+                [focus].into_iter().chain(path).chain(value.iter().filter(|value| *value != focus)).map(shown),
+            );
+            write!(f, "\n  {}: {:.200}", terms.join(" "), message.replace(char::is_control, " "))?;
+        }
+        if results.len() > RESULTS_SHOWN { f.write_str("\n  and more") } else { Ok(()) }
+    }
+}
