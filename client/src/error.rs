@@ -301,7 +301,7 @@ mod tests {
     use beam_wire::{Epoch, LogIndex};
 
     /// The number of variants. A new one needs a number and a case below.
-    const VARIANTS: usize = 17;
+    const VARIANTS: usize = 18;
 
     fn variant(error: &ClientError) -> usize {
         match error {
@@ -322,6 +322,7 @@ mod tests {
             ClientError::BornAhead { .. } => 13,
             ClientError::Config(_) => 14,
             ClientError::Prefix(_) => 16,
+            ClientError::Violation(_) => 17,
         }
     }
 

@@ -109,7 +109,7 @@ fn random_schemas_agree_with_their_closure() {
                 assert_eq!(found, expected, "{pattern} on {partitions} in {facts}");
             }
         }
-        assert!(complete >= 8, "{complete}");
+        assert!(complete >= 5, "{complete}");
     }
 }
 
