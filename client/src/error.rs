@@ -408,6 +408,14 @@ mod tests {
             (ConfigError::MissingValue("--topology".into()).into(), false, None),
             (ClientError::Endpoint(EndpointError::Tls("no key".into())), false, None),
             (ClientError::Term(TermError::Iri("x".into())), false, Some(Code::Invalid)),
+            (
+                ClientError::Violation(Box::new(Violation {
+                    report: Default::default(),
+                    restricted: Default::default(),
+                })),
+                false,
+                Some(Code::Rejected),
+            ),
             (ClientError::Command(CommandError::Malformed("x".into())), false, Some(Code::Invalid)),
         ];
         let mut rows = [0; VARIANTS];
