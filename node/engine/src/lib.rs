@@ -80,6 +80,7 @@ pub use inference::Schemas;
 pub use memory::{Held, Memory, Pool};
 pub use operators::Cores;
 pub use output::{CHUNK_BYTES, Event, Summary, execute};
+pub use oxrdf::Variable;
 pub use parse::{Emptied, Query, Request, Text, Update, Written, decode};
 pub use remote::Remote;
 pub use rewrite::Optimization;

@@ -1,18 +1,15 @@
 //! Calls other servers for SERVICE and LOAD, within the limits of `[federation]`.
 //!
-//! A response is received whole, and then [parsed](parse) on threads that may block. It counts against the memory of the node's queries.
+//! A response is received whole, and then parsed on threads that may block. It counts against the memory of the node's queries.
 
-mod parse;
-
-use async_fn_stream::try_fn_stream;
-use beam_engine::{Held, Limits, Memory, QueryError, Solutions};
+use async_fn_stream::{TryStreamEmitter, try_fn_stream};
+use beam_engine::{Held, Limits, Memory, QueryError, Solutions, Variable};
 use beam_rdf::read::{Allowance, Quad};
 use beam_web::{Response, Web, WebError, listed};
 use beam_wire::env::Env;
 use beam_wire::topology::{Federation, LiveTopology};
 use beam_wire::{CallError, Code, Term};
 use futures::stream::BoxStream;
-use oxrdf::Variable;
 use std::io::Cursor;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -25,6 +22,8 @@ type Result<T> = std::result::Result<T, QueryError>;
 const TIME_LEFT: f64 = 0.2;
 /// A compressed document may grow by this factor beyond the limit of responses.
 const EXPANSION_MAX: u64 = 4;
+/// Parsing so much takes some milliseconds.
+const PART_BYTES: usize = 256 << 10;
 
 /// What the requests of an api node share.
 pub(crate) struct Outside {
@@ -110,9 +109,9 @@ impl beam_engine::Web for Calls {
         Box::pin(try_fn_stream(move |out| async move {
             let (response, body, _held) = self.fetch(url, Some(&query)).await?;
             let number = self.env.random_u64();
-            let rows =
-                self.env.blocking(move || parse::solutions(body, &response.media_type(), variables, number)).await?;
-            parse::in_parts(&self.env, rows, out).await
+            let read = move || beam_rdf::solutions::read(body, &response.media_type(), variables, number);
+            let rows = self.env.blocking(read).await.map_err(failure)?;
+            in_parts(&self.env, rows.map(|row| row.map_err(failure)), out).await
         }))
     }
 
@@ -140,8 +139,7 @@ impl beam_engine::Web for Calls {
                 released.release();
                 (beam_wire::command::Builder::bytes_of(&quad.fact, quad.graph.as_ref()), quad)
             };
-            parse::in_parts(&self.env, quads.map_err(failure)?.map(move |quad| quad.map(&sized).map_err(failure)), out)
-                .await
+            in_parts(&self.env, quads.map_err(failure)?.map(move |quad| quad.map(&sized).map_err(failure)), out).await
         }))
     }
 }
@@ -203,6 +201,30 @@ struct Cancel(Allowance);
 impl Drop for Cancel {
     fn drop(&mut self) {
         self.0.cancel();
+    }
+}
+
+/// Emits items, which come with their sizes, as a thread that may block has parsed them.
+async fn in_parts<T: Send + 'static>(
+    env: &Env,
+    mut items: impl Iterator<Item = Result<(usize, T)>> + Send + 'static,
+    out: TryStreamEmitter<Vec<T>, QueryError>,
+) -> Result<()> {
+    loop {
+        let read = move || {
+            let mut part = Vec::new();
+            let mut bytes = 0;
+            while bytes < PART_BYTES {
+                let Some((size, item)) = items.next().transpose()? else { return Ok((part, None)) };
+                bytes += size_of::<T>() + size;
+                part.push(item);
+            }
+            Ok::<_, QueryError>((part, Some(items)))
+        };
+        let (part, rest) = env.blocking(read).await?;
+        out.emit(part).await;
+        let Some(rest) = rest else { return Ok(()) };
+        items = rest;
     }
 }
 

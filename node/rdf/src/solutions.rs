@@ -1,9 +1,5 @@
-//! Reads the responses of other servers, which may be anything.
+//! Reads the results of SELECT that other servers send, which may be anything.
 
-use super::{Result, failure};
-use async_fn_stream::TryStreamEmitter;
-use beam_engine::QueryError;
-use beam_wire::env::Env;
 use beam_wire::term::DEPTH_MAX;
 use json_event_parser::{JsonEvent, SliceJsonParser};
 use oxrdf::{BlankNode, NamedOrBlankNode, Term, Variable};
@@ -12,46 +8,25 @@ use sparesults::{QueryResultsFormat, QueryResultsParser, ReaderQueryResultsParse
 use std::collections::HashMap;
 use std::io::Cursor;
 
-/// Parsing so much takes some milliseconds.
-const PART_BYTES: usize = 256 << 10;
 /// The library recurses into triple terms. Each takes two levels, and the document around them a few.
 const LEVELS_MAX: i64 = 2 * DEPTH_MAX as i64 + 6;
 
-/// Emits items, which come with their sizes, as a thread that may block has parsed them.
-pub async fn in_parts<T: Send + 'static>(
-    env: &Env,
-    mut items: impl Iterator<Item = Result<(usize, T)>> + Send + 'static,
-    out: TryStreamEmitter<Vec<T>, QueryError>,
-) -> Result<()> {
-    loop {
-        let read = move || {
-            let mut part = Vec::new();
-            let mut bytes = 0;
-            while bytes < PART_BYTES {
-                let Some((size, item)) = items.next().transpose()? else { return Ok((part, None)) };
-                bytes += size_of::<T>() + size;
-                part.push(item);
-            }
-            Ok::<_, QueryError>((part, Some(items)))
-        };
-        let (part, rest) = env.blocking(read).await?;
-        out.emit(part).await;
-        let Some(rest) = rest else { return Ok(()) };
-        items = rest;
-    }
-}
+/// A cell for each variable that was asked for.
+pub type Row = Vec<Option<Term>>;
 
-type Row = Vec<Option<Term>>;
-
-/// The rows of a result in JSON or XML. Its first character shows which, since endpoints name many types. `number` is for blank nodes.
-pub fn solutions(
+/// The rows of a result in JSON or XML, each with its size in bytes. The first character shows the format, since endpoints name many
+/// types. `number` sets its blank nodes apart from all others.
+///
+/// # Errors
+/// If the body is no such result, is cut off, or is nested too deeply.
+pub fn read(
     mut body: Vec<u8>,
     media_type: &str,
     variables: Vec<Variable>,
     number: u64,
-) -> Result<impl Iterator<Item = Result<(usize, Row)>> + use<>> {
+) -> Result<impl Iterator<Item = Result<(usize, Row), String>> + use<>, String> {
     let invalid = |why: &dyn std::fmt::Display| {
-        failure(format!("the answer is no result of SELECT in JSON or XML: {:.300}", why.to_string()))
+        format!("the answer is no result of SELECT in JSON or XML: {:.300}", why.to_string())
     };
     let text = body.strip_prefix("\u{FEFF}".as_bytes()).unwrap_or(&body).trim_ascii_start();
     let (format, levels) = match text.first() {
@@ -80,7 +55,7 @@ pub fn solutions(
 }
 
 /// The depth of a document. One that is cut off is an error, although the library might return its first rows.
-fn json_levels(text: &[u8]) -> std::result::Result<i64, String> {
+fn json_levels(text: &[u8]) -> Result<i64, String> {
     let mut parser = SliceJsonParser::new(text);
     deepest(|| {
         Ok(match parser.parse_next().map_err(|error| error.to_string())? {
@@ -92,7 +67,7 @@ fn json_levels(text: &[u8]) -> std::result::Result<i64, String> {
     })
 }
 
-fn xml_levels(text: &[u8]) -> std::result::Result<i64, String> {
+fn xml_levels(text: &[u8]) -> Result<i64, String> {
     let mut reader = quick_xml::Reader::from_reader(text);
     deepest(|| {
         Ok(match reader.read_event().map_err(|error| error.to_string())? {
@@ -104,9 +79,7 @@ fn xml_levels(text: &[u8]) -> std::result::Result<i64, String> {
     })
 }
 
-fn deepest(
-    mut next_step: impl FnMut() -> std::result::Result<Option<i64>, String>,
-) -> std::result::Result<i64, String> {
+fn deepest(mut next_step: impl FnMut() -> Result<Option<i64>, String>) -> Result<i64, String> {
     let mut depth = 0;
     let mut deepest = 0;
     while deepest <= LEVELS_MAX
