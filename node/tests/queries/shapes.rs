@@ -3,7 +3,7 @@
 use crate::cluster::{Cluster, rows};
 use crate::inference::numbered;
 use beam_client::{
-    Builder, ClientError, OnConflict, Position, Revert, SHAPES_GRAPH, Statement, Term, ValidationReport,
+    Builder, ClientError, Inference, OnConflict, Position, Revert, SHAPES_GRAPH, Statement, Term, ValidationReport,
 };
 use beam_engine::testing::{Database, w3c};
 use beam_rdf::convert::from_quad;
@@ -198,6 +198,19 @@ fn shapes_hold_on_every_route() {
     assert_eq!(rows(&cluster, "GRAPH ?g { ?s ?p ?o }").len(), 1);
     cluster.write("CLEAR ALL").unwrap();
     violates(cluster.write("INSERT DATA { :car a :Car }"));
+}
+
+/// A scan of named graphs then leaves out three graphs. The writes have their facts merged into one segment.
+#[test]
+fn neither_shapes_nor_settings_are_data() {
+    let mut cluster = Cluster::start(1);
+    cluster.runtime.block_on(cluster.client.set_inference(Inference::Rdfs)).unwrap();
+    cluster.infer = Some(false);
+    cluster.write(&format!("INSERT DATA {{ :s :p 0 GRAPH <{SHAPES_GRAPH}> {{ :s :p 1 }} }}")).unwrap();
+    for count in 1..40 {
+        cluster.write(&format!("INSERT DATA {{ GRAPH :g {{ :s :p {count} }} }}")).unwrap();
+        assert_eq!(rows(&cluster, "GRAPH ?g { ?s ?p ?o }").len(), count);
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! If graphs are merged, each triple is returned once. The graph is then the last column, so the facts of a triple are neighbours
 //! within the base, and within the rest. A fact of the rest is returned only if the base does not have its triple.
 
+use super::LEFT_OUT_MAX;
 use super::graphs::Picker;
 use super::objects::WantedObjects;
 use super::route::Route;
@@ -253,15 +254,17 @@ impl<'a> Reader<'a> {
             self.last_of_base = self.is_merged.then_some(last);
             return Ok(());
         }
-        // At most two graphs are left out. No row has the highest id.
-        let [one, other] = [0, 1].map(|i| self.graphs.get(i).copied().unwrap_or(Id::MAX));
+        // No row has the highest id.
+        let left_out: [Id; LEFT_OUT_MAX] = std::array::from_fn(|i| self.graphs.get(i).copied().unwrap_or(Id::MAX));
         let rows = match self.read.graphs.listed() {
             _ if !are_visible || !is_plain => {
                 let matches = (0..block.len()).map(|row| self.is_match(block, row)).collect::<Result<Vec<bool>>>()?;
                 self.select(block, |row| matches[row])
             }
             _ if has_one_graph => self.select(block, |_| true),
-            None => self.select(block, |row| (graphs[row] as Id != one) & (graphs[row] as Id != other)),
+            None => {
+                self.select(block, |row| left_out.iter().fold(true, |is_in, id| is_in & (graphs[row] as Id != *id)))
+            }
             Some(_) => self.select(block, |row| self.has_graph(graphs[row] as Id)),
         };
         for (place, ids) in self.places.iter().zip(&block.ids) {

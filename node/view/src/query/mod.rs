@@ -38,6 +38,8 @@ use std::sync::Arc;
 
 /// Terms that are read together.
 const TERMS_TOGETHER: usize = 32;
+/// The number of graphs that a read of all graphs may leave out.
+const LEFT_OUT_MAX: usize = 3;
 /// A query derives at most one page of digests for so many terms that it needs, and so many pages without a pause.
 const IDS_PER_DIGESTED_PAGE: usize = 16;
 const DIGESTED_PAGES_MAX: usize = 64;
@@ -125,7 +127,7 @@ impl ViewData {
 
     /// The local ids of the graphs that are listed, or else of those that are left out. Ascending.
     fn graph_ids(&self, graphs: &Graphs) -> Result<Vec<Id>> {
-        let mut special = [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes];
+        let mut special: [_; LEFT_OUT_MAX] = [TermId::DEFAULT_GRAPH, RESERVED.settings, RESERVED.shapes];
         special.sort_unstable();
         let left_out = special.iter().filter(|graph| graphs.listed().is_none() && !graphs.contains(graph));
         let named = graphs.listed().unwrap_or_default().iter().chain(left_out);
