@@ -1,7 +1,7 @@
 //! Lists the axioms that inference ignores, or follows only in part.
 
 use super::read::Axioms;
-use super::schema::{ClassRule, Concept, Direction, Kind, PropertyRule, Schema};
+use super::schema::{ClassRule, Concept, Direction, Kind, Schema};
 use super::vocabulary::{IDS, OWL, id_of};
 use super::{Expander, schema_of};
 use crate::context::{Context, Cx, Options};
@@ -96,18 +96,19 @@ async fn unsupported(cx: Cx<'_>) -> Result<Vec<Finding>> {
 /// Expands each rule, as a query would.
 fn incomplete(schema: &Schema, meter: &Meter<'_>) -> Result<BTreeSet<Finding>> {
     let predicate = |concept: Concept| match schema.class_rules.get(&concept.term).and_then(|rules| rules.first()) {
-        _ if concept.kind != Kind::Class => IDS.chain,
+        _ if concept.kind == Kind::Forward => IDS.chain,
+        _ if concept.kind == Kind::Inverse => IDS.has_value,
         Some(ClassRule::Intersection(_)) => IDS.intersection,
         _ => IDS.some_values,
     };
-    let mut findings = unused_values(schema);
+    let mut findings = BTreeSet::new();
     let classes = schema.class_rules.keys().copied().map(Concept::class);
     for concept in classes.chain(schema.property_rules.keys().copied().map(Concept::role)) {
         let mut expander = Expander::new(schema, meter, 0);
         let node = expander.fresh();
         let expanded = match concept.kind {
             Kind::Class => expander.members(&node, concept.term, &BTreeSet::new()).map(drop),
-            _ => expander.ways(concept.term, true).map(drop),
+            _ => expander.links([&node, &node], concept.term).map(drop),
         };
         findings.extend(
             expander
@@ -115,6 +116,8 @@ fn incomplete(schema: &Schema, meter: &Meter<'_>) -> Result<BTreeSet<Finding>> {
                 .iter()
                 .map(|own| (own.term, predicate(*own), "it is recursive, and is applied only once")),
         );
+        let reason = "transitivity and the rules for types do not see the value that it gives to members";
+        findings.extend(expander.unfollowed.iter().map(|class| (*class, IDS.has_value, reason)));
         match expanded {
             Err(QueryError::Limit(_)) => {
                 findings.extend([(concept.term, predicate(concept), "it needs too many rules: queries for it fail")])
@@ -124,34 +127,4 @@ fn incomplete(schema: &Schema, meter: &Meter<'_>) -> Result<BTreeSet<Finding>> {
         meter.set_reserved(0);
     }
     Ok(findings)
-}
-
-/// The `owl:hasValue` whose facts other rules would need.
-fn unused_values(schema: &Schema) -> BTreeSet<Finding> {
-    let mut needed = BTreeSet::new();
-    let mut values = Vec::new();
-    for rule in schema.class_rules.values().flatten() {
-        match rule {
-            ClassRule::SomeValues { property, .. } => {
-                needed.extend([Concept::role(*property), Concept::role(*property).inverse()])
-            }
-            ClassRule::HasValue { property, .. } => needed.extend([Concept::role(*property)]),
-            ClassRule::Intersection(_) => {}
-        }
-    }
-    for (property, rules) in &schema.property_rules {
-        let both = |term: &TermId| [Concept::role(*term), Concept::role(*term).inverse()];
-        for rule in rules {
-            match rule {
-                PropertyRule::ValueOf { class, .. } => values.push((*class, Concept::role(*property).inverse())),
-                PropertyRule::Chain(links) => needed.extend(links.iter().flat_map(both)),
-                _ => needed.extend(both(property)),
-            }
-        }
-    }
-    values.retain(|(_, from_value)| {
-        schema.reach(*from_value, Direction::Up).iter().any(|own| own.kind == Kind::Class || needed.contains(own))
-    });
-    let reason = "ranges, chains, transitivity and restrictions do not see the value that it gives to members";
-    values.into_iter().map(|(class, _)| (class, IDS.has_value, reason)).collect()
 }

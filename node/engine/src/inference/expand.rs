@@ -40,6 +40,17 @@ pub enum End {
     Known(TermId),
 }
 
+/// What the facts of a property are needed for.
+#[derive(Clone, Copy, PartialEq)]
+enum Need {
+    /// A pattern of the query, which also gets inferred types and the reflexive facts.
+    Answer,
+    /// A step of a rule.
+    Link,
+    /// To see whether a node has a value. Edges of the schema say which classes give it that.
+    Value,
+}
+
 pub struct Expander<'a> {
     schema: &'a Schema,
     meter: &'a Meter<'a>,
@@ -49,13 +60,24 @@ pub struct Expander<'a> {
     searches: usize,
     /// The rules that are being expanded, by their subject and their position.
     open: Vec<(Concept, usize)>,
-    /// The subjects of the rules that have needed themselves.
+    /// The subjects of the rules that have needed themselves. An inverse role stands for the `owl:hasValue` on its property.
     pub recursive: BTreeSet<Concept>,
+    /// The `owl:hasValue` whose facts a path or a type would have needed.
+    pub unfollowed: BTreeSet<TermId>,
 }
 
 impl<'a> Expander<'a> {
     pub fn new(schema: &'a Schema, meter: &'a Meter<'a>, number: usize) -> Expander<'a> {
-        Expander { schema, meter, number, variables: 0, searches: 0, open: Vec::new(), recursive: BTreeSet::new() }
+        Expander {
+            schema,
+            meter,
+            number,
+            variables: 0,
+            searches: 0,
+            open: Vec::new(),
+            recursive: BTreeSet::new(),
+            unfollowed: BTreeSet::new(),
+        }
     }
 
     /// The goals of which any gives a match. None if no axiom is about the pattern.
@@ -69,7 +91,7 @@ impl<'a> Expander<'a> {
             (Name::Iri(iri), _) => match id_of(iri.as_str()) {
                 property if property == IDS.rdf_type => self.types(subject, object)?,
                 property if self.schema.terms.contains_key(&property) => {
-                    self.related([subject, object], property, true)?
+                    self.related([subject, object], property, Need::Answer)?
                 }
                 _ => return Ok(None),
             },
@@ -100,7 +122,7 @@ impl<'a> Expander<'a> {
             TermPattern::Iri(iri) if self.schema.terms.contains_key(&id_of(iri.as_str())) => {
                 self.members(node, id_of(iri.as_str()), &BTreeSet::new())
             }
-            _ => self.related([node, class], IDS.rdf_type, false),
+            _ => self.related([node, class], IDS.rdf_type, Need::Value),
         }
     }
 
@@ -114,11 +136,7 @@ impl<'a> Expander<'a> {
         let any = self.fresh();
         goals.extend(self.stated([node, &any], &roles));
         for role in roles {
-            goals.extend(
-                self.chains(role.term)?
-                    .into_iter()
-                    .map(|chain| Goal::Path(role.oriented([node.clone(), any.clone()]), chain)),
-            );
+            goals.extend(self.derived([node, &any], role, Need::Value)?);
         }
         for class in classes {
             goals.extend(self.by_definition(node, class, &skipped)?);
@@ -142,10 +160,7 @@ impl<'a> Expander<'a> {
                 ClassRule::SomeValues { property, class: filler } => {
                     goals.extend(self.within((class, position), |this| {
                         let value = this.fresh();
-                        let link = Goal::Any(
-                            vec![node.clone(), value.clone()],
-                            this.related([node, &value], *property, false)?,
-                        );
+                        let link = this.links([node, &value], *property)?;
                         Ok(Goal::All(vec![
                             link,
                             Goal::Any(vec![value.clone()], this.members(&value, *filler, &BTreeSet::new())?),
@@ -161,19 +176,18 @@ impl<'a> Expander<'a> {
         let implying =
             |goal, from| Goal::All(vec![goal, Goal::Implies([from, (End::Pattern(class.clone()), Kind::Class)])]);
         let any = self.fresh();
-        let stated = self.related([node, &any], IDS.rdf_type, false)?;
+        let stated = self.related([node, &any], IDS.rdf_type, Need::Value)?;
         let mut goals =
             Vec::from_iter(stated.into_iter().map(|goal| implying(goal, (End::Pattern(any.clone()), Kind::Class))));
         for kind in [Kind::Forward, Kind::Inverse] {
             let (fact, predicate) = self.any_fact([node, &any], kind);
             goals.push(implying(fact, (predicate, kind)));
             for &term in self.schema.property_rules.keys() {
-                let ends = Concept { term, kind }.oriented([node.clone(), any.clone()]);
-                goals.extend(
-                    self.chains(term)?
-                        .into_iter()
-                        .map(|chain| implying(Goal::Path(ends.clone(), chain), (End::Known(term), kind))),
-                );
+                let role = Concept { term, kind };
+                if self.schema.reach(role, Direction::Up).iter().any(|above| above.kind == Kind::Class) {
+                    let derived = self.derived([node, &any], role, Need::Value)?;
+                    goals.extend(derived.into_iter().map(|goal| implying(goal, (End::Known(term), kind))));
+                }
             }
         }
         for &term in self.schema.class_rules.keys() {
@@ -192,7 +206,7 @@ impl<'a> Expander<'a> {
             goals.push(Goal::All(vec![fact, Goal::Implies([(stated, kind), wanted()])]));
             for role in self.schema.property_rules.keys().map(|&term| Concept { term, kind }) {
                 if self.schema.reach(role, Direction::Up).iter().any(|above| above.kind == Kind::Forward) {
-                    let derived = Goal::Any(ends.map(Clone::clone).into(), self.by_rules(ends, role, true)?);
+                    let derived = Goal::Any(ends.map(Clone::clone).into(), self.by_rules(ends, role, Need::Answer)?);
                     goals.push(Goal::All(vec![derived, Goal::Implies([(End::Known(role.term), kind), wanted()])]));
                 }
             }
@@ -200,37 +214,39 @@ impl<'a> Expander<'a> {
         Ok(goals)
     }
 
-    /// Facts that follow from the classes of a node count only for a pattern of the query itself, which `is_asked`.
-    fn related(&mut self, ends: [&TermPattern; 2], property: TermId, is_asked: bool) -> Result<Vec<Goal>> {
+    /// The goals for all facts of a property that another rule would see.
+    pub fn links(&mut self, ends: [&TermPattern; 2], property: TermId) -> Result<Goal> {
+        Ok(Goal::Any(ends.map(Clone::clone).into(), self.related(ends, property, Need::Link)?))
+    }
+
+    fn related(&mut self, ends: [&TermPattern; 2], property: TermId, need: Need) -> Result<Vec<Goal>> {
         let roles = self.below(Concept::role(property))?;
         let is_transitive = self.schema.rules_of(roles[0]).contains(&PropertyRule::Transitive);
         let mut goals = if is_transitive { Vec::new() } else { self.stated(ends, &roles) };
         for role in roles {
-            goals.extend(self.by_rules(ends, role, is_asked)?);
+            if property == IDS.rdf_type {
+                self.leave_out_values(role);
+            }
+            goals.extend(self.by_rules(ends, role, need)?);
         }
         Ok(goals)
     }
 
-    fn by_rules(&mut self, ends: [&TermPattern; 2], role: Concept, is_asked: bool) -> Result<Vec<Goal>> {
+    fn by_rules(&mut self, ends: [&TermPattern; 2], role: Concept, need: Need) -> Result<Vec<Goal>> {
         let [subject, object] = role.oriented(ends);
         let along = |path| Goal::Path([subject.clone(), object.clone()], path);
-        let object_is = |end| Goal::Implies([(end, Kind::Plain), (End::Pattern(object.clone()), Kind::Plain)]);
-        let mut goals = Vec::from_iter(self.chains(role.term)?.into_iter().map(along));
+        let mut goals = self.derived(ends, role, need)?;
         for rule in self.schema.rules_of(role) {
             match rule {
                 PropertyRule::Transitive => goals.push(along(Path::OneOrMore(self.ways(role.term, false)?.into()))),
-                PropertyRule::Types if is_asked => goals.extend(self.types(subject, object)?),
-                PropertyRule::ValueOf { class, value } if is_asked => {
-                    let members = Goal::Any(vec![subject.clone()], self.members(subject, *class, &BTreeSet::new())?);
-                    goals.push(Goal::All(vec![members, object_is(End::Known(*value))]));
-                }
-                PropertyRule::Reflexive(classes) if is_asked => {
+                PropertyRule::Types if need == Need::Answer => goals.extend(self.types(subject, object)?),
+                PropertyRule::Reflexive(classes) if need == Need::Answer => {
                     let any = self.fresh();
                     let mut nodes = self.stated([subject, &any], &[role, role.inverse()]);
                     nodes.extend(self.with_value(subject, IDS.rdf_type, classes.clone())?);
                     goals.push(Goal::All(vec![
                         Goal::Any(vec![subject.clone()], nodes),
-                        object_is(End::Pattern(subject.clone())),
+                        same(End::Pattern(subject.clone()), object),
                     ]));
                 }
                 _ => {}
@@ -239,10 +255,50 @@ impl<'a> Expander<'a> {
         Ok(goals)
     }
 
+    /// The facts that chains and `owl:hasValue` give a role.
+    fn derived(&mut self, ends: [&TermPattern; 2], role: Concept, need: Need) -> Result<Vec<Goal>> {
+        let ends = role.oriented(ends);
+        let forward = Concept::role(role.term);
+        let mut goals = Vec::new();
+        for (position, rule) in self.schema.rules_of(role).iter().enumerate() {
+            match rule {
+                PropertyRule::Chain(links) => {
+                    goals.extend(self.within((forward, position), |this| this.chain(ends, links))?)
+                }
+                PropertyRule::ValueOf { class, value } if need != Need::Value || role.kind == Kind::Inverse => {
+                    // All values of a property count as one rule, or each order of them would be tried.
+                    let members =
+                        self.within((forward.inverse(), 0), |this| this.members(ends[0], *class, &BTreeSet::new()))?;
+                    let members = members.map(|goals| Goal::Any(vec![ends[0].clone()], goals));
+                    goals.extend(members.map(|members| Goal::All(vec![members, same(End::Known(*value), ends[1])])));
+                }
+                _ => {}
+            }
+        }
+        Ok(goals)
+    }
+
+    fn chain(&mut self, [first, last]: [&TermPattern; 2], links: &[TermId]) -> Result<Goal> {
+        let mut nodes = vec![first.clone()];
+        nodes.extend((1..links.len()).map(|_| self.fresh()));
+        nodes.push(last.clone());
+        let steps = nodes.windows(2).zip(links).map(|(ends, link)| self.links([&ends[0], &ends[1]], *link));
+        steps.collect::<Result<_>>().map(Goal::All)
+    }
+
+    fn leave_out_values(&mut self, role: Concept) {
+        for rule in self.schema.rules_of(role) {
+            if let PropertyRule::ValueOf { class, .. } = rule {
+                self.unfollowed.insert(*class);
+            }
+        }
+    }
+
     /// All that implies a property, as one path. Inside of a closure, further closures would add nothing.
-    pub fn ways(&mut self, property: TermId, has_closures: bool) -> Result<Path> {
+    fn ways(&mut self, property: TermId, has_closures: bool) -> Result<Path> {
         let mut ways = Vec::new();
         for role in self.below(Concept::role(property))? {
+            self.leave_out_values(role);
             let mut own = self.chains(role.term)?;
             own.extend(self.iri(role.term).map(Path::Iri));
             if has_closures && self.schema.rules_of(role).contains(&PropertyRule::Transitive) {
@@ -273,10 +329,10 @@ impl<'a> Expander<'a> {
         if let [only] = values[..]
             && let Some(iri) = self.iri(only)
         {
-            return self.related([node, &TermPattern::Iri(iri)], property, false);
+            return self.related([node, &TermPattern::Iri(iri)], property, Need::Value);
         }
         let value = self.variable();
-        let links = self.related([node, &TermPattern::Variable(value.clone())], property, false)?;
+        let links = self.related([node, &TermPattern::Variable(value.clone())], property, Need::Value)?;
         Ok(links.into_iter().map(|link| Goal::All(vec![Goal::OneOf(value.clone(), values.clone()), link])).collect())
     }
 
@@ -344,4 +400,8 @@ impl<'a> Expander<'a> {
 fn fact([from, to]: [&TermPattern; 2], kind: Kind, predicate: Name) -> Goal {
     let [subject, object] = if kind == Kind::Inverse { [to, from] } else { [from, to] }.map(Clone::clone);
     Goal::Stated(TriplePattern { subject, predicate, object })
+}
+
+fn same(one: End, other: &TermPattern) -> Goal {
+    Goal::Implies([(one, Kind::Plain), (End::Pattern(other.clone()), Kind::Plain)])
 }
