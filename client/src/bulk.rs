@@ -7,7 +7,7 @@ use beam_wire::command::{Builder, Bulk, Command, PartBuilder, Transact};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
-use beam_wire::term::TermError;
+use beam_wire::settings::SHAPES_GRAPH;
 use beam_wire::{LogIndex, Term, TermId, TransactionId, Version};
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -20,6 +20,9 @@ const SMALL_BYTES: usize = 32 << 10;
 
 /// The size of a part, in bytes before compression.
 const PART_BYTES: usize = BODY_BYTES_MAX - 1024;
+
+/// Shapes of this size fit into the entry that commits them, beside its other content.
+const SHAPES_BYTES: usize = PART_BYTES - 2 * SMALL_BYTES;
 
 /// Parts that wait for the log: 4 MB.
 const PARTS_IN_FLIGHT: usize = 4;
@@ -53,6 +56,8 @@ pub struct BulkTransaction {
     clears: Vec<GraphPattern>,
     /// All its facts once more, while they are so few that they need no part.
     small: Option<Builder>,
+    /// Its facts in the shapes graph. They are in no part, because the api node must see at the commit that the shapes change.
+    shapes: Builder,
     parts: Parts,
 }
 
@@ -85,6 +90,7 @@ impl Client {
             id,
             clears: Vec::new(),
             small: Some(Builder::new()),
+            shapes: Builder::new(),
             parts: Parts::new(self, id),
         }
     }
@@ -134,9 +140,7 @@ impl BulkTransaction {
     /// [`ClientError::Term`] if a term is invalid: then nothing was added. All other errors end the transaction, and nothing has
     /// changed.
     pub async fn insert(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
-        self.parts.builder.add_terms(true, &fact, graph.as_ref())?;
-        self.add_to_small(|small| small.insert(fact, graph))?;
-        self.parts.send_if_full().await
+        self.add(true, fact, graph).await
     }
 
     /// Adds a delete. Deletes are applied before inserts, in whatever order they are added.
@@ -144,9 +148,7 @@ impl BulkTransaction {
     /// # Errors
     /// As [`BulkTransaction::insert`].
     pub async fn delete(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
-        self.parts.builder.add_terms(false, &fact, graph.as_ref())?;
-        self.add_to_small(|small| small.delete(fact, graph))?;
-        self.parts.send_if_full().await
+        self.add(false, fact, graph).await
     }
 
     /// Sends all facts that were added so far, without waiting for more. Their sending then overlaps with what follows.
@@ -191,7 +193,7 @@ impl BulkTransaction {
         let read = condition.map_or(self.at, |condition| condition.since);
         let (own, parts) = match &self.small {
             Some(small) => (small.clone(), Vec::new()),
-            None => (Builder::new(), self.parts.finish().await?),
+            None => (self.shapes.clone(), self.parts.finish().await?),
         };
         let transact = Condition::transact(condition, own, self.id, read, Vec::new());
         let command = match parts.is_empty() && self.clears.is_empty() {
@@ -208,10 +210,18 @@ impl BulkTransaction {
         }
     }
 
-    /// Follows the addition of a fact to the current part.
-    fn add_to_small(&mut self, add: impl FnOnce(&mut Builder) -> Result<(), TermError>) -> Result<(), TermError> {
+    async fn add(&mut self, is_insert: bool, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
+        let add_to = if is_insert { Builder::insert } else { Builder::delete };
+        if matches!(&graph, Some(Term::Iri(iri)) if iri == SHAPES_GRAPH) && self.shapes.bytes() < SHAPES_BYTES {
+            add_to(&mut self.shapes, fact.clone(), graph.clone())?;
+        } else {
+            self.parts.builder.add_terms(is_insert, &fact, graph.as_ref())?;
+        }
         self.small.take_if(|_| self.parts.builder.bytes() > SMALL_BYTES);
-        self.small.as_mut().map_or(Ok(()), add)
+        if let Some(small) = &mut self.small {
+            add_to(small, fact, graph)?;
+        }
+        self.parts.send_if_full().await
     }
 }
 

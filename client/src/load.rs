@@ -169,10 +169,11 @@ impl Client {
         let (mut loaded, mut writes, mut probes) =
             (LoadProgress::default(), FuturesUnordered::new(), FuturesUnordered::new());
         let (mut failed, mut ended) = (None, false);
+        let mut refused = None;
         let (mut started, mut complete) = (0, Complete::default());
         let mut probe_at = self.env().now() + SILENCE_MAX;
         loop {
-            let reads = !ended && failed.is_none() && writes.len() < options.in_flight;
+            let reads = !ended && failed.is_none() && refused.is_none() && writes.len() < options.in_flight;
             // Writes continue while the input stream waits.
             tokio::select! {
                 biased;
@@ -187,6 +188,8 @@ impl Client {
                         probe_at = self.env().now() + SILENCE_MAX;
                         report(LoadEvent::Committed { loaded, complete: complete.add(number) });
                     }
+                    // The cluster works, so the others in flight will end soon, and are counted.
+                    Err(error @ ClientError::Violation(_)) => refused = refused.or(Some(Box::new(error))),
                     Err(error) => return Err(LoadError::Write { loaded, error: Box::new(error) }),
                 },
                 Some(reason) = probes.next(), if !probes.is_empty() && !writes.is_empty() => {
@@ -214,9 +217,10 @@ impl Client {
                 else => break,
             }
         }
-        match failed {
-            Some(error) => Err(LoadError::Source { loaded, error }),
-            None => Ok(loaded),
+        match (refused, failed) {
+            (Some(error), _) => Err(LoadError::Write { loaded, error }),
+            (None, Some(error)) => Err(LoadError::Source { loaded, error }),
+            (None, None) => Ok(loaded),
         }
     }
 

@@ -3,7 +3,7 @@
 mod download;
 mod found;
 mod journal;
-mod replace;
+mod whole;
 
 use super::connect::Connection;
 use super::plural::count;
@@ -63,9 +63,9 @@ pub struct Args {
     /// Load everything, also what an interrupted load has loaded before
     #[arg(long)]
     restart: bool,
-    /// Facts per transaction
-    #[arg(long, default_value_t = FACTS_PER_TRANSACTION, value_parser = at_least_one)]
-    batch: usize,
+    /// Facts per transaction; by default 2000, or all of them if the database has shapes
+    #[arg(long, value_parser = at_least_one)]
+    batch: Option<usize>,
     /// Return once all facts are committed, without waiting until queries see them
     #[arg(long)]
     no_wait: bool,
@@ -101,12 +101,14 @@ pub fn run(args: Args) -> Result<()> {
     let runtime = runtime()?;
     let result = runtime.block_on(async {
         let (client, _) = args.connection.open().await?;
-        let _downloads = tokio::select! {
-            signal = stop_signal() => return signal.and(Err(Exit { code: INTERRUPTED, why: "interrupted".into() }.into())),
+        let _downloads = tokio::select! { biased;
+            signal = stop_signal() => {
+                return signal.and(Err(Exit { code: INTERRUPTED, why: "interrupted".into() }.into()));
+            }
             downloads = download::all(client.env(), &args, &mut options) => downloads?,
         };
-let files = files(&args.files, &options)?;
-let mut load = Load::new(&args, options, &files, &client);
+        let files = files(&args.files, &options)?;
+        let mut load = Load::new(&args, options, &files, &client);
         let done = tokio::select! { biased;
             signal = stop_signal() => signal.map(|()| None),
             done = load.all() => done.map(Some),
@@ -141,7 +143,7 @@ pub async fn load_files(client: &Client, connection: &Connection, paths: &[PathB
         skipped: None,
         replace: false,
         restart: false,
-        batch: FACTS_PER_TRANSACTION,
+        batch: None,
         no_wait: false,
         in_flight: LOADS_IN_FLIGHT,
         connection,
@@ -239,8 +241,8 @@ impl<'a> Load<'a> {
 
     /// Returns the number of facts.
     async fn all(&mut self) -> Result<u64> {
-        if self.args.replace {
-            return replace::run(self.args, self.client, &self.options, self.files, &self.skipped).await;
+        if whole::is_needed(self.args, self.client).await {
+            return whole::run(self.args, self.client, &self.options, self.files, &self.skipped).await;
         }
         let env = self.client.env().clone();
         if !self.args.restart {
@@ -296,6 +298,13 @@ impl<'a> Load<'a> {
         bar.finish_and_clear();
         let facts = match loaded {
             Ok(loaded) => loaded.facts,
+            Err(LoadError::Write { loaded, error }) if matches!(*error, ClientError::Violation(_)) => {
+                self.journal.save();
+                let kept = count(loaded.facts, "fact");
+                return Err(
+                    anyhow!(*error).context(format!("{name}: one batch was refused, and others have loaded {kept}"))
+                );
+            }
             Err(error) => return Err(self.explain(error)),
         };
         eprintln!("{name}: {}, {}", count(facts, "fact"), HumanBytes(progress.bytes()));
@@ -325,13 +334,11 @@ impl<'a> Load<'a> {
     }
 
     fn open_at(&self, path: &Path, number: Option<u64>) -> Result<Open> {
-        // Only a regular file can be read a second time, to hash its content.
-        let is_regular = std::fs::metadata(self.options.file_of(path)).is_ok_and(|metadata| metadata.is_file());
-        let number = number.or_else(|| (!is_regular).then(|| self.client.env().random_u64()));
+        let number = number.or_else(|| number_of_pipe(path, &self.options, self.client));
         let quads = self.options.open(path, number)?;
         let (name, progress, number) = (quads.file().to_owned(), quads.progress(), quads.number());
         let bar = progress_bar(quads.size_bytes(), &name);
-        let mut batches = batches(quads, self.args.batch);
+        let mut batches = batches(quads, self.args.batch.unwrap_or(FACTS_PER_TRANSACTION));
         if self.args.skip_invalid {
             let skipped = self.skipped.clone();
             batches = batches.skip_invalid(move |error| skipped.add(error));
@@ -367,6 +374,12 @@ impl<'a> Load<'a> {
             LoadError::Write { error, .. } => anyhow!(*error).context(format!("stopped after {so_far}")),
         }
     }
+}
+
+/// A random number for the blank nodes of a pipe. Only a regular file can be read a second time, to hash its content.
+fn number_of_pipe(path: &Path, options: &Options, client: &Client) -> Option<u64> {
+    let is_regular = std::fs::metadata(options.file_of(path)).is_ok_and(|metadata| metadata.is_file());
+    (!is_regular).then(|| client.env().random_u64())
 }
 
 fn is_temporary(error: &ClientError) -> bool {

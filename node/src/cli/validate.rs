@@ -60,12 +60,8 @@ pub fn run(args: Args) -> Result<()> {
         let position = position_of(&args.at, client).await?;
         if args.shapes.is_empty() {
             shapes = client.graph(Some(&Term::Iri(SHAPES_GRAPH.into())), position).await?.all().await?.triples;
+            ensure!(!shapes.is_empty(), "the database has no shapes: name a file with --shapes");
         }
-        let is_of_shacl = |term: &Term| matches!(term, Term::Iri(iri) if iri.starts_with(SH));
-        ensure!(
-            shapes.iter().flatten().any(is_of_shacl),
-            "there are no shapes: give --shapes a file with terms of <{SH}>"
-        );
         let report = client.validate(&Statement::validation(&shapes, graph)?, position).await?;
         let mut prefixes = sparql::known_prefixes(client, Position::Recent).await?;
         declared.iter().for_each(|(name, namespace)| prefixes.declare(name, namespace));

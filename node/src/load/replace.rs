@@ -1,4 +1,4 @@
-//! Makes a graph what files say, in one transaction: readers see the old facts or the new ones, never a mixture.
+//! Makes a graph what files say, or adds their facts, in one transaction: readers see the old facts or the new ones, never a mixture.
 
 use beam_rdf::read::{Quad, Quads, ReadError};
 use beam_rdf::write::text;
@@ -42,16 +42,38 @@ pub enum ReplaceError<E> {
 pub async fn replace<B: Bulk>(
     mut bulk: B,
     graph: Option<Term>,
-    files: impl IntoIterator<Item = Quads>,
-    mut skip_invalid: impl FnMut(ReadError) -> Result<(), ReadError>,
+    files: impl IntoIterator<Item = Result<Quads, ReadError>>,
+    skip_invalid: impl FnMut(ReadError) -> Result<(), ReadError>,
 ) -> Result<(u64, Version), ReplaceError<B::Error>> {
     bulk.clear(graph.clone()).await.map_err(ReplaceError::Write)?;
+    commit_files(bulk, Some(graph), files, skip_invalid).await
+}
+
+/// As [`replace`], but deletes nothing, and takes facts of any graph.
+///
+/// # Errors
+/// If a file is invalid, or the transaction fails.
+pub async fn add<B: Bulk>(
+    bulk: B,
+    files: impl IntoIterator<Item = Result<Quads, ReadError>>,
+    skip_invalid: impl FnMut(ReadError) -> Result<(), ReadError>,
+) -> Result<(u64, Version), ReplaceError<B::Error>> {
+    commit_files(bulk, None, files, skip_invalid).await
+}
+
+async fn commit_files<B: Bulk>(
+    mut bulk: B,
+    replaced: Option<Option<Term>>,
+    files: impl IntoIterator<Item = Result<Quads, ReadError>>,
+    mut skip_invalid: impl FnMut(ReadError) -> Result<(), ReadError>,
+) -> Result<(u64, Version), ReplaceError<B::Error>> {
     let mut facts = 0;
     let mut may_be_empty = true;
-    for mut file in files {
+    for file in files {
+        let mut file = file?;
         while let Some(quad) = file.next() {
             match quad {
-                Ok(Quad { fact, graph: of }) if of == graph => {
+                Ok(Quad { fact, graph: of }) if replaced.as_ref().is_none_or(|graph| *graph == of) => {
                     bulk.insert(fact, of).await.map_err(ReplaceError::Write)?;
                     facts += 1;
                 }
@@ -68,7 +90,7 @@ pub async fn replace<B: Bulk>(
         }
         may_be_empty &= !file.progress().is_only_context();
     }
-    if facts == 0 && !may_be_empty {
+    if replaced.is_some() && facts == 0 && !may_be_empty {
         return Err(ReplaceError::NoFacts);
     }
     let version = bulk.commit().await.map_err(ReplaceError::Write)?;
@@ -132,17 +154,17 @@ mod tests {
 
         for (text, says) in [("<x:b> <x:p> \"3\" <x:g> .\noops", "data:2:1"), ("<x:b> <x:p> \"3\" .", "default graph")]
         {
-            let error = replace(begin(), graph.clone(), [file(text)], Err).await.unwrap_err().to_string();
+            let error = replace(begin(), graph.clone(), [Ok(file(text))], Err).await.unwrap_err().to_string();
             assert!(error.contains(says), "{error}");
             assert_eq!(*database.borrow(), old);
         }
         let context = read(Cursor::new(r#"{"@context": {}}"#), "context", Format::JsonLd, 1).unwrap();
         for without_facts in [file("<html>Not found</html>"), context] {
-            let refused = replace(begin(), graph.clone(), [without_facts], |_| Ok(())).await;
+            let refused = replace(begin(), graph.clone(), [Ok(without_facts)], |_| Ok(())).await;
             assert!(matches!(refused, Err(ReplaceError::NoFacts)) && *database.borrow() == old);
         }
         let files = [file("<x:b> <x:p> \"3\" <x:g> .\noops"), file("<x:b> <x:p> \"4\" <x:g> .")];
-        let (facts, _) = replace(begin(), graph.clone(), files, |_| Ok(())).await.unwrap();
+        let (facts, _) = replace(begin(), graph.clone(), files.map(Ok), |_| Ok(())).await.unwrap();
         assert_eq!(facts, 2);
         let new: Vec<(Option<Term>, Term)> =
             database.borrow().iter().map(|quad| (quad.graph.clone(), quad.fact[2].clone())).collect();

@@ -1,0 +1,95 @@
+//! A load in one transaction: with `--replace`, and under shapes, which the files must keep as a whole.
+
+use super::found::Found;
+use super::{Args, HOW_TO_SKIP, number_of_pipe};
+use crate::cli::plural::count;
+use crate::load::replace::{Bulk, ReplaceError, add, replace};
+use crate::load::skipped::Skipped;
+use anyhow::{Context, Result, bail};
+use beam_client::{BulkTransaction, Client, ClientError, SHAPES_GRAPH};
+use beam_rdf::read::{Options, ReadError};
+use beam_wire::{Code, Position, Term, Version};
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// How long the cluster may take to say whether it has shapes.
+const ASK_TIMEOUT: Duration = Duration::from_secs(3);
+
+impl Bulk for BulkTransaction {
+    type Error = ClientError;
+
+    async fn clear(&mut self, graph: Option<Term>) -> Result<(), ClientError> {
+        self.clear_graph(graph.as_ref());
+        Ok(())
+    }
+
+    async fn insert(&mut self, fact: [Term; 3], graph: Option<Term>) -> Result<(), ClientError> {
+        BulkTransaction::insert(self, fact, graph).await
+    }
+
+    async fn commit(self) -> Result<Version, ClientError> {
+        BulkTransaction::commit(self).await
+    }
+}
+
+/// Whether a load is one transaction. One that begins while no view answers goes in batches, which can wait for the cluster.
+pub async fn is_needed(args: &Args, client: &Client) -> bool {
+    if args.replace || args.batch.is_some() {
+        return args.replace;
+    }
+    if args.graph.as_deref() == Some(SHAPES_GRAPH) {
+        return true;
+    }
+    let any_shape = format!("SELECT ?p {{ GRAPH <{SHAPES_GRAPH}> {{ ?s ?p ?o }} }} LIMIT 1");
+    let client = client.within(ASK_TIMEOUT.min(args.connection.limit()));
+    for position in [Position::Latest, Position::Recent] {
+        match client.query_all(&any_shape, position).await {
+            Ok(found) => return !found.rows.is_empty(),
+            Err(error) => tracing::debug!("cannot tell whether the database has shapes: {error}"),
+        }
+    }
+    false
+}
+
+/// Returns the number of facts.
+pub async fn run(args: &Args, client: &Client, options: &Options, files: &[PathBuf], skipped: &Skipped) -> Result<u64> {
+    let mut progress = Vec::new();
+    let files = files.iter().map(|path| {
+        let file = options.open(path, number_of_pipe(path, options, client))?;
+        progress.push((file.file().to_owned(), file.progress()));
+        Ok(file)
+    });
+    let mut unwritten = None;
+    let skip = |error: ReadError| match args.skip_invalid {
+        true => skipped.add(&error).map_err(|why| {
+            unwritten = Some(why);
+            error
+        }),
+        false => Err(error),
+    };
+    let bulk = client.bulk().await?;
+    let loaded = match args.replace {
+        true => replace(bulk, options.graph.clone(), files, skip).await,
+        false => add(bulk, files, skip).await,
+    };
+    if let Some(why) = unwritten {
+        return Err(why).context("the list of what was skipped cannot be written; nothing was changed");
+    }
+    let (facts, version) = match loaded {
+        Err(ReplaceError::Read(error)) if error.skipped.is_some() && !args.skip_invalid => {
+            bail!("{error}; nothing was changed. {HOW_TO_SKIP}")
+        }
+        Err(ReplaceError::Write(error)) if error.code() == Some(Code::TooLarge) && !args.replace => {
+            bail!("{error}. With --batch, each batch is committed and validated by itself")
+        }
+        Err(ReplaceError::Write(error)) => return Err(error.into()),
+        loaded => loaded?,
+    };
+    let done = if args.replace { "replaced the graph by" } else { "validated and loaded" };
+    eprintln!("{done} {} at version {version}", count(facts, "fact"));
+    let mut found = Found::default();
+    for (name, progress) in &progress {
+        found.report(client, name, progress).await;
+    }
+    Ok(facts)
+}
