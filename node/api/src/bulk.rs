@@ -123,7 +123,8 @@ impl Transactions {
                 parts.add(true, &fact, |_| None).await?;
             }
             bulk.parts.extend(parts.finish().await?);
-            if is_blind {
+            // What is kept was read at `read`, so a later change of it must be a conflict, whatever the client claims to have read.
+            if is_blind || bulk.transact.read_index > read.index {
                 bulk.transact.read_index = read.index;
             }
             bulk.check_size().map_err(too_large)?;

@@ -25,9 +25,6 @@ pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, 
         named => caller.may_read(store::term(named).as_ref()).map(|()| named)?,
     };
     let shapes = Upload::of(exchange, body)?.triples().await?;
-    if shapes.is_empty() {
-        return Err(Problem::invalid("the body has no triples: send the shapes in it"));
-    }
     let scope = Scope { read: caller.read.clone(), memory_bytes: caller.limits.memory_bytes, ..Scope::default() };
     let graph = graph.map(str::to_owned);
     let validation = exchange.env().blocking(move || Statement::validation(&shapes, graph.as_deref())).await?;

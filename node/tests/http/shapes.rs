@@ -1,4 +1,4 @@
-//! Reports over HTTP show what their callers may read.
+//! Shapes over HTTP and in `beam load`.
 
 use crate::cluster::{Expect, Home};
 
@@ -14,7 +14,7 @@ fn a_report_has_no_value_of_a_hidden_graph() {
     open.put("graph=urn:hidden", "<urn:car> <urn:price> 'secret' .").expect(201);
     beam.put(GRAPH, SHAPES).bearer_auth(&all).refused(403, "only admins");
     open.put(GRAPH, SHAPES).expect(201);
-    let car = "<urn:car> a <urn:Car> .";
+    let car = "<urn:car> a <urn:Car> ; <urn:guess> 'wrong', 'secret' .";
     for (token, sees_all) in [(&own, false), (&all, true)] {
         let update = || beam.update(&format!("INSERT DATA {{ GRAPH <urn:own> {{ {car} }} }}"));
         let put = || beam.put("graph=urn:own", car);
@@ -38,4 +38,28 @@ fn a_report_has_no_value_of_a_hidden_graph() {
     std::fs::write(home.path("car.ttl"), car).unwrap();
     assert!(home.run("load car.ttl").unwrap_err().contains("must be at most 9"));
     assert_eq!(open.query("SELECT ?g { GRAPH ?g { ?s ?p ?o } }").rows(), "urn:hidden");
+}
+
+#[test]
+fn a_load_under_shapes_is_one_transaction() {
+    let home = Home::small();
+    let beam = home.dev();
+    let lines = |count, line: fn(usize) -> String| String::from_iter((0..count).map(line));
+    // They are more than an upload sends without parts.
+    let notes = lines(2000, |n| format!("<urn:S> sh:description 'a note that has the number {n}' .\n"));
+    beam.put(GRAPH, format!("{SHAPES} <urn:S> sh:minCount 1 . {notes}")).expect(201);
+    std::fs::write(home.path("cars.ttl"), lines(2500, |n| format!("<urn:car:{n}> a <urn:Car> .\n"))).unwrap();
+    std::fs::write(home.path("prices.ttl"), lines(2500, |n| format!("<urn:car:{n}> <urn:price> 1 .\n"))).unwrap();
+    std::fs::write(home.path("dear.ttl"), "<urn:car:7> <urn:price> 10, 2, 3 .").unwrap();
+    let facts = || beam.query("SELECT (COUNT(*) AS ?n) { ?s ?p ?o }").rows();
+
+    assert!(home.run("load prices.ttl cars.ttl dear.ttl").unwrap_err().contains("must be at most 9"));
+    assert_eq!(facts(), "0");
+    home.run("load cars.ttl prices.ttl").unwrap();
+    assert_eq!(facts(), "5000");
+
+    let error = home.run("load --batch 1 dear.ttl").unwrap_err();
+    let kept = facts().parse::<u32>().unwrap() - 5000;
+    assert!(error.contains(&format!("dear.ttl: one batch was refused, and others have loaded {kept} fact")), "{error}");
+    beam.post("/shacl", "text/turtle", "<urn:car> a <urn:Car> .").refused(400, "there are no shapes");
 }

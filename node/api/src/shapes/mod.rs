@@ -11,6 +11,7 @@ mod validated;
 use crate::transact::{Preconditions, Transactions, wrong_epoch};
 use beam_engine::{Limits, QueryError, Shapes, Write};
 use beam_wire::command::{Fence, Rejection, Stamp, Verdict, Writer};
+use beam_wire::message::log::LogIdentity;
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Position, Version};
 use bytes::Bytes;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -31,6 +32,7 @@ pub(crate) struct ShapesInForce {
 
 #[derive(Default)]
 struct State {
+    log: Option<LogIdentity>,
     known: Option<Known>,
     /// When a write of this node last got past the fence.
     passed: Option<Instant>,
@@ -48,7 +50,21 @@ struct Known {
     shapes: Result<Arc<Shapes>, QueryError>,
 }
 
+impl Known {
+    fn allows_all(&self) -> bool {
+        self.shapes.as_ref().is_ok_and(|shapes| shapes.is_empty())
+    }
+}
+
 impl ShapesInForce {
+    /// Forgets all if another database has replaced the one that this node knew, since that has the same versions again.
+    fn follow(&self, log: LogIdentity) {
+        let mut state = self.state();
+        if state.log.replace(log).is_some_and(|before| before != log) {
+            state.known = None;
+        }
+    }
+
     /// An epoch is taken to have no shapes until they are read.
     fn known(&self, epoch: Epoch) -> Known {
         let mut state = self.state();
@@ -84,6 +100,11 @@ impl Transactions {
         wait: bool,
         deadline: Instant,
     ) -> Result<(Version, Option<Verdict>), CallError> {
+        if self.format.has_stamps(preconditions.epoch).await == Some(true)
+            && let Some(log) = self.versions.identity().await
+        {
+            self.shapes.follow(log);
+        }
         let mut known = self.shapes.known(preconditions.epoch);
         loop {
             let is_read = known.at.index > LogIndex(0);
@@ -94,7 +115,7 @@ impl Transactions {
                 known = Box::pin(self.read_shapes(at, deadline)).await?;
             }
             self.yield_to_large(deadline).await;
-            if preconditions.changes_shapes || !known.shapes.as_ref().is_ok_and(|shapes| shapes.is_empty()) {
+            if preconditions.changes_shapes || !known.allows_all() {
                 let (at, verdict) =
                     Box::pin(self.commit_validated(preconditions, &body, known, writer, deadline)).await?;
                 return Ok((at, Some(verdict)));

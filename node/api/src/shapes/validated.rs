@@ -10,15 +10,16 @@
 use super::{FENCED, Known};
 use crate::transact::{Preconditions, Transactions, too_large};
 use crate::version::resolve::reason_by;
-use beam_engine::{Affected, Write};
+use beam_engine::{Affected, QueryError, Write};
 use beam_wire::command::{AccessPath, Builder, Bulk, Command, Fence, READS_MAX, Stamp, Transact, Verdict, Writer};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::view::{GraphChoice, Span};
 use beam_wire::resilience::Backoff;
-use beam_wire::{CallError, Code, LogIndex, Range, TransactionId, Version};
+use beam_wire::{CallError, Code, LogIndex, Range, TermId, TransactionId, Version};
 use bytes::Bytes;
 use futures::TryStreamExt;
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -27,8 +28,8 @@ type Result<T> = std::result::Result<T, CallError>;
 const AFTER_CONFLICT: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(640));
 /// A write with more facts is large.
 const SMALL_FACTS_MAX: usize = 256;
-/// A large write asks to go first from this conflict on.
-const CONFLICTS_MAX: u32 = 2;
+/// A large write asks to go first after these of its conflicts. The end bounds how long it can hold up others.
+const GOES_FIRST_AFTER: RangeInclusive<u32> = 2..=4;
 
 struct Validated<'a> {
     transactions: &'a Transactions,
@@ -37,7 +38,8 @@ struct Validated<'a> {
     deadline: Instant,
     /// Its read index is the last one at which its own reads are known to hold.
     command: Bulk,
-    write: Write,
+    /// A write may be too large to be held. Like any refusal, that counts only after a probe.
+    write: Result<Write>,
     /// The shapes in force.
     known: Known,
     /// For a large write, the version and the shapes of its last validation.
@@ -58,10 +60,12 @@ impl Transactions {
             Ok((Command::Bulk(bulk), ids)) => (bulk, ids),
             _ => return Err(CallError::never(Code::Invalid, "the transaction is not a valid command")),
         };
-        let mut write = Write::clearing(&command.clears, &self.limits(deadline));
-        write.add(&command.transact.terms, &ids, &command.transact.deletes, &command.transact.inserts)?;
-        let validated =
-            Validated { transactions: self, preconditions, writer, deadline, command, write, known, conformed: None };
+        let committing = async {
+            let write = self.write_of(&command, &ids, deadline).await;
+            Validated { transactions: self, preconditions, writer, deadline, command, write, known, conformed: None }
+                .commit()
+                .await
+        };
         let late = |_| {
             Err(CallError::later(
                 Code::Deadline,
@@ -69,7 +73,21 @@ impl Transactions {
                 "the write was not validated and committed in time: allow it a longer timeout",
             ))
         };
-        self.env.timeout_at(deadline, validated.commit()).await.unwrap_or_else(late)
+        self.env.timeout_at(deadline, committing).await.unwrap_or_else(late)
+    }
+
+    /// All changes of a command. Its parts have left for the log before. If one is none, views reject the transaction.
+    async fn write_of(&self, command: &Bulk, ids: &[TermId], deadline: Instant) -> Result<Write> {
+        let Bulk { transact, clears, parts } = command;
+        let mut write = Write::clearing(clears, &self.limits(deadline));
+        write.add(&transact.terms, ids, &transact.deletes, &transact.inserts)?;
+        for entries in parts {
+            let body = self.part_at(transact.epoch, entries).await?;
+            if let Ok((Command::Part(part), ids)) = Command::decode_with_ids(&body) {
+                write.add(&part.terms, &ids, &part.deletes, &part.inserts)?;
+            }
+        }
+        Ok(write)
     }
 }
 
@@ -77,7 +95,6 @@ impl Validated<'_> {
     async fn commit(mut self) -> Result<(Version, Verdict)> {
         let Transactions { env, shapes, .. } = self.transactions;
         let _turn = if self.is_large() { Some(shapes.turn.lock().await) } else { None };
-        self.read_parts().await?;
         let mut at = self.transactions.newest_in(self.preconditions.epoch, self.deadline).await?;
         at = at.max(self.known.at);
         if self.preconditions.read_index > at.index {
@@ -98,7 +115,7 @@ impl Validated<'_> {
             };
             if let Some((refused, Verdict::Conflict { .. })) = outcome {
                 conflicts += 1;
-                if self.is_large() && conflicts >= CONFLICTS_MAX {
+                if self.is_large() && GOES_FIRST_AFTER.contains(&conflicts) {
                     self.ask_to_go_first(refused).await?;
                 } else if self.command.transact.reads.is_empty() {
                     env.sleep(pause.scattered(|n| env.random_below(n))).await;
@@ -132,26 +149,23 @@ impl Validated<'_> {
         self.preconditions.changes_shapes || has_many || !clears.is_empty() || !parts.is_empty()
     }
 
-    /// Parts have left for the log before. If one is none, views reject the transaction.
-    async fn read_parts(&mut self) -> Result<()> {
-        for entries in &self.command.parts {
-            let body = self.transactions.part_at(self.preconditions.epoch, entries).await?;
-            if let Ok((Command::Part(part), ids)) = Command::decode_with_ids(&body) {
-                self.write.add(&part.terms, &ids, &part.deletes, &part.inserts)?;
-            }
-        }
-        Ok(())
-    }
-
     /// Returns what it has read.
     async fn validate(&mut self, at: Version) -> Result<Vec<u64>> {
         let Validated { transactions, write, preconditions, .. } = &*self;
+        if !preconditions.changes_shapes && self.known.allows_all() {
+            return Ok(Vec::new());
+        }
+        let write = write.as_ref().map_err(CallError::clone)?;
         let deadline = reason_by(transactions.env.now(), self.deadline);
         let _admitted = transactions.versions.admit_for(at, None, deadline).await?;
-        let after = match preconditions.changes_shapes {
+        let after = match preconditions.changes_shapes || write.has_shape_facts() {
             true => transactions.shapes_after(write, at, deadline).await?,
             false => Known { at, ..self.known.clone() },
         };
+        // A clear of all graphs inserts the shapes again. The parts of an earlier attempt may have others.
+        if !preconditions.changes_shapes && after.facts != self.known.facts {
+            return Err(QueryError::writes_shapes().into());
+        }
         let shapes = after.shapes.clone()?;
         let earlier = self.conformed.as_ref().filter(|earlier| earlier.facts == after.facts && !shapes.is_empty());
         let affected = match earlier {

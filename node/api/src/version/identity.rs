@@ -32,14 +32,14 @@ impl Versions {
 
     /// The log that the serving views follow; none if no view serves, or knows it. A view is asked once for each connection, since
     /// it changes to another log only when it is started with an empty directory.
-    async fn identity(&self) -> Option<LogIdentity> {
+    pub(crate) async fn identity(&self) -> Option<LogIdentity> {
         let table = self.views.table();
         let serving = || table.iter().filter(|view| view.status.state.answers());
         if let Some(known) = serving().find_map(|view| view.record.log()) {
             return Some(known);
         }
         let view = serving().max_by_key(|view| view.home)?;
-        let log = self.env.timeout(ANSWER_WITHIN, self.log_of(view)).await.ok()??;
+        let log = Box::pin(self.env.timeout(ANSWER_WITHIN, self.log_of(view))).await.ok()??;
         view.record.set_log(Some(log));
         Some(log)
     }

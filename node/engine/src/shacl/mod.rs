@@ -27,7 +27,7 @@ use beam_rdf::convert::from_oxrdf;
 use beam_sparql::algebra::{Form, TermPattern, TriplePattern};
 use beam_wire::command::Builder;
 use beam_wire::message::api::{QueryReply, Shape};
-use beam_wire::shacl::RESULTS_MAX;
+use beam_wire::shacl::{RESULTS_MAX, SH};
 use beam_wire::{Term, codec};
 use futures::stream::BoxStream;
 use std::sync::atomic::Ordering::Relaxed;
@@ -42,6 +42,10 @@ pub fn validate<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> B
         let Form::Construct(template) = &query.algebra.form else {
             return Err(QueryError::Invalid("a validation needs a CONSTRUCT whose template has the shapes".into()));
         };
+        // Any data conforms to a wrong file.
+        if !template.iter().any(is_of_shacl) {
+            return Err(QueryError::Invalid(format!("there are no shapes: give a document with terms of <{SH}>")));
+        }
         let dataset = Dataset::of(&query.algebra, &options.limits);
         // The report has an order of its own.
         let mut cx = Context::new(data, Options { repeatable: false, ..options }, dataset);
@@ -75,4 +79,8 @@ fn stated(triple: &TriplePattern) -> Option<[Term; 3]> {
         other => from_oxrdf(other.ground()?).ok(),
     };
     Some([term(&triple.subject)?, term(&triple.predicate.clone().into())?, term(&triple.object)?])
+}
+
+fn is_of_shacl(TriplePattern { predicate, object, .. }: &TriplePattern) -> bool {
+    predicate.as_str().starts_with(SH) || matches!(object, TermPattern::Iri(iri) if iri.as_str().starts_with(SH))
 }

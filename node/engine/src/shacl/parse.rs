@@ -421,7 +421,7 @@ impl Parameter<'_> {
         lexical(self.value)
             .filter(|_| is_number)
             .and_then(|text| text.parse().ok())
-            .ok_or_else(|| self.must_be("a whole number"))
+            .ok_or_else(|| self.must_be("a whole number of 0 or more"))
     }
 
     fn counted(self, tests: Vec<ValueTest>, which: &str) -> Result<(Test, String)> {

@@ -2,21 +2,21 @@
 
 use super::check::{Finding, Findings};
 use super::graph::{boolean, lexical, sh};
-use super::model::{Shapes, Sparql, Test};
+use super::model::{Shape, Shapes, Sparql, Test};
 use super::validator::{Validator, sorted};
 use crate::ids::UNBOUND;
 use crate::provider::terms_with;
 use crate::{Id, Result};
 use beam_rdf::convert::from_oxrdf;
 use beam_sparql::algebra::Path;
-use beam_wire::Term;
 use beam_wire::command::Builder;
 use beam_wire::shacl::shown;
+use beam_wire::{Term, TermId};
 use oxrdf::NamedNodeRef;
 use oxrdf::vocab::rdf;
 
 /// A result, in terms.
-#[derive(Clone)]
+#[derive(Clone, PartialEq)]
 pub struct Outcome {
     source: [usize; 2],
     pub focus: Term,
@@ -28,6 +28,20 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    pub fn shape<'s>(&self, shapes: &'s Shapes) -> &'s Shape {
+        &shapes.all[self.source[0]]
+    }
+
+    /// The triple that gives the focus node its value, if the path is one property.
+    pub fn fact(&self, shapes: &Shapes) -> Option<[TermId; 3]> {
+        let predicate = match (&self.path, &self.shape(shapes).path) {
+            (Some(own), _) => TermId::of(own),
+            (None, Some(Path::Iri(property))) => shapes.steps[property].0,
+            _ => return None,
+        };
+        Some([TermId::of(&self.focus), predicate, TermId::of(self.value.as_ref()?)])
+    }
+
     pub fn bytes(&self) -> usize {
         let terms = self.messages.iter().chain([&self.focus]).chain(&self.value).chain(&self.path);
         size_of::<Outcome>() + terms.map(Builder::bytes_of_term).sum::<usize>()

@@ -95,6 +95,11 @@ impl Write {
         if self.data.clears.is_empty() { Affected::By(self.facts().copied().collect()) } else { Affected::All }
     }
 
+    /// Whether it deletes or inserts facts of the shapes graph.
+    pub fn has_shape_facts(&self) -> bool {
+        !self.shapes.deletes.is_empty() || !self.shapes.inserts.is_empty()
+    }
+
     fn facts(&self) -> impl Iterator<Item = &Fact> {
         self.data.deletes.iter().chain(&self.data.inserts)
     }
@@ -169,22 +174,33 @@ impl Write {
             }
         };
         if !results.is_empty() {
-            let restricted =
-                short_report(shapes, results.iter().filter_map(|result| self.own_part(result.clone())).collect());
+            let mut own = Vec::new();
+            for result in results.iter().filter_map(|result| self.own_part(shapes, result.clone())) {
+                // Equal results would tell how many values are hidden.
+                if !own.contains(&result) {
+                    own.push(result);
+                }
+            }
+            let restricted = short_report(shapes, own);
             return Err(CallError::from(Violation { restricted, report: short_report(shapes, results) }).into());
         }
         Ok(cx.reads.as_ref().map_or_else(|| vec![AccessPath::Everything.hash()], |reads| lock(reads).hashes()))
     }
 
-    /// What the writer knows of a result anyway. A value counts only if the write links it with the focus node.
-    fn own_part(&self, mut result: Outcome) -> Option<Outcome> {
+    /// What the writer knows of a result anyway. A value counts only if the write inserts it on the path of the result. If any mention
+    /// did, a writer could list guesses, and see which of them is the hidden value.
+    fn own_part(&self, shapes: &Shapes, mut result: Outcome) -> Option<Outcome> {
         let focus = TermId::of(&result.focus);
-        let known = BTreeSet::from_iter(self.facts().map(triple).filter(|own| own.contains(&focus)).flatten());
-        let is_known = |term: &Term| known.contains(&TermId::of(term));
-        result.value.take_if(|value| !is_known(value));
-        result.path.take_if(|path| !is_known(path));
+        if !self.facts().any(|fact| [fact.subject, fact.object].contains(&focus)) {
+            return None;
+        }
+        let is_inserted = |wanted| self.data.inserts.iter().any(|fact| triple(fact) == wanted);
+        if !result.fact(shapes).is_some_and(is_inserted) {
+            let is_about_focus = result.path.take().is_none() && result.shape(shapes).path.is_none();
+            result.value.take_if(|value| !is_about_focus || *value != result.focus);
+        }
         result.messages.clear();
-        (!known.is_empty()).then_some(result)
+        Some(result)
     }
 }
 

@@ -130,8 +130,9 @@ impl<P: InFlight> Unanswered<P> {
     async fn next(&mut self) -> Result<(), CallError> {
         let reply = match &mut self.replies {
             Left(replies) => replies.next().await?,
+            // Marks need command format 3, which is put in force only after all log nodes are upgraded.
             Right(replies) => {
-                replies.next().await?.map(|appended| AppendedMarked { appended, newest_mark: LogIndex(u64::MAX) })
+                replies.next().await?.map(|appended| AppendedMarked { appended, newest_mark: LogIndex(0) })
             }
         };
         let Some(AppendedMarked { appended: Appended { epoch, indexes }, newest_mark }) = reply else {
