@@ -13,6 +13,7 @@ use crate::usage::now;
 use anyhow::{Context, Result, ensure};
 use beam_client::{Analyzer, Position, Term};
 use beam_text::{FactCounts, IndexBuilder, InvertedIndex, Query, Ranking};
+use beam_wire::message::search::IndexProgress;
 use std::io::{BufRead, BufReader, BufWriter, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -65,16 +66,7 @@ pub fn run(args: Args) -> Result<Figures> {
     figures.add("texts", texts.len() as f64, "facts");
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         let beam = load_in_turns(file.path(), &mut figures).await?;
-        let bytes: u64 = beam
-            .client
-            .text_indexes()
-            .await?
-            .nodes
-            .iter()
-            .flat_map(|(_, own)| own)
-            .flatten()
-            .map(|own| own.bytes)
-            .sum();
+        let bytes = total(&beam, |index| index.bytes).await?;
         let plain: usize = labels.iter().chain(&texts).map(String::len).sum();
         figures.add_beside("both indexes", bytes as f64 / 1e6, "MB", ("their strings", plain as f64 / 1e6));
         compare(&beam, &texts, &args.tantivy, &mut figures).await?;
@@ -136,20 +128,16 @@ async fn load(file: &Path, indexed: &[&str]) -> Result<Beam> {
     beam.client.text_indexes().await?;
     let began = now();
     beam.load(file).await?;
-    while beam
-        .client
-        .text_indexes()
-        .await?
-        .nodes
-        .iter()
-        .flat_map(|(_, own)| own)
-        .flatten()
-        .any(|own| own.missing_rows > 0)
-    {
+    while total(&beam, |index| index.missing_rows).await? > 0 {
         beam.client.env().sleep(std::time::Duration::from_millis(20)).await;
     }
     beam.load_seconds = began.elapsed().as_secs_f64();
     Ok(beam)
+}
+
+/// The sum of a figure of all indexes.
+async fn total(beam: &Beam, figure: fn(&IndexProgress) -> u64) -> Result<u64> {
+    Ok(beam.client.text_indexes().await?.nodes.iter().flat_map(|(_, own)| own).flatten().map(figure).sum())
 }
 
 async fn compare(beam: &Beam, texts: &[String], tantivy: &Path, figures: &mut Figures) -> Result<()> {

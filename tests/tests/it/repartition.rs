@@ -36,7 +36,8 @@ const CALLS: u64 = 15;
 
 /// Two replicas of each partition in two datacenters. The third has no views, and queries the others.
 pub fn partition_into(topology: &mut Topology, n: u32) {
-    topology.verdicts.slots_log2 = 12;
+    // With up to 2^14 slots, `urn:of` shares one with a setting that every update reads, so the writers would conflict.
+    topology.verdicts.slots_log2 = 15;
     topology.view.checkpoint = Some(CHECKPOINT);
     topology.nodes.retain(|node| !node.has_role(Role::View));
     let mut builder = TopologyBuilder::from(topology.clone());

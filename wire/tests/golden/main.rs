@@ -9,6 +9,7 @@ mod nouns;
 mod past;
 mod search;
 mod values;
+mod views;
 
 use beam_wire::codec;
 use beam_wire::command::Command;

@@ -139,12 +139,13 @@ mod tests {
             (judged(Verdict::Rejected(Rejection::BeforeGenesis)), 0x5000_0000_0000_0005),
             (judged(Verdict::Rejected(Rejection::SecondGenesis)), 0x5000_0000_0000_0006),
             (judged(Verdict::Rejected(Rejection::PartMissing)), 0x5000_0000_0000_0007),
+            (judged(Verdict::Rejected(Rejection::Fenced)), 0x5000_0000_0000_0008),
         ];
         for (outcome, code) in golden {
             assert_eq!(outcome.code(), code);
             assert_eq!(Outcome::from_code(code), Some(outcome));
         }
-        assert_eq!(Outcome::from_code(0x5000_0000_0000_0008), None);
+        assert_eq!(Outcome::from_code(0x5000_0000_0000_0009), None);
         assert_eq!(Outcome::from_code(0x6000_0000_0000_0000), None);
     }
 

@@ -9,7 +9,9 @@ use beam_testbed::output::text;
 use cluster::{Home, Nodes};
 use std::path::Path;
 use std::process::Command;
-use stored::{A26F149, CHECKSUMS, FORMAT_2, FORMAT_3, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS, STAMPS, Sample};
+use stored::{
+    A26F149, CHECKSUMS, FENCES, FORMAT_2, FORMAT_3, JOURNAL, LAYOUT_3, RELEASED_99F5686, SEGMENTS, STAMPS, Sample,
+};
 
 const EXAMPLES: [(&str, &str); 6] = [
     ("read_your_write", env!("CARGO_BIN_EXE_a26f149-read_your_write")),
@@ -111,6 +113,18 @@ fn stamped_data_opens_with_the_same_history() {
     }
     cluster.stop().unwrap();
     assert_restores(STAMPS);
+}
+
+#[test]
+fn stored_shapes_still_hold() {
+    let home = Home::new(Nodes::with_logs(&["log-va"]));
+    FENCES.unpack("beam-data.tar.zst", home.path());
+    let mut cluster = home.start();
+    let refusal = text(&home.command(&["update", "INSERT DATA { <urn:car> <urn:owner> 2 }"]).output().unwrap());
+    assert!(refusal.contains("must be at most 1"), "{refusal}");
+    FENCES.assert_complete(&home, "latest");
+    cluster.stop().unwrap();
+    assert_restores(FENCES);
 }
 
 #[test]

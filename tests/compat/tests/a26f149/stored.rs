@@ -21,6 +21,9 @@ pub const FORMAT_3: Sample = Sample("format3");
 /// Command format 3 with stamps: a write, its drop, a revert and another write. `history.json` lists them.
 pub const STAMPS: Sample = Sample("stamps");
 
+/// Command format 3 with fences: a shape that allows one owner, a refused write and a validated one.
+pub const FENCES: Sample = Sample("fences");
+
 /// The log of a node that was killed: its newest entries are only in the journal. There are no views, so all facts come from it.
 pub const JOURNAL: Sample = Sample("journal");
 
