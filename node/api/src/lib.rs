@@ -140,7 +140,6 @@ impl ApiRole {
             terms: TermCache::new(options.term_cache_bytes),
             estimates: Default::default(),
             harmless: Default::default(),
-            schemas: Default::default(),
             limits: options.limits,
             outside,
         });

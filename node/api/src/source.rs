@@ -17,7 +17,6 @@ pub(crate) struct Sources {
     pub estimates: Estimates,
     pub harmless: HarmlessPieces,
     pub limits: Limits,
-    pub schemas: beam_engine::Schemas,
     pub outside: crate::federation::Outside,
 }
 

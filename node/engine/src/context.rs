@@ -67,7 +67,7 @@ pub struct Options {
     pub cores: Cores,
     /// What is done with its text.
     pub purpose: Purpose,
-    /// The schemas that earlier queries of the same data have read. They count only with a version.
+    /// In a view, the schemas that earlier queries have read. They count only with a version.
     pub schemas: Option<Schemas>,
 }
 

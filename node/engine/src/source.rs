@@ -1,5 +1,6 @@
 //! Where facts come from: the only interface between a query and the cluster.
 
+use crate::Schemas;
 use crate::dataset::Graphs;
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, Pattern};
@@ -7,8 +8,9 @@ use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, Traffic, Traversal};
 use beam_wire::message::search::{Search, SearchReply};
 use beam_wire::message::view::KEYS_MAX;
+use beam_wire::message::view::{LastWrite, ViewLastWrite};
 use beam_wire::settings::TextIndex;
-use beam_wire::{Term, TermId};
+use beam_wire::{Term, TermId, Version};
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use std::sync::Arc;
@@ -90,6 +92,12 @@ pub trait Fragments: Send + Sync {
 
     /// The statistics of each pattern.
     fn estimates(&self, patterns: Vec<Pattern>) -> BoxFuture<'_, Result<Vec<Estimate>, CallError>>;
+
+    /// The schemas that inference has read on this node, and the version of these facts.
+    fn schemas(&self) -> (&Schemas, Version);
+
+    /// The answer of any view. It needs views that take options.
+    fn last_write(&self, request: ViewLastWrite) -> BoxFuture<'_, Result<LastWrite, CallError>>;
 
     /// The calls since this was last asked, if they are recorded.
     fn take_traffic(&self) -> Vec<Traffic>;

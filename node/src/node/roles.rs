@@ -204,10 +204,9 @@ impl Service for Roles {
             ViewStatus | ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewCopy
             | ViewCheckpoint | ViewImage | ViewBlock | ViewRules | ViewInstances | ViewLoad | ViewHold | ViewDrop
             | ViewVerify | ViewQuery | ViewNext | ViewPiece | ViewEstimate | ViewScan | ViewTraverse | ViewPieceOf
-            | ViewFragment | ViewSample | ViewIndexes | ViewSearch | ViewLanguages | ViewProblems | ViewPlaces
-            | ViewSave | ViewQueryWith | ViewTraverseWith | ViewDifference | ViewEffects | ViewMarks | ViewErase => {
-                self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call)))
-            }
+            | ViewFragment | ViewSample | ViewLastWrite | ViewIndexes | ViewSearch | ViewLanguages | ViewProblems
+            | ViewPlaces | ViewSave | ViewQueryWith | ViewTraverseWith | ViewDifference | ViewEffects | ViewMarks
+            | ViewErase => self.running().view.as_ref().map(|view| self.calls.observe(call, |call| view.serve(call))),
             ApiQuery | ApiRead | ApiUpdate | ApiUpdateCounted | ApiTransact | ApiCommitted | ApiWatch | ApiStatus
             | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics | ApiExplain | ApiQueries
             | ApiPlace | ApiWatchFrom | ApiRetry | ApiProgress | ApiQuarantine | ApiHealth | ApiQueryWith

@@ -133,6 +133,20 @@ fn other_rules_see_the_value_that_a_class_gives() {
 }
 
 #[test]
+fn an_api_node_reads_the_schema_again_only_when_it_has_changed() {
+    let cluster = Cluster::start(2);
+    let query = Statement::new(select("?x a :C7")).infer(true);
+    let bytes_after = |facts: &str| {
+        cluster.write(&format!("INSERT DATA {{ {facts} }}")).unwrap();
+        let plan = cluster.runtime.block_on(cluster.client.explain_statement(&query, Position::Latest, true)).unwrap();
+        plan.operators.iter().flat_map(|operator| &operator.traffic).map(|traffic| traffic.bytes).sum::<u64>()
+    };
+    bytes_after(&String::from_iter((0..300).map(|n| format!(":C{n} rdfs:subClassOf :Top . "))));
+    let (kept, read) = (bytes_after(":rex a :C7"), bytes_after(":Dog rdfs:subClassOf :C7"));
+    assert!(10 * kept < read, "{kept} and {read} bytes");
+}
+
+#[test]
 fn the_w3c_tests_of_rdfs_pass() {
     for partitions in [1, 2] {
         let mut cluster = Cluster::start(partitions);

@@ -51,8 +51,8 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // For backups.
         ViewSave => (&[], Some(ClientRole::Admin)),
         // For the change feed, the history and reverts.
-        ViewDifference | ViewEffects | ViewMarks | LogStamps | ViewFragment | ViewSample | ViewIndexes | ViewSearch
-        | ViewLanguages => (&[Api], Some(ClientRole::Admin)),
+        ViewDifference | ViewEffects | ViewMarks | LogStamps | ViewFragment | ViewSample | ViewLastWrite
+        | ViewIndexes | ViewSearch | ViewLanguages => (&[Api], Some(ClientRole::Admin)),
         LogClock => (&[Log], None),
         LogBackups => (&[Api], Some(ClientRole::Admin)),
         // A false report would let the log be truncated, and acknowledge writes that no bucket has.
@@ -197,6 +197,7 @@ mod tests {
         ViewIndexes    - - A  - - a
         ApiIndexes     - - -  r w a
         LogAppendMarked L - A  - - a
+        ViewLastWrite  - - A  - - a
     ";
 
     fn identity(uri: &str) -> Identity {

@@ -160,6 +160,7 @@ kinds! {
     ViewIndexes = 158,
     ApiIndexes = 159,
     LogAppendMarked = 160,
+    ViewLastWrite = 161,
 }
 
 impl Kind {

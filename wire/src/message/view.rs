@@ -22,6 +22,7 @@ pub use places::*;
 pub use problems::*;
 pub use verify::*;
 
+use super::log::LogIdentity;
 use crate::command::Verdict;
 use crate::fact::{Fact, Pattern};
 use crate::ids::{Epoch, LogIndex, Version};
@@ -179,6 +180,28 @@ pub struct VerdictsChunk {
 }
 
 call!(ViewVerdicts -> VerdictsChunk);
+
+/// Tells whether what an api node has read at one version still holds at another. Any view knows the writes of all partitions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ViewLastWrite {
+    /// The view waits until it has evaluated this version.
+    pub at: Version,
+    /// The hashes of at most [`READS_MAX`](crate::command::READS_MAX) access paths.
+    pub paths: Vec<u64>,
+}
+
+/// When some access paths were last written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LastWrite {
+    /// The log that the view follows, if it knows it.
+    pub log: Option<LogIdentity>,
+    /// None of them was written after this index. It may be later than their last write, and than the version of the request.
+    pub index: LogIndex,
+    /// That holds up to this index.
+    pub judged: LogIndex,
+}
+
+call!(ViewLastWrite -> LastWrite);
 
 /// Returns how many facts match each pattern, from maintained counters where possible. The query planner uses it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -239,16 +239,8 @@ impl Queries {
                     let run = move |settings| -> BoxStream<'_, Result<Event, CallError>> {
                         let (version, reads) = (Some(at), reads.then(Reads::default));
                         let limits = choices.apply(settings, limits.clone());
-                        let schemas = Some(self.sources.schemas.clone());
-                        let options = Options {
-                            wanted,
-                            version,
-                            repeatable,
-                            reads,
-                            purpose,
-                            schemas,
-                            ..Options::new(&self.env, limits)
-                        };
+                        let options =
+                            Options { wanted, version, repeatable, reads, purpose, ..Options::new(&self.env, limits) };
                         execute(query, data, options).err_into().boxed()
                     };
                     if choices.need_settings() {

@@ -43,6 +43,7 @@ fn name(kind: Kind) -> Option<&'static str> {
         | Kind::ViewPieceOf
         | Kind::ViewFragment
         | Kind::ViewSample
+        | Kind::ViewLastWrite
         | Kind::ViewSearch
         | Kind::ViewLanguages
         | Kind::ViewScan

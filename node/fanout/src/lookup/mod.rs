@@ -2,6 +2,7 @@
 
 mod facts;
 mod languages;
+mod last_write;
 mod pieces;
 pub(crate) mod scan;
 mod search;

@@ -4,13 +4,14 @@ use super::Lookups;
 use super::traversals::{MergedNeighbours, Neighbours, traverses};
 use crate::exposure::Exposure;
 use crate::{Answer, Question, Topic, ranges_of};
-use beam_engine::{Fragments, Graphs, Subjects};
+use beam_engine::{Fragments, Graphs, Schemas, Subjects};
 use beam_remote::view::{Asking, View, Views};
 use beam_wire::fact::Pattern;
 use beam_wire::message::contain::{QueryText, ViewPieceOf};
 use beam_wire::message::fragment::{FragmentOptions, FragmentRows, ViewFragment};
 use beam_wire::message::query::{AdjacencyLists, Estimate, Piece, PieceRows, Traffic, Traversal, ViewPiece};
 use beam_wire::message::search::{Search, SearchReply};
+use beam_wire::message::view::{LastWrite, ViewLastWrite};
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Code, Point, Range, Space, TermId, Version};
 use futures::future::BoxFuture;
@@ -129,6 +130,14 @@ impl<V: Views> Fragments for Lookups<'_, V> {
 
     fn search<'a>(&'a self, search: &'a Search) -> BoxFuture<'a, Result<Vec<SearchReply>, CallError>> {
         Box::pin(self.ask_for_hits(search))
+    }
+
+    fn schemas(&self) -> (&Schemas, Version) {
+        (&self.estimates.schemas, self.at)
+    }
+
+    fn last_write(&self, request: ViewLastWrite) -> BoxFuture<'_, Result<LastWrite, CallError>> {
+        Box::pin(self.ask_for_last_write(request))
     }
 
     fn take_options(&self) -> bool {

@@ -19,6 +19,8 @@ const SAMPLES_MAX: usize = 512;
 /// The statistics that views have sent.
 #[derive(Default)]
 pub struct Estimates {
+    /// What inference has read.
+    pub(super) schemas: beam_engine::Schemas,
     /// The text indexes.
     pub indexes: super::search::KnownIndexes,
     patterns: Known<Pattern, Estimate>,

@@ -30,9 +30,9 @@ use beam_wire::message::options::{ViewQueryWith, ViewTraverseWith};
 use beam_wire::message::query::{ViewEstimate, ViewNext, ViewPiece, ViewQuery, ViewScan, ViewTraverse};
 use beam_wire::message::search::ViewSearch;
 use beam_wire::message::view::{
-    Served, Span, ViewBlock, ViewCopy, ViewCount, ViewDifference, ViewEffects, ViewImage, ViewLoad, ViewLoadReply,
-    ViewLookup, ViewMarks, ViewPlace, ViewPlaces, ViewRules, ViewState, ViewStatus, ViewStatusReply, ViewTerms,
-    ViewVerdict, ViewVerdicts, ViewVerify,
+    Served, Span, ViewBlock, ViewCopy, ViewCount, ViewDifference, ViewEffects, ViewImage, ViewLastWrite, ViewLoad,
+    ViewLoadReply, ViewLookup, ViewMarks, ViewPlace, ViewPlaces, ViewRules, ViewState, ViewStatus, ViewStatusReply,
+    ViewTerms, ViewVerdict, ViewVerdicts, ViewVerify,
 };
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, LogIndex, Range, Space, Version};
@@ -114,6 +114,11 @@ pub async fn serve(env: Env, instances: Vec<Arc<Instance>>, call: Incoming) -> R
             let call: Handle<ViewVerdicts> = call.open()?;
             let service = best(instances, call.request.at, |_| true)?;
             service.counted(Box::pin(service.clone().verdicts(call))).await
+        }
+        Kind::ViewLastWrite => {
+            let call: Handle<ViewLastWrite> = call.open()?;
+            let service = best(instances, call.request.at, |_| true)?;
+            service.counted(Box::pin(service.clone().last_write(call))).await
         }
         Kind::ViewCount => {
             let call: Handle<ViewCount> = call.open()?;

@@ -1,9 +1,10 @@
-//! Verdicts of entries: whether their transactions were committed.
+//! Verdicts of entries: whether their transactions were committed, and when they last wrote an access path.
 
 use super::service::ViewService;
 use crate::refusal::Refusal;
 use crate::verdicts::outcomes::Outcome;
-use beam_wire::message::view::{VERDICTS_MAX, VerdictsChunk, ViewVerdict, ViewVerdicts};
+use beam_wire::command::READS_MAX;
+use beam_wire::message::view::{LastWrite, VERDICTS_MAX, VerdictsChunk, ViewLastWrite, ViewVerdict, ViewVerdicts};
 use beam_wire::quic::Handle;
 use beam_wire::{CallError, LogIndex};
 
@@ -17,6 +18,21 @@ impl ViewService {
             Some(Outcome::Skip) => Err(Refusal::NotJudged(at.index).into()),
             None => Err(Refusal::VerdictNotKept(at.index).into()),
         }
+    }
+
+    pub(super) async fn last_write(self, mut call: Handle<ViewLastWrite>) -> Result<(), CallError> {
+        let ViewLastWrite { at, paths } = &call.request;
+        if paths.len() > READS_MAX {
+            return Err(
+                Refusal::TooMany { of: "access paths", count: paths.len() as u64, max: READS_MAX as u64 }.into()
+            );
+        }
+        self.wait_until_judged(*at, call.deadline).await?;
+        // It is read before the history, which may go on meanwhile.
+        let judged = self.status.reply().applied.max(at.index);
+        let newest = self.shared.history().and_then(|history| paths.iter().map(|path| history.last_write(*path)).max());
+        let log = self.store.place().and_then(|place| place.log);
+        call.reply(&LastWrite { log, index: newest.unwrap_or(judged), judged }).await
     }
 
     pub(super) async fn verdicts(self, mut call: Handle<ViewVerdicts>) -> Result<(), CallError> {

@@ -1,0 +1,35 @@
+//! Asks any view when some access paths were last written.
+
+use super::Lookups;
+use crate::{Question, Topic};
+use beam_remote::view::{Asking, View, Views};
+use beam_wire::message::view::{LastWrite, ViewLastWrite};
+use beam_wire::{CallError, Code, Range};
+
+impl<V: Views> Lookups<'_, V> {
+    pub(super) async fn ask_for_last_write(&self, request: ViewLastWrite) -> Result<LastWrite, CallError> {
+        let mut answer = self.fanout.ask(&request, self.deadline, &self.tally).await?;
+        answer.found.pop().ok_or_else(|| CallError::elsewhere(Code::Internal, "the view named no last write"))
+    }
+}
+
+impl Question for ViewLastWrite {
+    type Call = ViewLastWrite;
+    type Found = LastWrite;
+
+    fn topic(&self) -> Topic<'_> {
+        Topic { asking: Asking::Verdict, at: self.at, space: None, wanted: &[Range::ALL] }
+    }
+
+    fn accepts(&self, view: &View) -> bool {
+        view.record.runs_fragments()
+    }
+
+    fn request(&self, _: Range) -> ViewLastWrite {
+        self.clone()
+    }
+
+    fn take(&self, _: &ViewLastWrite, reply: LastWrite) -> Result<Vec<LastWrite>, CallError> {
+        Ok(vec![reply])
+    }
+}
