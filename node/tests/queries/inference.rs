@@ -8,8 +8,12 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use spareval::{QueryEvaluator, QueryResults};
 
+const RDF: &str = "PREFIX rdf: <http://www.w3.org/1999/02/22-rdf-syntax-ns#>";
 /// Rules of OWL 2 RL, for lists of two: the conclusion, and the premises.
-const RULES: [(&str, &str); 13] = [
+const RULES: [(&str, &str); 14] = [
+("?x a ?d", "?c owl:someValuesFrom ?e ; owl:onProperty ?p . ?d owl:someValuesFrom ?f ; owl:onProperty ?q . ?x a ?c .
+         ?p (rdfs:subPropertyOf|owl:equivalentProperty|^owl:equivalentProperty)* ?q .
+         ?e (rdfs:subClassOf|owl:equivalentClass|^owl:equivalentClass|owl:intersectionOf/rdf:rest*/rdf:first|^(owl:unionOf/rdf:rest*/rdf:first))* ?f"),
     ("?x a ?d", "?c rdfs:subClassOf|owl:equivalentClass|^owl:equivalentClass ?d . ?x a ?c"),
     ("?x ?q ?y", "?p rdfs:subPropertyOf|owl:equivalentProperty|^owl:equivalentProperty ?q . ?x ?p ?y"),
     ("?x a ?c", "{ ?p rdfs:domain ?c . ?x ?p ?y } UNION { ?p rdfs:range ?c . ?y ?p ?x }"),
@@ -63,7 +67,7 @@ pub fn numbered(template: &str, limit: u8, random: &mut StdRng) -> String {
 fn closure(mut facts: Dataset) -> Memory {
     let evaluator = QueryEvaluator::new();
     let parse = |(then, given)| {
-        spargebra::SparqlParser::new().parse_query(&format!("{PREFIXES} CONSTRUCT {{ {then} }} {{ {given} }}"))
+        spargebra::SparqlParser::new().parse_query(&format!("{PREFIXES} {RDF} CONSTRUCT {{ {then} }} {{ {given} }}"))
     };
     let rules = RULES.map(|rule| parse(rule).unwrap());
     let mut before = 0;
@@ -144,6 +148,33 @@ fn an_api_node_reads_the_schema_again_only_when_it_has_changed() {
     bytes_after(&String::from_iter((0..300).map(|n| format!(":C{n} rdfs:subClassOf :Top . "))));
     let (kept, read) = (bytes_after(":rex a :C7"), bytes_after(":Dog rdfs:subClassOf :C7"));
     assert!(10 * kept < read, "{kept} and {read} bytes");
+}
+
+/// Each kind of wine makes a further one, by an intersection and through restrictions that are only implied.
+#[test]
+fn many_definitions_build_on_one_another() {
+    let kind = |n: usize| {
+        format!(
+            ":Kind{n} owl:intersectionOf (:Wine :Dry{n} [ owl:onProperty :has ; owl:someValuesFrom :Fruit{n} ]) ;
+                rdfs:subClassOf :Dry{0}, [ owl:onProperty :madeOf ; owl:someValuesFrom :Grape{0} ] .
+             :Grape{n} rdfs:subClassOf :Fruit{n} . ",
+            n + 1
+        )
+    };
+    let schema = String::from_iter((0..25).map(kind));
+    let facts = ":madeOf rdfs:subPropertyOf :has ; rdfs:domain :Wine .
+        :red a :Dry0 ; :madeOf [ a :Grape0 ] . :juice a :Dry0 ; :has [ a :Grape0 ] . :white a :Kind20
+        GRAPH :g { :juice a :Wine . :rose a :Kind3 }";
+    for partitions in [1, 2] {
+        let mut cluster = Cluster::start(partitions);
+        cluster.infer = Some(true);
+        cluster.write(&format!("INSERT DATA {{ {schema} {facts} }}")).unwrap();
+        assert_eq!(rows(&cluster, "?x a :Kind24"), ["<x:red> ", "<x:white> "]);
+        assert_eq!(rows(&cluster, "VALUES ?c { :Kind9 } ?x a ?c"), ["<x:Kind9> <x:red> "]);
+        assert_eq!(rows(&cluster, "GRAPH ?g { ?x a :Kind9 }"), ["<x:g> <x:rose> "]);
+        assert_eq!(rows(&cluster, ":white a ?c FILTER CONTAINS(STR(?c), 'Kind')").len(), 5);
+        assert_eq!(ignored(&cluster).len(), 0);
+    }
 }
 
 #[test]

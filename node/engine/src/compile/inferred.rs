@@ -5,7 +5,7 @@ use super::block::Block;
 use super::patterns::vars_of;
 use crate::Result;
 use crate::bits::Bits;
-use crate::inference::{AnyOf, End, Expander, Goal, Implies, Schema};
+use crate::inference::{AnyOf, Classify, End, Expander, Goal, Implies, Schema};
 use crate::plan::Action;
 use beam_sparql::algebra::{Expression, Name, Path, TermPattern, TriplePattern};
 use beam_wire::settings::RESERVED;
@@ -106,6 +106,14 @@ impl<'a> Compiler<'a> {
             // The union around it drops duplicates.
             Goal::Any(_, goals) if goals.len() == 1 => self.add_goal(block, &goals[0])?,
             Goal::Any(terms, goals) => self.alternatives(terms, goals).and_then(|any| self.add_any(block, any))?,
+            Goal::Classify { node, given, goals, intersections, found } => {
+                let members = self.alternatives(&[node.clone(), TermPattern::Variable(given.clone())], goals)?;
+                let (given, found) = (self.var(given), self.var(found));
+                let vars = &members.vars.with(found) - &Bits::from_iter([given]);
+                let classify =
+                    Classify { schema: schema.clone(), intersections: intersections.clone(), members, given, found };
+                self.add(block, Action::Provider(Box::new(classify)), vars);
+            }
             Goal::OneOf(variable, terms) => {
                 let values = crate::batch::Batch::of(terms.len())
                     .with(self.var(variable), self.cx.ids.number(terms.iter().copied())?);

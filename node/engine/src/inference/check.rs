@@ -99,6 +99,7 @@ fn incomplete(schema: &Schema, meter: &Meter<'_>) -> Result<BTreeSet<Finding>> {
         _ if concept.kind == Kind::Forward => IDS.chain,
         _ if concept.kind == Kind::Inverse => IDS.has_value,
         Some(ClassRule::Intersection(_)) => IDS.intersection,
+        Some(ClassRule::HasValue { .. }) => IDS.has_value,
         _ => IDS.some_values,
     };
     let mut findings = BTreeSet::new();
@@ -114,9 +115,9 @@ fn incomplete(schema: &Schema, meter: &Meter<'_>) -> Result<BTreeSet<Finding>> {
             expander
                 .recursive
                 .iter()
-                .map(|own| (own.term, predicate(*own), "it is recursive, and is applied only once")),
+                .map(|(own, _)| (own.term, predicate(*own), "it is recursive, and is applied only once")),
         );
-        let reason = "transitivity and the rules for types do not see the value that it gives to members";
+        let reason = "members get its value, but nothing follows from that by transitivity or as a type";
         findings.extend(expander.unfollowed.iter().map(|class| (*class, IDS.has_value, reason)));
         match expanded {
             Err(QueryError::Limit(_)) => {

@@ -7,7 +7,10 @@
 //! A class that is needed for itself on the same node adds nothing, and is skipped. A rule that needs itself on another node is applied
 //! only once, and is [reported](Expander::recursive).
 
-use super::schema::{ClassRule, Concept, Direction, Kind, PropertyRule, Schema};
+mod classes;
+
+use super::intersections::Intersections;
+use super::schema::{Concept, Direction, Kind, PropertyRule, Schema};
 use super::vocabulary::{IDS, id_of};
 use crate::meter::Meter;
 use crate::{QueryError, Result};
@@ -18,6 +21,8 @@ use std::collections::BTreeSet;
 
 /// Up to so many properties get a pattern each, which has statistics and adjacency lists.
 const PATTERNS_MAX: usize = 32;
+/// So many recursive rules are applied to one another. More would be tried in each of their orders.
+const RECURSIVE_MAX: usize = 2;
 /// The searches in the schema for one pattern, and how deep rules nest.
 const SEARCHES_MAX: usize = 20_000;
 const DEPTH_MAX: usize = 24;
@@ -33,6 +38,14 @@ pub enum Goal {
     All(Vec<Goal>),
     /// Each binding of these terms once. The other variables of the goals are their own.
     Any(Vec<TermPattern>, Vec<Goal>),
+    /// The goals bind `given` to classes of the node, and `found` gets the intersections that follow from these.
+    Classify {
+        node: TermPattern,
+        given: Variable,
+        goals: Vec<Goal>,
+        intersections: Intersections,
+        found: Variable,
+    },
 }
 
 pub enum End {
@@ -60,8 +73,8 @@ pub struct Expander<'a> {
     searches: usize,
     /// The rules that are being expanded, by their subject and their position.
     open: Vec<(Concept, usize)>,
-    /// The subjects of the rules that have needed themselves. An inverse role stands for the `owl:hasValue` on its property.
-    pub recursive: BTreeSet<Concept>,
+    /// Those that have needed themselves. An inverse role stands for the `owl:hasValue` on its property.
+    pub recursive: BTreeSet<(Concept, usize)>,
     /// The `owl:hasValue` whose facts a path or a type would have needed.
     pub unfollowed: BTreeSet<TermId>,
 }
@@ -114,88 +127,6 @@ impl<'a> Expander<'a> {
             }
             Path::Iri(_) | Path::Except(_) => path.clone(),
         })
-    }
-
-    fn types(&mut self, node: &TermPattern, class: &TermPattern) -> Result<Vec<Goal>> {
-        match class {
-            TermPattern::Variable(_) => self.any_class(node, class),
-            TermPattern::Iri(iri) if self.schema.terms.contains_key(&id_of(iri.as_str())) => {
-                self.members(node, id_of(iri.as_str()), &BTreeSet::new())
-            }
-            _ => self.related([node, class], IDS.rdf_type, Need::Value),
-        }
-    }
-
-    /// A goal further up holds anyway if the node is in one of the `skipped` concepts.
-    pub fn members(&mut self, node: &TermPattern, class: TermId, skipped: &BTreeSet<Concept>) -> Result<Vec<Goal>> {
-        let mut below = self.below(Concept::class(class))?;
-        below.retain(|concept| !skipped.contains(concept));
-        let skipped = skipped.iter().chain(&below).copied().collect();
-        let (classes, roles): (Vec<_>, Vec<_>) = below.into_iter().partition(|concept| concept.kind == Kind::Class);
-        let mut goals = self.with_value(node, IDS.rdf_type, classes.iter().map(|class| class.term).collect())?;
-        let any = self.fresh();
-        goals.extend(self.stated([node, &any], &roles));
-        for role in roles {
-            goals.extend(self.derived([node, &any], role, Need::Value)?);
-        }
-        for class in classes {
-            goals.extend(self.by_definition(node, class, &skipped)?);
-        }
-        Ok(goals)
-    }
-
-    fn by_definition(&mut self, node: &TermPattern, class: Concept, skipped: &BTreeSet<Concept>) -> Result<Vec<Goal>> {
-        let mut goals = Vec::new();
-        for (position, rule) in self.schema.class_rules.get(&class.term).into_iter().flatten().enumerate() {
-            match rule {
-                ClassRule::HasValue { property, value } => {
-                    goals.extend(self.with_value(node, *property, vec![*value])?)
-                }
-                ClassRule::Intersection(parts) if parts.iter().any(|part| skipped.contains(&Concept::class(*part))) => {
-                }
-                ClassRule::Intersection(parts) => goals.extend(self.within((class, position), |this| {
-                    let member = |part: &TermId| Ok(Goal::Any(vec![node.clone()], this.members(node, *part, skipped)?));
-                    parts.iter().map(member).collect::<Result<_>>().map(Goal::All)
-                })?),
-                ClassRule::SomeValues { property, class: filler } => {
-                    goals.extend(self.within((class, position), |this| {
-                        let value = this.fresh();
-                        let link = this.links([node, &value], *property)?;
-                        Ok(Goal::All(vec![
-                            link,
-                            Goal::Any(vec![value.clone()], this.members(&value, *filler, &BTreeSet::new())?),
-                        ]))
-                    })?)
-                }
-            }
-        }
-        Ok(goals)
-    }
-
-    fn any_class(&mut self, node: &TermPattern, class: &TermPattern) -> Result<Vec<Goal>> {
-        let implying =
-            |goal, from| Goal::All(vec![goal, Goal::Implies([from, (End::Pattern(class.clone()), Kind::Class)])]);
-        let any = self.fresh();
-        let stated = self.related([node, &any], IDS.rdf_type, Need::Value)?;
-        let mut goals =
-            Vec::from_iter(stated.into_iter().map(|goal| implying(goal, (End::Pattern(any.clone()), Kind::Class))));
-        for kind in [Kind::Forward, Kind::Inverse] {
-            let (fact, predicate) = self.any_fact([node, &any], kind);
-            goals.push(implying(fact, (predicate, kind)));
-            for &term in self.schema.property_rules.keys() {
-                let role = Concept { term, kind };
-                if self.schema.reach(role, Direction::Up).iter().any(|above| above.kind == Kind::Class) {
-                    let derived = self.derived([node, &any], role, Need::Value)?;
-                    goals.extend(derived.into_iter().map(|goal| implying(goal, (End::Known(term), kind))));
-                }
-            }
-        }
-        for &term in self.schema.class_rules.keys() {
-            let skipped = self.below(Concept::class(term))?.into_iter().collect();
-            let defined = self.by_definition(node, Concept::class(term), &skipped)?;
-            goals.extend(defined.into_iter().map(|goal| implying(goal, (End::Known(term), Kind::Class))));
-        }
-        Ok(goals)
     }
 
     fn any_property(&mut self, ends: [&TermPattern; 2], predicate: &Variable) -> Result<Vec<Goal>> {
@@ -359,8 +290,12 @@ impl<'a> Expander<'a> {
 
     /// Expands a rule, unless that is under way already.
     fn within<T>(&mut self, rule: (Concept, usize), expand: impl FnOnce(&mut Self) -> Result<T>) -> Result<Option<T>> {
-        if self.open.contains(&rule) {
-            self.recursive.insert(rule.0);
+        if let Some(start) = self.open.iter().position(|open| *open == rule) {
+            self.recursive.extend(&self.open[start..]);
+            return Ok(None);
+        }
+        let depth = self.open.iter().filter(|open| self.recursive.contains(open)).count();
+        if depth >= RECURSIVE_MAX && self.recursive.contains(&rule) {
             return Ok(None);
         }
         self.open.push(rule);
@@ -373,14 +308,17 @@ impl<'a> Expander<'a> {
         self.searches += 1;
         if self.searches > SEARCHES_MAX || self.open.len() > DEPTH_MAX {
             return Err(QueryError::Limit(format!(
-                "a pattern needs more than {SEARCHES_MAX} rules, or rules nested {DEPTH_MAX} deep; name its class and its property, or \
+                "a pattern needs more than {SEARCHES_MAX} rules, or rules nested {DEPTH_MAX} deep; ask for a narrower class or property, or \
                  run `beam config set inference rdfs`"
             )));
         }
         let below = self.schema.reach(concept, Direction::Down);
-        self.meter.take(below.len() * CONCEPT_BYTES)?;
-        self.meter.spend(below.len() * CONCEPT_STEPS)?;
-        Ok(below)
+        self.pay(below.len()).map(|()| below)
+    }
+
+    fn pay(&self, concepts: usize) -> Result<()> {
+        self.meter.take(concepts * CONCEPT_BYTES)?;
+        self.meter.spend(concepts * CONCEPT_STEPS)
     }
 
     fn iri(&self, term: TermId) -> Option<NamedNode> {

@@ -7,13 +7,16 @@
 mod cache;
 mod check;
 mod expand;
+mod intersections;
 mod operators;
 mod read;
+mod restrictions;
 mod schema;
 mod vocabulary;
 
 pub use cache::{Schemas, schema_of};
 pub use check::check;
 pub use expand::{End, Expander, Goal};
+pub use intersections::Classify;
 pub use operators::{AnyOf, Implies};
 pub use schema::Schema;

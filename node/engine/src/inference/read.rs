@@ -1,5 +1,6 @@
 //! Reads the axioms of some graphs, and makes a schema of them.
 
+use super::restrictions::Restrictions;
 use super::schema::{ClassRule, Concept, Direction, Ignored, Kind, PropertyRule, Schema};
 use super::vocabulary::{IDS, id_of, iris};
 use crate::context::{Context, Cx, Options};
@@ -47,7 +48,7 @@ pub async fn schema(outer: Cx<'_>, level: Inference, graphs: &Graphs) -> Result<
     let ids = cx.ids.number(axioms.terms())?;
     schema.terms.extend(cx.ids.term_ids(&ids)?.into_iter().zip(terms_with(cx, ids).await?));
     axioms.add_rules(&mut schema);
-    add_value_rules(cx, &mut schema).await;
+    axioms.restrictions(&mut schema).add_to(&mut schema, cx).await?;
     (schema.reads, schema.bytes) = (axioms.reads, axioms.bytes);
     Ok(schema)
 }
@@ -204,27 +205,26 @@ impl<'a> Axioms<'a> {
                 }
             }
         }
+    }
+
+    fn restrictions(&self, schema: &mut Schema) -> Restrictions {
+        let mut all = Restrictions::default();
         for [subject, property] in self.pairs(IDS.on_property) {
-            let mut rules = Vec::from_iter(
-                self.objects(subject, IDS.has_value).map(|value| ClassRule::HasValue { property, value }),
-            );
+            for value in self.objects(subject, IDS.has_value) {
+                all.values.entry([property, value]).or_default().push(subject);
+            }
             for class in self.objects(subject, IDS.some_values) {
-                if class == IDS.thing {
-                    schema.add_edge(Concept::role(property), Concept::class(subject));
-                } else if class == IDS.literal
-                    || matches!(&schema.terms[&class], Term::NamedNode(iri) if iri.as_str().starts_with(XSD))
-                {
-                    schema.ignored.push(Ignored {
-                        subject,
-                        predicate: IDS.some_values,
-                        reason: "literals have no classes",
-                    });
+                let is_datatype =
+                    matches!(&schema.terms[&class], Term::NamedNode(iri) if iri.as_str().starts_with(XSD));
+                if is_datatype || class == IDS.literal {
+                    let reason = "literals have no classes";
+                    schema.ignored.push(Ignored { subject, predicate: IDS.some_values, reason });
                 } else {
-                    rules.push(ClassRule::SomeValues { property, class });
+                    all.classes.entry([property, class]).or_default().push(subject);
                 }
             }
-            schema.class_rules.entry(subject).or_default().extend(rules);
         }
+        all
     }
 }
 
@@ -241,29 +241,5 @@ fn add_list_rule(schema: &mut Schema, subject: TermId, predicate: TermId, mut it
             .entry(subject)
             .or_default()
             .extend((!items.is_empty()).then_some(ClassRule::Intersection(items)));
-    }
-}
-
-/// The members of an `owl:hasValue` have that value. So they are in the domains of its property, and in other such classes.
-async fn add_value_rules(cx: Cx<'_>, schema: &mut Schema) {
-    let mut classes: BTreeMap<(Concept, TermId), Vec<TermId>> = BTreeMap::new();
-    for (class, rule) in
-        schema.class_rules.iter().flat_map(|(class, rules)| rules.iter().map(move |rule| (class, rule)))
-    {
-        if let ClassRule::HasValue { property, value } = rule {
-            classes.entry((Concept::role(*property), *value)).or_default().push(*class);
-        }
-    }
-    for (&(role, value), own) in &classes {
-        let first = Concept::class(own[0]);
-        schema.property_rules.entry(role.term).or_default().push(PropertyRule::ValueOf { class: first.term, value });
-        own.iter().for_each(|class| schema.add_edge(Concept::class(*class), first));
-        for above in schema.reach(role, Direction::Up) {
-            let with_value = classes.get(&(above, value)).into_iter().flatten().copied().map(Concept::class);
-            with_value
-                .chain((above.kind == Kind::Class).then_some(above))
-                .for_each(|class| schema.add_edge(first, class));
-            cx.work(0).await;
-        }
     }
 }

@@ -34,8 +34,16 @@ pub enum Direction {
 /// What makes a node a member of a class.
 pub enum ClassRule {
     Intersection(Vec<TermId>),
-    SomeValues { property: TermId, class: TermId },
-    HasValue { property: TermId, value: TermId },
+    /// The rules of the `wider` restrictions find all that this one finds.
+    SomeValues {
+        property: TermId,
+        class: TermId,
+        wider: Vec<TermId>,
+    },
+    HasValue {
+        property: TermId,
+        value: TermId,
+    },
 }
 
 /// What gives a property further facts.
@@ -104,17 +112,26 @@ impl Schema {
         }
     }
 
+    pub fn next_to(&self, concept: Concept, direction: Direction) -> &[Concept] {
+        self.edges[direction as usize].get(&concept).map_or(&[], Vec::as_slice)
+    }
+
     /// A concept, and then all that it implies, or that imply it.
     pub fn reach(&self, start: Concept, direction: Direction) -> Vec<Concept> {
         let mut reached = vec![start];
         let mut seen = HashSet::default();
         let mut next = 0;
         while let Some(concept) = reached.get(next) {
-            let neighbours = self.edges[direction as usize].get(concept).into_iter().flatten();
+            let neighbours = self.next_to(*concept, direction).iter();
             reached.extend(neighbours.filter(|other| **other != start && seen.insert(**other)));
             next += 1;
         }
         reached
+    }
+
+    /// The definitions of a class, with their positions.
+    pub fn definitions(&self, class: TermId) -> impl Iterator<Item = (usize, &ClassRule)> {
+        self.class_rules.get(&class).into_iter().flatten().enumerate()
     }
 
     pub fn rules_of(&self, role: Concept) -> &[PropertyRule] {
