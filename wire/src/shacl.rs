@@ -119,6 +119,9 @@ pub fn shown(term: &Term) -> String {
     match term {
         Term::Iri(iri) => format!("<{iri:.200}>"),
         Term::Blank(label) => format!("_:{label:.200}"),
+        Term::Literal { lexical, datatype } if datatype.ends_with("#integer") && lexical.parse::<i64>().is_ok() => {
+            lexical.clone()
+        }
         other => format!("{:?}", format!("{:.200}", text(other))),
     }
 }
@@ -164,6 +167,10 @@ impl fmt::Display for Violation {
             );
             write!(f, "\n  {}: {:.200}", terms.join(" "), message.replace(char::is_control, " "))?;
         }
-        if results.len() > RESULTS_SHOWN { f.write_str("\n  and more") } else { Ok(()) }
+        match results.len() {
+            0 => f.write_str("\n  the results are about nodes that it does not name, and are withheld"),
+            1..=RESULTS_SHOWN => Ok(()),
+            _ => f.write_str("\n  and more"),
+        }
     }
 }

@@ -1,11 +1,14 @@
 //! Splits a stream of facts into transactions, and recognises the facts of an earlier load.
 
 use super::read::{Quad, Quads, ReadError, fact_too_large};
+use beam_wire::Term;
 use beam_wire::command::Builder;
 use beam_wire::env::Size;
 use beam_wire::message::log::BODY_BYTES_MAX;
+use beam_wire::settings::SHAPES_GRAPH;
 use std::hash::{Hash, Hasher};
 use std::io;
+use std::sync::mpsc::Sender;
 
 /// Size of the terms and facts of one entry before compression. The rest is format, epoch, id, index and counts.
 const BATCH_BYTES_MAX: usize = BODY_BYTES_MAX - 128;
@@ -62,6 +65,7 @@ pub struct Batches {
     taken: u64,
     hash: FactsHash,
     report: Option<Report>,
+    shapes: Option<Sender<Quad>>,
     ended: bool,
 }
 
@@ -74,7 +78,7 @@ type Report = Box<dyn FnMut(&ReadError) -> io::Result<()> + Send>;
 pub fn batches(quads: Quads, facts_max: usize) -> Batches {
     assert!(facts_max > 0, "batches of no facts");
     let hash = FactsHash::default();
-    Batches { quads, facts_max, next: None, taken: 0, hash, report: None, ended: false }
+    Batches { quads, facts_max, next: None, taken: 0, hash, report: None, shapes: None, ended: false }
 }
 
 impl Iterator for Batches {
@@ -98,6 +102,12 @@ impl Batches {
     /// Goes on after invalid parts of the file, and reports each. An error of `report` ends the stream.
     pub fn skip_invalid(mut self, report: impl FnMut(&ReadError) -> io::Result<()> + Send + 'static) -> Batches {
         self.report = Some(Box::new(report));
+        self
+    }
+
+    /// Sends the facts of the shapes graph elsewhere, also those that [`Batches::skip_to`] passes. They are in no batch.
+    pub fn divert_shapes(mut self, to: Sender<Quad>) -> Batches {
+        self.shapes = Some(to);
         self
     }
 
@@ -159,7 +169,13 @@ impl Batches {
                         let message = fact_too_large(&quad, bytes, &self.quads.sizes);
                         self.quads.refuse(message)
                     }
-                    _ => return Ok(Some(quad)),
+                    _ => match (&self.shapes, &quad.graph) {
+                        (Some(shapes), Some(Term::Iri(graph))) if graph == SHAPES_GRAPH => match shapes.send(quad) {
+                            Ok(()) => continue,
+                            Err(unsent) => return Ok(Some(unsent.0)),
+                        },
+                        _ => return Ok(Some(quad)),
+                    },
                 },
             };
             match &mut self.report {

@@ -13,16 +13,17 @@ use crate::load::files::{Files, find};
 use crate::load::skipped::Skipped;
 use crate::load::{Event, load_with};
 use anyhow::{Context, Result, anyhow, bail};
-use beam_client::{Client, ClientError, LOADS_IN_FLIGHT, LoadError, LoadOptions, LoadProgress};
+use beam_client::{Builder, Client, ClientError, LOADS_IN_FLIGHT, LoadError, LoadOptions, LoadProgress};
 use beam_client::{DEFAULT_GRAPH, FACTS_PER_TRANSACTION};
 use beam_rdf::batch::{BatchError, Batches, batches};
 use beam_rdf::convert::check_iri;
-use beam_rdf::read::{Encoding, FileNumber, Format, Options, Progress};
+use beam_rdf::read::{Encoding, FileNumber, Format, Options, Progress, Quad};
 use beam_wire::{Position, Term};
 use found::Found;
 use indicatif::{HumanBytes, HumanCount, ProgressBar, ProgressStyle};
 use journal::Journal;
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 /// A load goes on after elections, restarts and short outages, so it waits longer than other commands.
@@ -220,12 +221,16 @@ struct Load<'a> {
     skipped: Skipped,
     found: Found,
     journal: Journal,
+    /// The shapes in the files so far. They are committed last, because a part of the data would not conform. Until then the journal
+    /// stands still, so that a load that goes on after an interruption reads them again.
+    shapes: Builder,
 }
 
 /// A file that is being loaded.
 struct Open {
     name: String,
     batches: Batches,
+    shapes: Receiver<Quad>,
     progress: Progress,
     number: FileNumber,
     bar: ProgressBar,
@@ -236,7 +241,16 @@ impl<'a> Load<'a> {
         name_others(&files.others);
         let skipped = Skipped::new(args.skipped.clone(), Path::new(""));
         let journal = Journal::new(&args.connection, &args.files, &files.found, &options, client.env().now());
-        Load { args, options, files: &files.found, client, skipped, found: Found::default(), journal }
+        Load {
+            args,
+            options,
+            files: &files.found,
+            client,
+            skipped,
+            found: Found::default(),
+            journal,
+            shapes: Builder::new(),
+        }
     }
 
     /// Returns the number of facts.
@@ -251,7 +265,14 @@ impl<'a> Load<'a> {
         let (began, mut all) = (env.now(), 0);
         for index in self.journal.files()..self.files.len() {
             all += self.file(index).await?;
-            self.journal.complete(&self.files[..=index]);
+            match self.shapes.is_empty() {
+                true => self.journal.complete(&self.files[..=index]),
+                false => self.journal.restart_file(),
+            }
+        }
+        if !self.shapes.is_empty() {
+            let written = self.client.write(std::mem::take(&mut self.shapes)).await;
+            written.context("the data is loaded, but not the shapes that came with it")?;
         }
         let took = (env.now() - began).as_secs_f64();
         self.journal.end();
@@ -270,7 +291,7 @@ impl<'a> Load<'a> {
     /// Loads one file, or the rest of it. Returns the number of facts.
     async fn file(&mut self, index: usize) -> Result<u64> {
         let path = &self.files[index];
-        let Open { name, batches, progress, number, bar } = self.open(path).await?;
+        let Open { name, batches, shapes, progress, number, bar } = self.open(path).await?;
         let (env, before) = (self.client.env().clone(), self.journal.facts());
         let (began, patience, mut waits) = (env.now(), self.args.connection.limit(), false);
         let journal = &mut self.journal;
@@ -282,7 +303,7 @@ impl<'a> Load<'a> {
                 bar.set_position(progress.bytes());
                 let rate = loaded.facts as f64 / (env.now() - began).as_secs_f64().max(0.001);
                 bar.set_message(format!("{}, {}/s", count(loaded.facts, "fact"), HumanCount(rate as u64)));
-                if let Some(mark) = reached {
+                if let Some(mark) = reached.filter(|_| self.shapes.is_empty()) {
                     journal.reach(mark, loaded.version, number.get(), env.now());
                 }
             }
@@ -296,17 +317,21 @@ impl<'a> Load<'a> {
         let options = LoadOptions::default().in_flight(self.args.in_flight).patience(patience);
         let loaded = load_with(self.client, batches, options, report).await;
         bar.finish_and_clear();
-        let facts = match loaded {
+        let mut facts = match loaded {
             Ok(loaded) => loaded.facts,
             Err(LoadError::Write { loaded, error }) if matches!(*error, ClientError::Violation(_)) => {
                 self.journal.save();
                 let kept = count(loaded.facts, "fact");
                 return Err(
-                    anyhow!(*error).context(format!("{name}: one batch was refused, and others have loaded {kept}"))
+                    anyhow!(*error).context(format!("{name}: a batch was refused; the load has committed {kept}"))
                 );
             }
             Err(error) => return Err(self.explain(error)),
         };
+        for Quad { fact, graph } in shapes.try_iter() {
+            self.shapes.insert(fact, graph)?;
+            facts += 1;
+        }
         eprintln!("{name}: {}, {}", count(facts, "fact"), HumanBytes(progress.bytes()));
         if facts + before == 0 && !progress.is_only_context() {
             eprintln!("warning: {name} has no facts");
@@ -338,12 +363,13 @@ impl<'a> Load<'a> {
         let quads = self.options.open(path, number)?;
         let (name, progress, number) = (quads.file().to_owned(), quads.progress(), quads.number());
         let bar = progress_bar(quads.size_bytes(), &name);
-        let mut batches = batches(quads, self.args.batch.unwrap_or(FACTS_PER_TRANSACTION));
+        let (sender, shapes) = channel();
+        let mut batches = batches(quads, self.args.batch.unwrap_or(FACTS_PER_TRANSACTION)).divert_shapes(sender);
         if self.args.skip_invalid {
             let skipped = self.skipped.clone();
             batches = batches.skip_invalid(move |error| skipped.add(error));
         }
-        Ok(Open { name, batches, progress, number, bar })
+        Ok(Open { name, batches, shapes, progress, number, bar })
     }
 
     fn name_skipped(&self) -> Result<()> {

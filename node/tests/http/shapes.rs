@@ -60,6 +60,20 @@ fn a_load_under_shapes_is_one_transaction() {
 
     let error = home.run("load --batch 1 dear.ttl").unwrap_err();
     let kept = facts().parse::<u32>().unwrap() - 5000;
-    assert!(error.contains(&format!("dear.ttl: one batch was refused, and others have loaded {kept} fact")), "{error}");
+    assert!(error.contains(&format!("dear.ttl: a batch was refused; the load has committed {kept} fact")), "{error}");
     beam.post("/shacl", "text/turtle", "<urn:car> a <urn:Car> .").refused(400, "there are no shapes");
+}
+
+#[test]
+fn shapes_that_come_with_data_are_committed_after_it() {
+    let home = Home::small();
+    let beam = home.dev();
+    let shapes = "PREFIX sh: <http://www.w3.org/ns/shacl#> <http://rdf4j.org/schema/rdf4j#SHACLShapeGraph> {
+        <urn:S> sh:targetNode <urn:car> ; sh:path <urn:price> ; sh:minCount 1 }";
+    std::fs::write(home.path("shapes.trig"), shapes).unwrap();
+    std::fs::write(home.path("car.ttl"), "a mistake").unwrap();
+    assert!(home.run("load shapes.trig car.ttl").unwrap_err().contains("car.ttl:1"));
+    std::fs::write(home.path("car.ttl"), "<urn:car> <urn:price> 1 .").unwrap();
+    home.run("load shapes.trig car.ttl").unwrap();
+    beam.update("CLEAR ALL").expect(422);
 }

@@ -214,6 +214,19 @@ fn neither_shapes_nor_settings_are_data() {
 }
 
 #[test]
+fn a_query_reads_a_list_of_the_shapes_graph() {
+    let cluster = Cluster::start(1);
+    let select = "PREFIX rdf: <http://www.w3.org/1999/02/22-rdf-syntax-ns#> SELECT $this { $this <x:seats> ?n \
+        FILTER NOT EXISTS { GRAPH $shapesGraph { $currentShape <x:allows>/rdf:rest*/rdf:first ?n } } }";
+    let shape = format!(
+        ":S sh:targetNode :car ; :allows (2 4 5) ; sh:sparql [ sh:select '{select}' ; sh:message 'see {{?value}}' ]"
+    );
+    cluster.write(&format!("INSERT DATA {{ :car :seats 2, 5 GRAPH <{SHAPES_GRAPH}> {{ {shape} }} }}")).unwrap();
+    let error = cluster.write("INSERT DATA { :car :seats 3 }").unwrap_err();
+    assert!(error.to_string().contains("see <x:car>"), "{error}");
+}
+
+#[test]
 fn shapes_that_cannot_be_kept_are_refused() {
     let cluster = Cluster::start(1);
     for (constraint, says) in [

@@ -43,7 +43,7 @@ impl SettingsWrite {
     pub(crate) fn of_part(part: &Part) -> Result<SettingsWrite, CallError> {
         // The node that commits its transaction would not know that the shapes change.
         if writes_shapes(&part.terms, &part.known, [&part.deletes, &part.inserts]) {
-            let message = "the shapes of a transaction must fit into one entry of the log: load fewer at a time, or use a SPARQL update. Nothing was changed";
+            let message = "the shapes of a transaction must fit into 1 MB, about 30,000 facts: load fewer at a time, or use a SPARQL update. Nothing was changed";
             return Err(CallError::never(Code::TooLarge, message));
         }
         SettingsWrite::of(&part.terms, &part.known, [&part.deletes, &part.inserts])

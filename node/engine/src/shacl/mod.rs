@@ -8,6 +8,7 @@
 mod affected;
 mod check;
 mod graph;
+mod matches;
 mod model;
 mod parse;
 mod report;

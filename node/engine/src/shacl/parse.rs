@@ -215,6 +215,10 @@ impl<'g> Parser<'g> {
 
     fn value_test(&mut self, parameter: Parameter<'g>) -> Result<Option<(ValueTest, String)>> {
         let named = shown(parameter.value);
+        let inner = match parameter.value {
+            Term::Blank(_) => format!("of sh:{}", parameter.name),
+            _ => named.clone(),
+        };
         Ok(Some(match parameter.name {
             "class" => (ValueTest::Class(parameter.node()?), format!("must be an instance of {named}")),
             "in" => {
@@ -226,11 +230,11 @@ impl<'g> Parser<'g> {
             }
             "node" => (
                 ValueTest::Conforms(1..=1, vec![self.shape(parameter.value)?]),
-                format!("must conform to the shape {named}"),
+                format!("must conform to the shape {inner}"),
             ),
             "not" => (
                 ValueTest::Conforms(0..=0, vec![self.shape(parameter.value)?]),
-                format!("must not conform to the shape {named}"),
+                format!("must not conform to the shape {inner}"),
             ),
             name @ ("and" | "or" | "xone") => {
                 let shapes =

@@ -10,7 +10,7 @@ use crate::rewrite::Rewriter;
 use crate::{QueryError, Result, TEXT_QUERY};
 use beam_rdf::prefixes::COMMON;
 use beam_sparql::Child;
-use beam_sparql::algebra::{Element, Expression, Form, Name, Path, Pattern, TermPattern, TriplePattern, Values};
+use beam_sparql::algebra::{Element, Expression, Form, Name, Path, Pattern};
 use beam_wire::settings::SHAPES_GRAPH;
 use beam_wire::shacl::shown;
 use beam_wire::{Term, TermId};
@@ -154,38 +154,6 @@ impl<'g> Parser<'g> {
             _ => Err(invalid("only SELECT and ASK without FROM are allowed")),
         }
     }
-
-    /// The matches of a pattern in the shapes graph.
-    fn matches(&self, triple: &TriplePattern) -> Result<Element> {
-        let places = [triple.subject.clone(), triple.predicate.clone().into(), triple.object.clone()];
-        let variables = places.each_ref().map(|place| match place {
-            TermPattern::Variable(variable) => Some(variable.clone()),
-            TermPattern::Blank(node) => Some(Variable::new_unchecked(format!("_:shapes {node}"))),
-            _ => None,
-        });
-        let mut table = Values {
-            variables: BTreeSet::from_iter(variables.iter().flatten().cloned()).into_iter().collect(),
-            ..Values::default()
-        };
-        for (subject, (predicate, objects)) in
-            self.graph.0.iter().flat_map(|(subject, own)| std::iter::repeat(subject).zip(own))
-        {
-            for object in objects.iter().filter(|_| variables[1].is_some() || triple.predicate.as_str() == predicate) {
-                self.pay(1)?;
-                let terms = [to_oxrdf(subject)?, to_oxrdf(&Term::Iri(predicate.clone()))?, to_oxrdf(object)?];
-                let mut row = BTreeMap::new();
-                let agrees = |i: usize| match &variables[i] {
-                    Some(variable) => *row.entry(variable).or_insert(&terms[i]) == &terms[i],
-                    None => places[i].ground().as_ref() == Some(&terms[i]),
-                };
-                if (0..3).all(agrees) {
-                    table.rows += 1;
-                    table.cells.extend(row.into_values().cloned().map(Some));
-                }
-            }
-        }
-        Ok(Element::Join(Pattern::Values(table)))
-    }
 }
 
 /// Prepares a query for its pre-bound variables, refuses what appendix A of SHACL forbids, and notes what it reads.
@@ -209,12 +177,16 @@ impl PreBinding<'_, '_> {
                     }
                     Pattern::Triples(triples) if in_shapes => {
                         *pattern = Pattern::sequence(
-                            triples.iter().map(|triple| self.parser.matches(triple)).collect::<Result<_>>()?,
+                            triples
+                                .iter()
+                                .map(|triple| self.parser.matches(triple).map(Element::Join))
+                                .collect::<Result<_>>()?,
                         );
                         return Ok(());
                     }
-                    Pattern::Path(_) if in_shapes => {
-                        return Err(invalid("a path in GRAPH $shapesGraph is not supported"));
+                    Pattern::Path(way) if in_shapes => {
+                        *pattern = self.parser.path_matches([way.subject.clone(), way.object.clone()], &way.path)?;
+                        return Ok(());
                     }
                     _ => self.pattern(pattern)?,
                 }
