@@ -146,7 +146,9 @@ fn an_api_node_reads_the_schema_again_only_when_it_has_changed() {
         plan.operators.iter().flat_map(|operator| &operator.traffic).map(|traffic| traffic.bytes).sum::<u64>()
     };
     bytes_after(&String::from_iter((0..300).map(|n| format!(":C{n} rdfs:subClassOf :Top . "))));
-    let (kept, read) = (bytes_after(":rex a :C7"), bytes_after(":Dog rdfs:subClassOf :C7"));
+    // Each of the four api nodes may have to read it once.
+    let kept = (0..4).map(|n| bytes_after(&format!(":dog{n} a :C7"))).min().unwrap();
+    let read = bytes_after(":Dog rdfs:subClassOf :C7");
     assert!(10 * kept < read, "{kept} and {read} bytes");
 }
 

@@ -2,7 +2,7 @@
 
 use super::model::{ANY_FACT, Sparql, Test, ValueTest};
 use super::validator::{Nodes, Pairs, Validator, column, group, has, pairs_of, sorted, values_in};
-use crate::batch::{Batch, Var};
+use crate::batch::Batch;
 use crate::ids::UNBOUND;
 use crate::provider::terms_with;
 use crate::{Id, QueryError, Result};
@@ -196,8 +196,7 @@ impl Validator<'_> {
         let finding = |row: usize| {
             let (focus, finding) = self.finding_in(source, &rows, row);
             let value = if finding.value == UNBOUND && shape.path.is_none() { focus } else { finding.value };
-            let cell = |var: &Var| if *var == self.value { value } else { rows.cell(*var, row) };
-            (focus, Finding { value, row: outputs.iter().map(cell).collect(), ..finding })
+            (focus, Finding { value, row: outputs.iter().map(|var| rows.cell(*var, row)).collect(), ..finding })
         };
         Ok((0..rows.len).map(finding).collect())
     }

@@ -2,7 +2,7 @@
 
 use super::check::{Finding, Findings};
 use super::graph::{boolean, lexical, sh};
-use super::model::{Shape, Shapes, Sparql, Test};
+use super::model::{Shape, Shapes, Sparql, Test, VALUE};
 use super::validator::{Validator, sorted};
 use crate::ids::UNBOUND;
 use crate::provider::terms_with;
@@ -68,7 +68,9 @@ impl Validator<'_> {
         let outcome = |(_, Finding { source, focus, value, path, row })| {
             let shape = &self.shapes.all[source[0]];
             let messages = match &shape.constraints[source[1]].test {
-                Test::Sparql(sparql) => messages(sparql, &shape.messages, &Vec::from_iter(row.iter().map(term))),
+                Test::Sparql(sparql) => {
+                    messages(sparql, &shape.messages, &Vec::from_iter(row.iter().map(term)), term(&value).as_ref())
+                }
                 _ => Vec::new(),
             };
             let focus = term(&focus).ok_or_else(crate::QueryError::term_missing)?;
@@ -86,8 +88,11 @@ impl Validator<'_> {
 }
 
 /// `?message`, or else the templates with the values of a row. A value is never taken for a template.
-fn messages(sparql: &Sparql, of_shape: &[Term], row: &[Option<Term>]) -> Vec<Term> {
-    let value = |name: &str| row[sparql.outputs.iter().position(|variable| variable.as_str() == name)?].as_ref();
+fn messages(sparql: &Sparql, of_shape: &[Term], row: &[Option<Term>], at_fault: Option<&Term>) -> Vec<Term> {
+    let value = |name: &str| match name {
+        VALUE => at_fault,
+        _ => row[sparql.outputs.iter().position(|variable| variable.as_str() == name)?].as_ref(),
+    };
     if let Some(message) = value("message") {
         return vec![message.clone()];
     }
