@@ -129,7 +129,7 @@ fn long_seeds_that_have_found_faults_pass() {
     assert_no_violation(LONG_REGRESSIONS);
 }
 
-/// Event 1 cuts the power of all nodes, and event 3 that of a log node again.
+/// Event 1 cuts the power of all nodes. Event 2 comes just before it, and the two later ones are not needed.
 #[test]
 fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
     let (code, text) = simulate("--seeds 159 --plant JournalNotSynced --only 1,2,3,4");
@@ -137,7 +137,7 @@ fn a_planted_bug_is_reported_with_the_events_that_it_needs() {
     assert!(text.contains("VIOLATION of Errors") && text.contains("Timeline in seconds"), "{text}");
     let command = text.lines().last().unwrap();
     let needed = command.split_once("--seeds 159 --plant JournalNotSynced --only ").expect(command).1;
-    assert!(needed.starts_with("1,3 "), "{command}");
+    assert!(needed.starts_with("1,2 "), "{command}");
 }
 
 #[test]
