@@ -180,6 +180,18 @@ fn many_definitions_build_on_one_another() {
 }
 
 #[test]
+fn restrictions_count_against_the_memory_of_a_query() {
+    let cluster = Cluster::start(1);
+    let axioms = String::from_iter((0..300).map(|n| format!(":R owl:onProperty :p{n} ; owl:hasValue {n} . ")));
+    cluster.write(&format!("INSERT DATA {{ {axioms} }}")).unwrap();
+    let scope = Scope { memory_bytes: Some(8 << 20), ..Scope::default() };
+    let query = Statement::new(select("?x :other ?y")).infer(true).scope(scope);
+    let answer = async { cluster.client.query_statement(&query, Position::Latest).await?.all().await };
+    let error = cluster.runtime.block_on(answer).unwrap_err();
+    assert!(error.to_string().contains("the restrictions of the schema"), "{error}");
+}
+
+#[test]
 fn the_w3c_tests_of_rdfs_pass() {
     for partitions in [1, 2] {
         let mut cluster = Cluster::start(partitions);

@@ -1,6 +1,6 @@
 //! Reads the axioms of some graphs, and makes a schema of them.
 
-use super::restrictions::Restrictions;
+use super::restrictions::{Restrictions, reserve};
 use super::schema::{ClassRule, Concept, Direction, Ignored, Kind, PropertyRule, Schema};
 use super::vocabulary::{IDS, id_of, iris};
 use crate::context::{Context, Cx, Options};
@@ -48,8 +48,10 @@ pub async fn schema(outer: Cx<'_>, level: Inference, graphs: &Graphs) -> Result<
     let ids = cx.ids.number(axioms.terms())?;
     schema.terms.extend(cx.ids.term_ids(&ids)?.into_iter().zip(terms_with(cx, ids).await?));
     axioms.add_rules(&mut schema);
-    axioms.restrictions(&mut schema).add_to(&mut schema, cx).await?;
-    (schema.reads, schema.bytes) = (axioms.reads, axioms.bytes);
+    let held = &mut cx.memory.hold("the restrictions of the schema");
+    axioms.restrictions(&mut schema, held)?.add_to(&mut schema, cx, held).await?;
+    schema.reads = axioms.reads;
+    schema.bytes += axioms.bytes;
     Ok(schema)
 }
 
@@ -207,13 +209,15 @@ impl<'a> Axioms<'a> {
         }
     }
 
-    fn restrictions(&self, schema: &mut Schema) -> Restrictions {
+    fn restrictions(&self, schema: &mut Schema, held: &mut Held) -> Result<Restrictions> {
         let mut all = Restrictions::default();
         for [subject, property] in self.pairs(IDS.on_property) {
             for value in self.objects(subject, IDS.has_value) {
+                reserve(schema, held)?;
                 all.values.entry([property, value]).or_default().push(subject);
             }
             for class in self.objects(subject, IDS.some_values) {
+                reserve(schema, held)?;
                 let is_datatype =
                     matches!(&schema.terms[&class], Term::NamedNode(iri) if iri.as_str().starts_with(XSD));
                 if is_datatype || class == IDS.literal {
@@ -224,7 +228,7 @@ impl<'a> Axioms<'a> {
                 }
             }
         }
-        all
+        Ok(all)
     }
 }
 

@@ -5,13 +5,13 @@
 
 use super::schema::{ClassRule, Concept, Direction, Kind, PropertyRule, Schema};
 use super::vocabulary::IDS;
-use crate::Result;
 use crate::context::Cx;
+use crate::{Held, Result};
 use beam_wire::TermId;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The memory of an implication between two restrictions.
-const EDGE_BYTES: usize = 192;
+/// The memory of a restriction, or of an implication between two.
+const ITEM_BYTES: usize = 192;
 
 /// A property, and a value or a class.
 type Key = [TermId; 2];
@@ -24,7 +24,7 @@ pub struct Restrictions {
 }
 
 impl Restrictions {
-    pub async fn add_to(self, schema: &mut Schema, cx: Cx<'_>) -> Result<()> {
+    pub async fn add_to(self, schema: &mut Schema, cx: Cx<'_>, held: &mut Held) -> Result<()> {
         for nodes in self.values.values().chain(self.classes.values()) {
             let first = Concept::class(nodes[0]);
             for other in nodes[1..].iter().copied().map(Concept::class) {
@@ -35,8 +35,8 @@ impl Restrictions {
         for ([property, _], nodes) in self.classes.iter().filter(|([_, class], _)| *class == IDS.thing) {
             schema.add_edge(Concept::role(*property), Concept::class(nodes[0]));
         }
-        self.add_values(schema, cx).await;
-        let implied = self.order_classes(schema, cx).await?;
+        self.add_values(schema, cx, held).await?;
+        let implied = self.order_classes(schema, cx, held).await?;
         for (key @ &[property, class], nodes) in self.classes.iter().filter(|([_, class], _)| *class != IDS.thing) {
             // Of two that imply each other, one must keep its rule.
             let wider = implied[key].iter().filter(|other| *other < key || !implied[*other].contains(key));
@@ -47,50 +47,61 @@ impl Restrictions {
     }
 
     /// The members of an `owl:hasValue` have that value. So they are in the domains of its property, and in other such classes.
-    async fn add_values(&self, schema: &mut Schema, cx: Cx<'_>) {
+    async fn add_values(&self, schema: &mut Schema, cx: Cx<'_>, held: &mut Held) -> Result<()> {
         for (&[property, value], nodes) in &self.values {
             let class = nodes[0];
             schema.class_rules.entry(class).or_default().push(ClassRule::HasValue { property, value });
             schema.property_rules.entry(property).or_default().push(PropertyRule::ValueOf { class, value });
             for above in schema.reach(Concept::role(property), Direction::Up) {
+                cx.work(0).await;
                 match (above.kind, self.values.get(&[above.term, value])) {
                     (Kind::Class, _) => schema.add_edge(Concept::class(class), above),
                     (Kind::Forward, Some(others)) => schema.add_edge(Concept::class(class), Concept::class(others[0])),
-                    _ => {}
+                    _ => continue,
                 }
-                cx.work(0).await;
+                reserve(schema, held)?;
             }
         }
+        Ok(())
     }
 
     /// An `owl:someValuesFrom` implies those with a wider property and a wider class. That class may be a restriction itself, so this
     /// goes on until it finds no more. Returns what each implies, itself included.
-    async fn order_classes(&self, schema: &mut Schema, cx: Cx<'_>) -> Result<BTreeMap<Key, BTreeSet<Key>>> {
+    async fn order_classes(
+        &self,
+        schema: &mut Schema,
+        cx: Cx<'_>,
+        held: &mut Held,
+    ) -> Result<BTreeMap<Key, BTreeSet<Key>>> {
         let mut implied = BTreeMap::from_iter(self.classes.keys().map(|key| (*key, BTreeSet::from([*key]))));
-        let mut held = cx.memory.hold("the restrictions of the schema");
-        let mut edges = 0;
         loop {
-            let before = edges;
-            for (key, known) in &mut implied {
-                let above = keys_above(schema, *key);
-                cx.work(above.len()).await;
-                for other in above.iter().filter(|other| self.classes.contains_key(*other) && known.insert(**other)) {
-                    schema.add_edge(Concept::class(self.classes[key][0]), Concept::class(self.classes[other][0]));
-                    edges += 1;
+            let mut has_more = false;
+            for (key @ &[property, class], known) in &mut implied {
+                let mut classes = schema.reach(Concept::class(class), Direction::Up);
+                classes.push(Concept::class(IDS.thing));
+                for role in schema.reach(Concept::role(property), Direction::Up) {
+                    cx.work(classes.len()).await;
+                    for other in classes.iter().map(|class| [role.term, class.term]) {
+                        if role.kind == Kind::Forward
+                            && let Some(nodes) = self.classes.get(&other)
+                            && known.insert(other)
+                        {
+                            reserve(schema, held)?;
+                            schema.add_edge(Concept::class(self.classes[key][0]), Concept::class(nodes[0]));
+                            has_more = true;
+                        }
+                    }
                 }
-                held.resize(edges * EDGE_BYTES)?;
             }
-            if edges == before {
+            if !has_more {
                 return Ok(implied);
             }
         }
     }
 }
 
-fn keys_above(schema: &Schema, [property, class]: Key) -> Vec<Key> {
-    let mut roles = schema.reach(Concept::role(property), Direction::Up);
-    roles.retain(|role| role.kind == Kind::Forward);
-    let classes =
-        schema.reach(Concept::class(class), Direction::Up).into_iter().map(|class| class.term).chain([IDS.thing]);
-    classes.flat_map(|class| roles.iter().map(move |role| [role.term, class])).collect()
+/// Counts a restriction or an implication against the memory of the query. They can be as many as the square of the axioms.
+pub fn reserve(schema: &mut Schema, held: &mut Held) -> Result<()> {
+    schema.bytes += ITEM_BYTES;
+    held.resize(schema.bytes)
 }
