@@ -7,15 +7,15 @@
 use crate::settings::{Settings, SettingsWrite};
 use crate::transact::{NO_FENCE, Preconditions, Sender, Transactions, judge, too_large};
 use crate::version::resolve::reason_by;
-use beam_engine::{FactMap, Large, QueryError, includes};
+use beam_engine::{Change, Large, QueryError, StreamedMap};
 use beam_fanout::snapshot::{Wanted, facts, graph_facts};
 use beam_fanout::{Question, Tally, Topic};
 use beam_remote::view::Asking;
 use beam_wire::command::{Builder, Bulk, Command, PartBuilder, Verdict, Writer};
+use beam_wire::env::Size;
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::api::Effect;
 use beam_wire::message::condition::Condition;
-use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::options::ApiUpdateWith;
 use beam_wire::message::view::{Counts, ViewCount};
 use beam_wire::settings::RESERVED;
@@ -23,14 +23,9 @@ use beam_wire::{CallError, Code, Fact, LogIndex, Range, Space, Term, TermId, Tra
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
-
-/// Changes of more facts are written in parts: about as many as fit into an entry.
-pub(super) const ENTRY_FACTS_MAX: usize = 16_384;
-
-/// The size of a part, in bytes before compression.
-const PART_BYTES: usize = BODY_BYTES_MAX - 1024;
 
 /// Parts that wait for the log: 4 MB.
 const PARTS_IN_FLIGHT: usize = 4;
@@ -55,24 +50,20 @@ impl Transactions {
     ) -> Result<(Version, Option<Effect>), CallError> {
         self.format.check_takes_bulks().await?;
         let (id, counted) = (request.update.id, request.counted);
-        let Large { planned, maps } = large;
+        let Large { mut planned, maps } = large;
         // The rights of the update have been checked.
         self.settings
             .check(planned.inserts.iter().map(SettingsWrite::of_insert).max().unwrap_or_default(), true)
             .await?;
         let mut parts = Parts::new(self, id, read, deadline);
+        // The maps come first, because they may take back planned inserts.
+        for map in &maps {
+            self.map_all(map, read, &mut planned.inserts, |id| planned.terms.get(id), &mut parts, deadline).await?;
+        }
         for (facts, insert) in [(&planned.deletes, false), (&planned.inserts, true)] {
             for fact in facts {
                 parts.add(insert, fact, |id| planned.terms.get(id)).await?;
             }
-        }
-        for (map, clears_before) in maps {
-            // Operations before this one have deleted these facts.
-            let gone = |fact: &Fact| {
-                planned.deletes.contains(fact) && !map.deletes(fact).any(|deleted| deleted == *fact)
-                    || planned.clears[..clears_before].iter().any(|graphs| includes(*graphs, &fact.graph))
-            };
-            self.map_all(&map, read, gone, |id| planned.terms.get(id), &mut parts, deadline).await?;
         }
         let Effect { inserted, deleted, .. } = parts.effect;
         let exact = inserted + deleted == 0;
@@ -176,15 +167,14 @@ impl Transactions {
     /// Maps each fact of a version, as it arrives from the views.
     async fn map_all<'t>(
         &self,
-        map: &FactMap,
+        map: &StreamedMap,
         at: Version,
-        gone: impl Fn(&Fact) -> bool,
+        planned_inserts: &mut BTreeSet<Fact>,
         term: impl Fn(&TermId) -> Option<&'t Term> + Copy,
         parts: &mut Parts<'_>,
         deadline: Instant,
     ) -> Result<(), CallError> {
-        let wanted =
-            Wanted { at, graphs: map.pattern.graph, idle: reason_by(self.env.now(), deadline) - self.env.now() };
+        let wanted = Wanted { at, graphs: map.graphs(), idle: reason_by(self.env.now(), deadline) - self.env.now() };
         let mapping = async {
             let tally = Tally::default();
             let mut pages = match graph_facts(&self.env, &self.fanout, wanted, &tally) {
@@ -192,12 +182,12 @@ impl Transactions {
                 None => facts::stream(&self.env, self.fanout.views().clone(), wanted),
             };
             while let Some(batch) = parts.meanwhile(pages.next()).await?.transpose()? {
-                for fact in batch.iter().filter(|fact| map.matches(fact) && !gone(fact)) {
-                    for deleted in map.deletes(fact) {
-                        parts.add(false, check_mapped(&deleted)?, term).await?;
-                    }
-                    for inserted in map.inserts(fact) {
-                        parts.add(true, check_mapped(&inserted)?, term).await?;
+                for stored in &batch {
+                    for (change, fact) in map.changes(stored) {
+                        if change == Change::Delete {
+                            planned_inserts.remove(&fact);
+                        }
+                        parts.add(change == Change::Insert, check_mapped(&fact)?, term).await?;
                     }
                 }
             }
@@ -213,9 +203,8 @@ fn check_mapped(fact: &Fact) -> Result<&Fact, CallError> {
     match fact.graph {
         graph if graph == RESERVED.union => Err(QueryError::writes_union().into()),
         graph if RESERVED.is_system(&graph) => {
-            let message = format!(
-                "an operation on more than {ENTRY_FACTS_MAX} facts cannot change the settings or the shapes: split it"
-            );
+            let message =
+                "a large operation cannot change the settings or the shapes through a variable: name their graph";
             Err(CallError::never(Code::TooLarge, message))
         }
         _ => Ok(fact),
@@ -274,7 +263,8 @@ impl<'a> Parts<'a> {
     ) -> Result<(), CallError> {
         self.builder.add(insert, fact, term);
         *if insert { &mut self.effect.inserted } else { &mut self.effect.deleted } += 1;
-        if self.builder.bytes() < PART_BYTES { Ok(()) } else { self.send().await }
+        let is_full = self.transactions.env.sizes().is_reached(Size::PartBytes, self.builder.bytes());
+        if is_full { self.send().await } else { Ok(()) }
     }
 
     /// Appends the current part. Waits while too many are on their way.

@@ -10,7 +10,6 @@
 //! An update that has nothing to change appends no entry, and its id stays unused. Another api node may have received the same update and
 //! still commit it. So the answer says that nothing was appended, and callers that must rule this out can use up the id.
 
-use crate::bulk::ENTRY_FACTS_MAX;
 use crate::settings::{Settings, SettingsWrite};
 use crate::source::Sources;
 use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
@@ -21,7 +20,7 @@ use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
 use beam_rdf::read::Quad;
 use beam_wire::command::{Builder, Verdict, Writer};
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Size};
 use beam_wire::message::api::{CountedOutcome, Effect, Outcome};
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
@@ -272,7 +271,8 @@ impl Updates {
         let Asked { request, may_write_settings, exposure, deadline, .. } = asked;
         let ApiUpdateWith { counted, scope, options, condition, .. } = request;
         let update_id = request.update.id;
-        let entry_facts_max = (self.transactions.format.takes_bulks().await != Some(false)).then_some(ENTRY_FACTS_MAX);
+        let takes_bulks = self.transactions.format.takes_bulks().await != Some(false);
+        let entry_facts_max = takes_bulks.then_some(self.env.sizes().get(Size::EntryFacts));
         let _admitted = self.versions.admit_for(read, options.tenant.as_ref(), deadline).await?;
         exposure.set_evaluating(true);
         let mut limits =

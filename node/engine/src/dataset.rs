@@ -12,7 +12,7 @@
 use crate::rights::{Rights, only};
 use crate::{Limits, Query, Reads, Update};
 use beam_sparql::Child;
-use beam_sparql::algebra::{self, Expression, Form, Operation, Pattern};
+use beam_sparql::algebra::{self, Expression, Form, Modify, Operation, Pattern};
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::query::Piece;
 use beam_wire::settings::{Inference, QuerySettings, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH};
@@ -240,7 +240,8 @@ impl Query {
 impl Update {
     /// As [`Query::choices`].
     pub fn choices(&self, union: Option<bool>, infer: Option<bool>) -> Choices {
-        let reads_data = |operation: &Operation| matches!(operation, Operation::Modify(modify) if reads_outside(Child::Pattern(&modify.pattern), is_system));
+        let reads_data =
+            |operation: &Operation| matches!(operation, Operation::Modify(modify) if follows_inference(modify));
         let may_infer = self.operations.iter().any(reads_data);
         Choices {
             union: union.or((!self.reads_default_graph()).then_some(false)),
@@ -250,13 +251,18 @@ impl Update {
 
     /// Whether its changes depend on [`Limits::default_graph`].
     pub fn reads_default_graph(&self) -> bool {
-        self.operations.iter().any(|operation| match operation {
-            Operation::Modify(modify) => {
-                modify.using.is_none() && reads_outside(Child::Pattern(&modify.pattern), |_| true)
-            }
-            _ => false,
-        })
+        self.operations.iter().any(|operation| matches!(operation, Operation::Modify(modify) if follows_union(modify)))
     }
+}
+
+/// Whether the rows of a WHERE depend on [`Limits::default_graph`].
+pub fn follows_union(modify: &Modify) -> bool {
+    modify.using.is_none() && reads_outside(Child::Pattern(&modify.pattern), |_| true)
+}
+
+/// Whether the rows of a WHERE depend on [`Limits::inference`].
+pub fn follows_inference(modify: &Modify) -> bool {
+    reads_outside(Child::Pattern(&modify.pattern), is_system)
 }
 
 fn is_system(graph: &str) -> bool {

@@ -90,7 +90,7 @@ pub use shacl::{Affected, Shapes, Write};
 pub use source::{BATCH_MAX, FactPages, Found, Fragments, Source, Subjects};
 pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
-pub use update::{ChangedFacts, Changes, FactMap, Large, Reads, plan_update};
+pub use update::{Change, ChangedFacts, Changes, Large, Reads, StreamedMap, plan_update};
 pub use values::{IdRange, IdRanges, ValueOrder, digest};
 pub use web::{Solutions, Web};
 

@@ -102,7 +102,8 @@ pub fn graph_name(graph: Option<&Term>) -> String {
     }
 }
 
-fn single(graphs: GraphPattern) -> Option<TermId> {
+/// The graph of a pattern, if it has only one.
+pub(super) fn single(graphs: GraphPattern) -> Option<TermId> {
     match graphs {
         GraphPattern::Default => Some(TermId::DEFAULT_GRAPH),
         GraphPattern::Named(id) => Some(id),

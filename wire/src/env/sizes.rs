@@ -73,10 +73,15 @@ sizes! {
     ExportFacts = 16 << 10, tiny 16;
     /// The bytes of the terms that an export looks up together. A few such batches are in memory at a time.
     ExportTermBytes = 32 << 20, tiny 4 << 10;
-    /// The bytes of the terms of one fact in a file. Unlike all sizes above, it is a limit: larger facts are refused.
+    /// The bytes of the terms of one fact in a file. Unlike most sizes, it is a limit: larger facts are refused.
     FileFactBytes = crate::command::FACT_BYTES_MAX, tiny 768 << 10;
     /// The bytes of a line, statement, description or JSON-LD document, which must fit into memory. It is a limit, too.
     FilePartBytes = 256 << 20, tiny 1536 << 10;
+
+    /// An update of more facts is written in parts. A larger graph is cleared by its name, and copied as a stream.
+    EntryFacts = 16_384, tiny 12;
+    /// The bytes of a part of a large transaction, before compression and without its last fact.
+    PartBytes = crate::message::log::BODY_BYTES_MAX - 1024, tiny 2 << 10;
 }
 
 /// A value for each [`Size`], and which of them were reached. Clones share that.

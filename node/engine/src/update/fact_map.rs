@@ -5,7 +5,7 @@
 
 use super::template::constant;
 use crate::dataset::includes;
-use crate::rights::{Rights, only};
+use crate::rights::{Rights, only, single};
 use beam_sparql::algebra::{Modify, Name, Pattern as Where, Quads, TermPattern};
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
 use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, UNION_GRAPH};
@@ -127,13 +127,52 @@ impl FactMap {
         self.inserts.iter().filter_map(|template| fill(template, fact))
     }
 
-    /// Whether it may insert facts into one of these graphs.
-    pub fn inserts_into(&self, graphs: &In) -> bool {
-        self.inserts.iter().any(|[.., graph]| match graph {
-            Place::Given(id) => includes(*graphs, id),
-            _ => true,
-        })
+    /// Whether it may delete or insert a fact.
+    pub(super) fn may_change(&self, fact: &Fact) -> bool {
+        self.templates().any(|template| self.outputs(template).matches(fact))
     }
+
+    /// Whether it may delete or insert a fact of a pattern.
+    pub(super) fn may_change_any(&self, pattern: Pattern) -> bool {
+        self.templates().any(|template| overlap(self.outputs(template), pattern))
+    }
+
+    /// Whether it may delete a fact that another map inserts.
+    pub(super) fn may_delete_inserts_of(&self, other: &FactMap) -> bool {
+        let mut deleted = self.deletes.iter().map(|template| self.outputs(template));
+        deleted.any(|deleted| other.inserts.iter().any(|template| overlap(deleted, other.outputs(template))))
+    }
+
+    /// Whether a template names the graph of the settings or of the shapes.
+    pub(super) fn names_system_graph(&self) -> bool {
+        self.templates().any(|[.., graph]| matches!(graph, Place::Given(id) if RESERVED.is_system(id)))
+    }
+
+    fn templates(&self) -> impl Iterator<Item = &[Place; 4]> {
+        self.deletes.iter().chain(&self.inserts)
+    }
+
+    /// A pattern that matches all facts that a template can make.
+    fn outputs(&self, [subject, predicate, object, graph]: &[Place; 4]) -> Pattern {
+        let given = |place: &Place| if let Place::Given(id) = place { Some(*id) } else { None };
+        let graph = match graph {
+            Place::Given(id) => only(*id),
+            Place::Graph => self.pattern.graph,
+            Place::Subject | Place::Predicate | Place::Object => In::Any,
+        };
+        Pattern { subject: given(subject), predicate: given(predicate), object: given(object), graph }
+    }
+}
+
+/// Whether a fact can match both patterns.
+fn overlap(a: Pattern, b: Pattern) -> bool {
+    let agree = |a: Option<TermId>, b: Option<TermId>| a.is_none() || b.is_none() || a == b;
+    let share_a_graph = match (single(a.graph), single(b.graph)) {
+        (Some(graph), _) => b.graph.matches(&graph),
+        (None, Some(graph)) => a.graph.matches(&graph),
+        (None, None) => true,
+    };
+    share_a_graph && agree(a.subject, b.subject) && agree(a.predicate, b.predicate) && agree(a.object, b.object)
 }
 
 /// The fact that a template makes of another one; none if a term is not allowed at its place.

@@ -1,7 +1,7 @@
 //! LOAD. A document is read to its end before any of its facts becomes a change, so the log holds facts, and never a URL.
 
 use super::overlay::{FACT_BYTES, Planned};
-use super::{FACT_STEPS, Plan, keep, named};
+use super::{Change, FACT_STEPS, Plan, keep, named};
 use crate::{QueryError, Result};
 use beam_rdf::read::Quad;
 use beam_wire::settings::DEFAULT_GRAPH;
@@ -28,7 +28,7 @@ impl Plan<'_> {
             Err(error) => return Err(error.of_clause("LOAD", url)),
         }
         self.planned.terms.append(&mut document.terms);
-        self.change(document.inserts.into_iter().collect(), Planned::insert).await
+        self.change(Change::Insert, document.inserts.into_iter().collect()).await
     }
 
     async fn read_document(&mut self, url: &str, into: Option<&str>, document: &mut Planned) -> Result<()> {

@@ -13,7 +13,7 @@
 //! Graphs exist while they contain facts: CREATE changes nothing and fails if its graph has facts; DROP equals CLEAR, and never fails.
 //!
 //! Changes that do not fit into one entry of the log are [`Large`]. A large graph is then cleared by its name, and an operation that maps
-//! facts one by one is left to the caller ([`FactMap`]), who reads them as a stream. A small graph is cleared fact by fact, so that only
+//! facts one by one is left to the caller, who reads them as a [stream](streamed). A small graph is cleared fact by fact, so that only
 //! transactions that have read these facts are in conflict with it.
 
 pub mod answer;
@@ -22,13 +22,14 @@ mod fact_map;
 mod load;
 pub mod overlay;
 mod reads;
+mod streamed;
 mod template;
 
 pub use effect::ChangedFacts;
-pub use fact_map::FactMap;
 pub use reads::Reads;
+pub use streamed::{Change, StreamedMap};
 
-use crate::dataset::includes;
+use crate::dataset::{follows_inference, follows_union, includes};
 use crate::meter::Meter;
 use crate::parse::Footprint;
 use crate::rewrite::is_transfer;
@@ -38,10 +39,11 @@ use answer::{Answer, evaluate};
 use beam_rdf::read::Quad;
 use beam_sparql::algebra::{self, Form, Graphs, Modify, Operation, Quads};
 use beam_wire::command::{FactRef, Transact};
-use beam_wire::env::Env;
+use beam_wire::env::{Env, Size};
 use beam_wire::fact::{Fact, GraphPattern as In, Pattern};
-use beam_wire::settings::RESERVED;
+use beam_wire::settings::{QuerySettings, RESERVED};
 use beam_wire::{Term, TermId};
+use fact_map::FactMap;
 use overlay::{FACT_BYTES, INDEXED_BYTES, Overlay, Planned};
 use oxrdf::NamedNode;
 use std::collections::{BTreeSet, HashMap};
@@ -73,8 +75,8 @@ pub struct Changes {
 pub struct Large {
     /// Facts to delete and to insert one by one, and the graphs to clear.
     pub planned: Planned,
-    /// Operations that map each fact of the source, and how many of the clears came before each.
-    pub maps: Vec<(FactMap, usize)>,
+    /// Operations that map each stored fact. Their deletes take back planned inserts.
+    pub maps: Vec<StreamedMap>,
 }
 
 impl Large {
@@ -113,7 +115,7 @@ pub async fn plan_update(
             limits: &limits,
             env,
             planned: Planned::default(),
-            maps: Vec::new(),
+            streamed: Vec::new(),
             reads: Reads::default(),
         };
         limits.record_settings(&mut plan.reads);
@@ -135,7 +137,7 @@ struct Plan<'p> {
     meter: Meter<'p>,
     planned: Planned,
     /// See [`Large::maps`].
-    maps: Vec<(FactMap, usize)>,
+    streamed: Vec<StreamedMap>,
     reads: Reads,
 }
 
@@ -143,16 +145,7 @@ impl Plan<'_> {
     async fn update(&mut self, update: &Update) -> Result<(), QueryError> {
         let mut data_blanks = Blanks::new();
         for operation in &update.operations {
-            if !self.maps.is_empty() && !self.is_independent(operation) {
-                return Err(QueryError::TooLarge {
-                    what: "an operation changes many facts, and a later one may depend on them".into(),
-                    advice: "send them as separate updates",
-                });
-            }
             self.meter.prepare_for(OPERATION_STEPS).await?;
-            if reads(operation) && self.planned.index.is_none() && !self.planned.inserts.is_empty() {
-                self.build_index().await?;
-            }
             self.operation(operation, &mut data_blanks).await?;
             self.planned.within(self.limits.facts_max)?;
         }
@@ -183,13 +176,14 @@ impl Plan<'_> {
         match operation {
             Operation::InsertData(data) => {
                 let facts = self.fill(data, &HashMap::new(), &[], data_blanks).await?;
-                self.change(facts, Planned::insert).await
+                self.change(Change::Insert, facts).await
             }
             Operation::DeleteData(data) => {
                 let facts = self.fill(data, &HashMap::new(), &[], data_blanks).await?;
-                self.change(facts, Planned::delete).await
+                self.change(Change::Delete, facts).await
             }
             Operation::Modify(modify) => {
+                self.check_settings(modify).await?;
                 let map = FactMap::of(modify, self.limits.default_graph.is_union);
                 let is_of_stated =
                     |map: &FactMap| !self.limits.infers() || is_transfer(modify) || map.clears().is_some();
@@ -214,7 +208,36 @@ impl Plan<'_> {
         }
     }
 
-    async fn build_index(&mut self) -> Result<(), QueryError> {
+    /// Refuses a WHERE whose meaning an earlier operation has changed: a request follows one value of each setting.
+    async fn check_settings(&mut self, modify: &Modify) -> Result<(), QueryError> {
+        let patterns = QuerySettings::patterns();
+        if is_transfer(modify) || !patterns.iter().any(|pattern| self.planned.may_change_subject(*pattern)) {
+            return Ok(());
+        }
+        let overlay = Overlay::new(self.source, &self.planned);
+        let before = QuerySettings::of(&self.source.lookup(patterns.into(), BATCH_MAX).await?.facts);
+        let now = QuerySettings::of(&overlay.lookup(patterns.into(), BATCH_MAX).await?.facts);
+
+        let setting =
+            if before.is_union != now.is_union && self.limits.default_graph.is_setting && follows_union(modify) {
+                "union-default-graph"
+            } else if before.inference != now.inference && self.limits.inference.is_some() && follows_inference(modify)
+            {
+                "inference"
+            } else {
+                return Ok(());
+            };
+        Err(QueryError::Invalid(format!(
+            "the update changes the setting `{setting}`, and a later WHERE depends on it: \
+             change the setting in an update of its own. Nothing was changed"
+        )))
+    }
+
+    /// Indexes the inserted facts, unless that is done already.
+    async fn index_inserts(&mut self) -> Result<(), QueryError> {
+        if self.planned.index.is_some() {
+            return Ok(());
+        }
         self.meter.take(self.planned.inserts.len() * INDEXED_BYTES)?;
         let inserted: Vec<Fact> = self.planned.inserts.iter().copied().collect();
         for facts in inserted.chunks(BATCH_MAX) {
@@ -259,20 +282,34 @@ impl Plan<'_> {
         Ok(facts)
     }
 
-    /// Inserts or deletes facts, whose own memory has been reserved.
-    async fn change(&mut self, facts: Vec<Fact>, change: fn(&mut Planned, Fact)) -> Result<(), QueryError> {
+    /// Inserts or deletes facts for the current operation. Their own memory has been reserved.
+    async fn change(&mut self, change: Change, facts: Vec<Fact>) -> Result<(), QueryError> {
         for facts in facts.chunks(BATCH_MAX) {
-            self.meter.prepare_for(FACT_STEPS * facts.len()).await?;
-            let before = self.planned.inserts.len();
-            facts.iter().for_each(|fact| change(&mut self.planned, *fact));
-            if self.planned.index.is_some() {
-                self.meter.take(self.planned.inserts.len().saturating_sub(before) * INDEXED_BYTES)?;
+            self.override_facts(facts).await?;
+            self.apply(change, facts).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds one batch of facts to the planned changes.
+    async fn apply(&mut self, change: Change, facts: &[Fact]) -> Result<(), QueryError> {
+        self.meter.prepare_for(FACT_STEPS * facts.len()).await?;
+        let before = self.planned.inserts.len();
+        for fact in facts {
+            match change {
+                Change::Delete => self.planned.delete(*fact),
+                Change::Insert => self.planned.insert(*fact),
             }
+        }
+        if self.planned.index.is_some() {
+            self.meter.take(self.planned.inserts.len().saturating_sub(before) * INDEXED_BYTES)?;
         }
         Ok(())
     }
 
     async fn modify(&mut self, modify: &Modify) -> Result<(), QueryError> {
+        self.prepare_to_read(Pattern { subject: None, predicate: None, object: None, graph: In::Any }).await?;
+
         let variables = template::variables(modify.delete.iter().chain(&modify.insert));
         let columns: HashMap<_, _> = variables.iter().copied().zip(0..).collect();
         let pattern =
@@ -297,16 +334,17 @@ impl Plan<'_> {
         let mut inserts = vec![];
         for row in rows {
             let deletes = self.fill(&modify.delete, &columns, &row, &mut Blanks::new()).await?;
-            self.change(deletes, Planned::delete).await?;
+            self.change(Change::Delete, deletes).await?;
             inserts.extend(self.fill(&modify.insert, &columns, &row, &mut Blanks::new()).await?);
             self.planned.within(self.limits.facts_max.saturating_sub(inserts.len()))?;
         }
-        self.change(inserts, Planned::insert).await
+        self.change(Change::Insert, inserts).await
     }
 
     /// Fails if the graph has a fact (SPARQL 1.1 Update, 3.2.1).
     async fn create(&mut self, graph: &NamedNode) -> Result<(), QueryError> {
         let pattern = Pattern { subject: None, predicate: None, object: None, graph: named(graph) };
+        self.prepare_to_read(pattern).await?;
         self.reads.record(&pattern);
         if Overlay::new(self.source, &self.planned).lookup(vec![pattern], 1).await?.facts.is_empty() {
             return Ok(());
@@ -324,31 +362,18 @@ impl Plan<'_> {
     }
 
     async fn clear_permitted(&mut self, graph: In) -> Result<(), QueryError> {
+        self.override_graphs(graph)?;
+        self.index_inserts().await?;
+
         let pattern = Pattern { subject: None, predicate: None, object: None, graph };
         match self.look_up(pattern).await? {
             Some(facts) => {
                 self.reads.record(&pattern);
                 self.meter.take(facts.len() * FACT_BYTES)?;
-                self.change(facts, Planned::delete).await?;
+                self.change(Change::Delete, facts).await?;
             }
             // This needs no read set: whatever the graph holds then is deleted.
             None => self.planned.clear(graph),
-        }
-        Ok(())
-    }
-
-    async fn map_facts(&mut self, map: FactMap) -> Result<(), QueryError> {
-        self.reads.record(&map.pattern);
-        let (facts, streamed) = match self.look_up(map.pattern).await? {
-            Some(facts) => (facts, false),
-            // The caller reads the facts of the source. Those that earlier operations have inserted are here.
-            None => (self.planned.inserted(map.pattern).filter(|fact| map.matches(fact)).collect(), true),
-        };
-        self.meter.take(facts.len() * map.changes() * FACT_BYTES)?;
-        self.change(facts.iter().flat_map(|fact| map.deletes(fact)).collect(), Planned::delete).await?;
-        self.change(facts.iter().flat_map(|fact| map.inserts(fact)).collect(), Planned::insert).await?;
-        if streamed {
-            self.maps.push((map, self.planned.clears.len()));
         }
         Ok(())
     }
@@ -368,23 +393,12 @@ impl Plan<'_> {
         }
     }
 
-    /// Whether an operation neither reads nor changes what the maps insert.
-    fn is_independent(&self, operation: &Operation) -> bool {
-        let graphs = match operation {
-            Operation::Clear(graphs) => graphs_of(graphs),
-            Operation::Create { silent: true, .. } => return true,
-            Operation::Create { graph, .. } => named(graph),
-            _ => return false,
-        };
-        self.maps.iter().all(|(map, _)| !map.inserts_into(&graphs))
-    }
-
     async fn finish(mut self) -> Result<Changes, QueryError> {
         let reads = self.reads.hashes();
         self.planned.index = None;
         let facts = self.planned.deletes.len() + self.planned.inserts.len();
         let too_many = self.limits.entry_facts_max.is_some_and(|max| facts > max);
-        let mut is_large = too_many || !self.maps.is_empty() || !self.planned.clears.is_empty();
+        let mut is_large = too_many || !self.streamed.is_empty() || !self.planned.clears.is_empty();
         if !is_large {
             self.fetch_terms().await?;
             let bytes = self.quads_bytes();
@@ -397,7 +411,8 @@ impl Plan<'_> {
             }
         }
         if is_large {
-            let large = Some(Large { planned: self.planned, maps: self.maps });
+            self.env.sizes().note_reached(Size::EntryFacts);
+            let large = Some(Large { planned: self.planned, maps: self.streamed });
             return Ok(Changes { large, reads, ..Changes::default() });
         }
         let terms = &self.planned.terms;

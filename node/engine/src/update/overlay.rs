@@ -1,6 +1,7 @@
 //! A version of the database with unwritten changes on top, as later operations of one update see it.
 
 use crate::dataset::includes;
+use crate::rights::single;
 use crate::{FactPages, Found, Fragments, QueryError, Source};
 use beam_wire::error::CallError;
 use beam_wire::fact::{Fact, GraphPattern, Pattern};
@@ -103,6 +104,19 @@ impl Planned {
         self.deletes.contains(fact) || self.clears.iter().any(|graphs| includes(*graphs, &fact.graph))
     }
 
+    /// Whether a pattern with a subject may have other facts than in the source.
+    pub(super) fn may_change_subject(&self, pattern: Pattern) -> bool {
+        let first = Fact { subject: pattern.subject.expect("the pattern has a subject"), ..LEAST };
+        let has_subject =
+            |facts: &BTreeSet<Fact>| facts.range(first..).next().is_some_and(|fact| fact.subject == first.subject);
+        self.has_cleared(pattern.graph) || has_subject(&self.deletes) || has_subject(&self.inserts)
+    }
+
+    /// Whether these are a single graph that is cleared, so that the source need not be asked for it.
+    fn has_cleared(&self, graphs: GraphPattern) -> bool {
+        single(graphs).is_some_and(|graph| self.clears.iter().any(|cleared| includes(*cleared, &graph)))
+    }
+
     fn hides(&self, fact: &Fact) -> bool {
         self.has_deleted(fact) || self.inserts.contains(fact)
     }
@@ -117,12 +131,13 @@ impl Planned {
     /// Checks that the number of changes is within the limit.
     pub fn within(&self, facts_max: usize) -> Result<(), QueryError> {
         if self.deletes.len() + self.inserts.len() > facts_max {
-            return Err(QueryError::TooLarge {
-                what: format!("it changes more than {facts_max} facts"),
-                advice: "split the update",
-            });
+            return Err(Planned::too_many(facts_max));
         }
         Ok(())
+    }
+
+    pub(super) fn too_many(facts_max: usize) -> QueryError {
+        QueryError::TooLarge { what: format!("it changes more than {facts_max} facts"), advice: "split the update" }
     }
 }
 
@@ -137,22 +152,32 @@ impl<'s> Overlay<'s> {
     pub fn new(source: &'s dyn Source, changes: &'s Planned) -> Self {
         Self { source, changes }
     }
+
+    /// Looks up the facts of the source that are not changed.
+    async fn remaining(&self, mut patterns: Vec<Pattern>, limit: usize) -> Result<Found, CallError> {
+        patterns.retain(|pattern| !self.changes.has_cleared(pattern.graph));
+        if patterns.is_empty() {
+            return Ok(Found { facts: Vec::new(), complete: true });
+        }
+
+        // Deleted facts are dropped from the result: fetch that many more.
+        let mut enough = limit.saturating_add(self.changes.deletes.len());
+        loop {
+            let mut found = self.source.lookup(patterns.clone(), enough).await?;
+            found.facts.retain(|fact| !self.changes.hides(fact));
+            if found.complete || found.facts.len() >= limit {
+                return Ok(found);
+            }
+            // Cleared graphs may have any number of facts.
+            enough = enough.saturating_mul(8);
+        }
+    }
 }
 
 impl Source for Overlay<'_> {
     fn lookup(&self, patterns: Vec<Pattern>, limit: usize) -> BoxFuture<'_, Result<Found, CallError>> {
         Box::pin(async move {
-            // Deleted facts are dropped from the result: fetch that many more.
-            let mut enough = limit.saturating_add(self.changes.deletes.len());
-            let mut found = loop {
-                let mut found = self.source.lookup(patterns.clone(), enough).await?;
-                found.facts.retain(|f| !self.changes.hides(f));
-                // Cleared graphs may have any number of facts.
-                if found.complete || found.facts.len() >= limit {
-                    break found;
-                }
-                enough = enough.saturating_mul(8);
-            };
+            let mut found = self.remaining(patterns.clone(), limit).await?;
             let inserted: BTreeSet<Fact> =
                 patterns.iter().flat_map(|pattern| self.changes.inserted(*pattern)).collect();
             found.facts.extend(inserted);
