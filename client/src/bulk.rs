@@ -4,6 +4,7 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::load::{BATCH_PAUSE, PATIENCE, is_temporary};
 use beam_wire::command::{Builder, Bulk, Command, PartBuilder, Transact};
+use beam_wire::env::Size;
 use beam_wire::fact::GraphPattern;
 use beam_wire::message::condition::Condition;
 use beam_wire::message::log::BODY_BYTES_MAX;
@@ -15,14 +16,8 @@ use futures::stream::{FuturesOrdered, StreamExt};
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// Facts of at most this size are in the entry that commits them. Without clears, that is an ordinary transaction.
-const SMALL_BYTES: usize = 32 << 10;
-
-/// The size of a part, in bytes before compression.
-const PART_BYTES: usize = BODY_BYTES_MAX - 1024;
-
 /// Shapes of this size fit into the entry that commits them, beside its other content.
-const SHAPES_BYTES: usize = PART_BYTES - 2 * SMALL_BYTES;
+const SHAPES_BYTES: usize = BODY_BYTES_MAX - (65 << 10);
 
 /// Parts that wait for the log: 4 MB.
 const PARTS_IN_FLIGHT: usize = 4;
@@ -217,7 +212,9 @@ impl BulkTransaction {
         } else {
             self.parts.builder.add_terms(is_insert, &fact, graph.as_ref())?;
         }
-        self.small.take_if(|_| self.parts.builder.bytes() > SMALL_BYTES);
+        if self.client.env().sizes().is_exceeded(Size::CommitBytes, self.parts.builder.bytes()) {
+            self.small = None;
+        }
         if let Some(small) = &mut self.small {
             add_to(small, fact, graph)?;
         }
@@ -232,7 +229,8 @@ impl Parts {
     }
 
     async fn send_if_full(&mut self) -> Result<(), ClientError> {
-        if self.builder.bytes() < PART_BYTES { Ok(()) } else { self.send().await }
+        let is_full = self.client.env().sizes().is_reached(Size::PartBytes, self.builder.bytes());
+        if is_full { self.send().await } else { Ok(()) }
     }
 
     async fn send(&mut self) -> Result<(), ClientError> {

@@ -21,15 +21,13 @@ pub const KEY: Var = 1;
 /// Not a term. It is bound in the rows of a fragment about which the view cannot decide, because it lacks a term.
 pub const UNDECIDED: Var = 2;
 
-/// A batch of very many columns has fewer rows, so that it stays within 16 MiB.
-const CELLS_MAX: usize = 256 * 16_384;
-
 /// So many columns are searched one by one.
 const FEW_COLUMNS: usize = 8;
 
 /// The rows to which a batch of so many columns grows.
 pub fn rows_for(cx: Cx<'_>, columns: usize) -> usize {
-    (CELLS_MAX / columns.max(1)).clamp(1, cx.full_rows())
+    let columns = columns.max(1);
+    (cx.sizes().limit(Size::BatchCells, columns * cx.full_rows()) / columns).max(1)
 }
 
 /// A stream of batches.
@@ -41,18 +39,25 @@ pub struct Batch {
     pub len: usize,
     /// In the order of their variables.
     pub columns: Vec<(Var, Vec<Id>)>,
+    /// It has one row, and the operator that gets it will get no other batch in this query.
+    pub is_sole: bool,
 }
 
 impl Batch {
     /// Rows that bind nothing.
     pub fn of(len: usize) -> Batch {
-        Batch { len, columns: Vec::new() }
+        Batch { len, columns: Vec::new(), is_sole: false }
+    }
+
+    /// The row with which a query begins.
+    pub fn start() -> Batch {
+        Batch { is_sole: true, ..Batch::of(1) }
     }
 
     /// Rows with these columns, which may have any order.
     pub fn of_columns(len: usize, mut columns: Vec<(Var, Vec<Id>)>) -> Batch {
         columns.sort_unstable_by_key(|(var, _)| *var);
-        Batch { len, columns }
+        Batch { columns, ..Batch::of(len) }
     }
 
     /// Whether each column has a cell for each row, and their variables ascend. All operators rely on both.
@@ -208,7 +213,7 @@ impl Batch {
         } else {
             vars.iter().filter_map(|var| Some(gathered(var, self.get(var)?))).collect()
         };
-        Batch { len: rows.len(), columns }
+        Batch { columns, ..Batch::of(rows.len()) }
     }
 
     pub fn rows_where(&self, mut is_wanted: impl FnMut(usize) -> bool) -> Vec<u32> {
@@ -229,7 +234,7 @@ impl Batch {
 
     pub fn slice(&self, rows: Range<usize>) -> Batch {
         let columns = self.columns.iter().map(|(var, column)| (*var, column[rows.clone()].to_vec()));
-        Batch { len: rows.len(), columns: columns.collect() }
+        Batch { columns: columns.collect(), ..Batch::of(rows.len()) }
     }
 
     /// Copies of its rows, so many at a time.
@@ -293,7 +298,7 @@ pub fn coalesce<'a>(cx: Cx<'a>, mut rows: Rows<'a>, mut least: usize) -> Rows<'a
         while let Some(batch) = rows.try_next().await? {
             // Rows that bind different variables widen each other.
             let cells = (united.len + batch.len) * (united.columns.len() + batch.columns.len());
-            if united.len > 0 && cells > 4 * CELLS_MAX {
+            if united.len > 0 && cells > 4 * cx.sizes().get(Size::BatchCells) {
                 out.emit(std::mem::take(&mut united)).await;
             }
             united.append(batch);

@@ -36,9 +36,6 @@ const CALL_ROWS: usize = 32;
 /// The nanoseconds that count as one row.
 const ROW_STEPS: usize = 64;
 
-/// Planning a join of so many steps takes about a millisecond for each.
-const JOIN_STEPS_MAX: usize = 256;
-
 /// The batches that are on their way through the steps of a query count against its memory beyond this size, which only queries of
 /// hundreds of steps or variables reach.
 const BATCHES_FREE_BYTES: usize = 16 << 20;
@@ -82,7 +79,7 @@ impl Options {
             repeatable: false,
             reads: None,
             spill: None,
-            join_steps_max: JOIN_STEPS_MAX,
+            join_steps_max: env.sizes().get(Size::JoinSteps),
             disabled: Vec::new(),
             cores: Cores::default(),
             purpose: Purpose::Answer,
@@ -137,7 +134,10 @@ pub struct Context<'a> {
 impl<'a> Context<'a> {
     pub fn new(data: &'a dyn Data, mut options: Options, dataset: Dataset) -> Context<'a> {
         let memory = Memory::new(options.limits.memory_bytes_max, options.limits.pool.clone());
-        options.reads.iter_mut().for_each(|reads| options.limits.record_settings(reads));
+        if let Some(reads) = &mut options.reads {
+            reads.limit_by(options.env.sizes());
+            options.limits.record_settings(reads);
+        }
         Context {
             data,
             site: Site::of(data, options.reads.is_some()),

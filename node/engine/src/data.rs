@@ -1,9 +1,10 @@
 //! What the engine reads.
 
 use super::Result;
-use super::ids::{Id, Ids};
+use super::ids::{Id, Ids, KeyTerms};
 use super::terms::EncodedTerms;
 use crate::dataset::Graphs;
+use crate::release::Page;
 use crate::source::Fragments;
 use crate::values::{IdRange, IdRanges, ValueOrder};
 use beam_wire::TermId;
@@ -18,6 +19,29 @@ use std::sync::Arc;
 /// Columns of subjects, predicates, objects and graphs.
 pub type Facts = [Vec<Id>; 4];
 
+/// Some facts of a [`Read`].
+#[derive(Default)]
+pub struct FactPage {
+    /// Facts by the ids of the data's [`Dictionary`].
+    pub numbered: Facts,
+    /// Facts by their terms.
+    pub others: Vec<Fact>,
+}
+
+impl Page for FactPage {}
+
+impl FactPage {
+    /// A page of facts without ids.
+    pub fn of(others: Vec<Fact>) -> FactPage {
+        FactPage { numbered: Facts::default(), others }
+    }
+
+    /// The number of its facts.
+    pub fn len(&self) -> usize {
+        self.numbered[0].len() + self.others.len()
+    }
+}
+
 /// The facts and terms of one version.
 pub trait Data: Send + Sync {
     /// The ids that it has for terms already. None if it is on other nodes.
@@ -31,7 +55,7 @@ pub trait Data: Send + Sync {
     }
 
     /// Each matching fact once, in any order. Items may be empty: each takes a bounded amount of work.
-    fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>>;
+    fn facts<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxStream<'a, Result<FactPage>>;
 
     /// Whether the access paths with these hashes certainly have the same facts at another index of its epoch.
     fn is_same_at(&self, _other: beam_wire::LogIndex, _paths: &[u64]) -> bool {
@@ -193,7 +217,7 @@ pub struct Read {
 
 impl Read {
     /// The pattern of a key.
-    pub fn pattern(&self, ids: &Ids<'_>, key: &[Id; 3], graph: GraphPattern) -> Result<Pattern> {
+    pub fn pattern(&self, ids: KeyTerms<'_>, key: &[Id; 3], graph: GraphPattern) -> Result<Pattern> {
         let term = |i: usize| self.given[i].then(|| ids.term_id(key[i])).transpose();
         Ok(Pattern { subject: term(0)?, predicate: term(1)?, object: term(2)?, graph })
     }

@@ -1,15 +1,18 @@
 //! The numbers that stand for terms in one query: those of the data's dictionary, and after them those of all other terms.
 
 use super::Result;
-use super::data::Dictionary;
+use super::data::{Data, Dictionary, FactPage, Facts, Read};
 use super::memory::Held;
 use super::values::IdRange;
+use crate::QueryError;
 use beam_rdf::convert::from_oxrdf;
 use beam_segments::numbering::Numbering;
 use beam_wire::{TermId, codec};
 use foldhash::HashMap;
+use futures::stream::{BoxStream, StreamExt};
 use std::collections::hash_map::Entry;
 use std::hash::BuildHasher;
+use std::ops::Range;
 use std::sync::{Mutex, MutexGuard};
 
 /// The number of a term.
@@ -21,6 +24,9 @@ pub const UNBOUND: Id = Id::MAX;
 /// The memory of a term in both directions, or of a text beside its bytes.
 const ENTRY_BYTES: usize = 64;
 
+/// Released ids are skipped up to this one, which leaves as many for the terms that are in use at a time.
+const SKIPPED_MAX: Id = Id::MAX / 2;
+
 /// Gives each term one id.
 pub struct Ids<'a> {
     dictionary: Option<&'a dyn Dictionary>,
@@ -28,7 +34,26 @@ pub struct Ids<'a> {
     own: Mutex<Own>,
 }
 
+/// Reads the terms of the ids that a [`Read`] has. Unlike [`Ids`], it cannot give out new ones.
+#[derive(Clone, Copy)]
+pub struct KeyTerms<'a>(&'a Ids<'a>);
+
+impl KeyTerms<'_> {
+    /// See [`Ids::term_id`].
+    pub fn term_id(self, id: Id) -> Result<TermId> {
+        self.0.term_id(id)
+    }
+
+    /// See [`Ids::term_ids`].
+    pub fn term_ids(self, ids: &[Id]) -> Result<Vec<TermId>> {
+        self.0.term_ids(ids)
+    }
+}
+
+/// The terms that the dictionary lacks. They are numbered from `first` on, without the `released` ids.
 struct Own {
+    first: Id,
+    released: Range<Id>,
     terms: Vec<TermId>,
     ids: Numbering,
     /// Encoded terms that the query has written or computed.
@@ -38,7 +63,7 @@ struct Own {
 }
 
 impl Own {
-    fn number(&mut self, terms: &[TermId]) -> Result<Vec<u32>> {
+    fn number(&mut self, terms: &[TermId]) -> Result<Vec<Id>> {
         let hash = |TermId([kind, rest @ ..]): &TermId| {
             (self.encoded.hasher().hash_one((u128::from_le_bytes(*rest), kind)) >> 32) as u32
         };
@@ -49,7 +74,30 @@ impl Own {
             |own, i, number| own[number] == terms[i],
             |own, i| own.push(terms[i]),
         );
+        numbers.iter_mut().for_each(|number| *number = self.id_at(*number));
         self.account().map(|()| numbers)
+    }
+
+    /// The id of the term at a position.
+    #[inline]
+    fn id_at(&self, position: u32) -> Id {
+        let id = self.first + position;
+        if id < self.released.start { id } else { id + (self.released.end - self.released.start) }
+    }
+
+    /// The term with an id that is not released; anything for an unbound one.
+    #[inline]
+    fn term(&self, id: Id) -> TermId {
+        let skipped = if id < self.released.start { 0 } else { self.released.end - self.released.start };
+        *self.terms.get((id - self.first - skipped) as usize).unwrap_or(&TermId::DEFAULT_GRAPH)
+    }
+
+    fn check_unreleased(&self, ids: &[Id]) -> Result<()> {
+        if !self.released.is_empty() && ids.iter().any(|id| self.released.contains(id)) {
+            let message = "it has used an id after its release, which is a bug in Beam: please report the query";
+            return Err(QueryError::Evaluation(message.into()));
+        }
+        Ok(())
     }
 
     fn bytes(&self) -> usize {
@@ -64,8 +112,14 @@ impl Own {
 impl<'a> Ids<'a> {
     pub(super) fn new(dictionary: Option<&'a dyn Dictionary>, held: Held) -> Ids<'a> {
         let (terms, ids, encoded) = Default::default();
-        let own = Mutex::new(Own { terms, ids, encoded, text_bytes: 0, held });
-        Ids { dictionary, first_own: dictionary.map_or(0, Dictionary::ids), own }
+        let first = dictionary.map_or(0, Dictionary::ids);
+        let own = Mutex::new(Own { first, released: 0..0, terms, ids, encoded, text_bytes: 0, held });
+        Ids { dictionary, first_own: first, own }
+    }
+
+    /// What a reader of facts may do with these ids.
+    pub fn key_terms(&self) -> KeyTerms<'_> {
+        KeyTerms(self)
     }
 
     /// The ids of terms.
@@ -77,7 +131,7 @@ impl<'a> Ids<'a> {
         let distinct = Vec::from_iter(runs().map(|run| run[0]));
         let known = dictionary.search(&distinct)?;
         let others = Vec::from_iter(distinct.iter().zip(&known).filter(|(_, id)| id.is_none()).map(|(term, _)| *term));
-        let mut others = self.own().number(&others)?.into_iter().map(|number| self.first_own + number);
+        let mut others = self.own().number(&others)?.into_iter();
         let ids = known.into_iter().filter_map(|id| id.or_else(|| others.next()));
         Ok(ids.zip(runs()).flat_map(|(id, run)| std::iter::repeat_n(id, run.len())).collect())
     }
@@ -91,19 +145,20 @@ impl<'a> Ids<'a> {
 
     /// The terms with some ids; anything for unbound ones.
     pub fn term_ids(&self, ids: &[Id]) -> Result<Vec<TermId>> {
-        let of = |own: &Own, id: &Id| *own.terms.get((id - self.first_own) as usize).unwrap_or(&TermId::DEFAULT_GRAPH);
         let Some(dictionary) = self.dictionary else {
             let own = self.own();
-            return Ok(ids.iter().map(|id| of(&own, id)).collect());
+            own.check_unreleased(ids)?;
+            return Ok(ids.iter().map(|id| own.term(*id)).collect());
         };
         let mut terms = dictionary.term_ids(ids)?;
         if self.has_own(ids) {
             let own = self.own();
+            own.check_unreleased(ids)?;
             terms
                 .iter_mut()
                 .zip(ids)
                 .filter(|(_, id)| **id >= self.first_own)
-                .for_each(|(term, id)| *term = of(&own, id));
+                .for_each(|(term, id)| *term = own.term(*id));
         }
         Ok(terms)
     }
@@ -121,10 +176,20 @@ impl<'a> Ids<'a> {
         ids.iter().fold(false, |any, id| any | (self.first_own..UNBOUND).contains(id))
     }
 
-    /// Facts as columns of ids.
-    pub fn facts(&self, facts: &[beam_wire::Fact]) -> Result<super::Facts> {
-        let column = |term: fn(&beam_wire::Fact) -> TermId| self.number(facts.iter().map(term));
-        Ok([column(|f| f.subject)?, column(|f| f.predicate)?, column(|f| f.object)?, column(|f| f.graph)?])
+    /// The facts of a page as columns of ids.
+    pub(super) fn facts(&self, page: FactPage) -> Result<Facts> {
+        let FactPage { numbered: mut columns, others } = page;
+        if !others.is_empty() {
+            let column = |term: fn(&beam_wire::Fact) -> TermId| self.number(others.iter().map(term));
+            let more = [column(|f| f.subject)?, column(|f| f.predicate)?, column(|f| f.object)?, column(|f| f.graph)?];
+            columns.iter_mut().zip(more).for_each(|(column, more)| column.extend(more));
+        }
+        Ok(columns)
+    }
+
+    /// The facts of a read as columns of ids. The stream holds none of these ids between its items.
+    pub(super) fn read<'r>(&'r self, data: &'r dyn Data, read: Read) -> BoxStream<'r, Result<Facts>> {
+        data.facts(self.key_terms(), read).map(move |page| self.facts(page?)).boxed()
     }
 
     /// The id of a term whose text is kept. A triple term that nests too deep is unbound.
@@ -146,7 +211,11 @@ impl<'a> Ids<'a> {
     pub fn term_id(&self, id: Id) -> Result<TermId> {
         match self.dictionary {
             Some(dictionary) if id < self.first_own => dictionary.term_id(id),
-            _ => Ok(self.own().terms[(id - self.first_own) as usize]),
+            _ => {
+                assert_ne!(id, UNBOUND, "an unbound variable has no term");
+                let own = self.own();
+                own.check_unreleased(&[id]).map(|()| own.term(id))
+            }
         }
     }
 
@@ -157,24 +226,63 @@ impl<'a> Ids<'a> {
 
     /// The next id that will be given out.
     pub(super) fn end(&self) -> Id {
-        self.first_own + self.own().terms.len() as Id
+        let own = self.own();
+        own.id_at(own.terms.len() as u32)
     }
 
     pub(super) fn bytes(&self) -> usize {
         self.own().bytes()
     }
 
-    /// Takes back the ids from an earlier [`Ids::end`] on. Nothing may hold them any more.
-    pub(super) fn release(&self, end: Id) -> Result<()> {
+    /// Takes back the ids from an earlier [`Ids::end`] on, which is the same in each call. `survivors` get new ids.
+    pub(super) fn release<'s>(&self, end: Id, survivors: impl Iterator<Item = &'s mut Id>) -> Result<()> {
+        let next = self.end();
         let own = &mut *self.own();
+        assert!(own.released.is_empty() || own.released.start == end, "another release has kept other ids");
+
+        let survivors = Vec::from_iter(survivors.filter(|id| (end..UNBOUND).contains(&**id)));
+        let surviving_terms = Vec::from_iter(survivors.iter().map(|id| own.term(**id)));
+        let mut released_texts: HashMap<_, _> = own.encoded.extract_if(|id, _| *id >= end).collect();
+
         let terms = std::mem::take(&mut own.terms);
         own.ids = Numbering::default();
-        own.encoded.retain(|id, _| *id < end);
+        own.released = end..if next <= SKIPPED_MAX { next } else { end };
+        own.number(&terms[..(end - own.first) as usize])?;
+        for (id, new_id) in survivors.into_iter().zip(own.number(&surviving_terms)?) {
+            own.encoded.extend(released_texts.remove(id).map(|text| (new_id, text)));
+            *id = new_id;
+        }
+
         own.text_bytes = own.encoded.values().map(|text| text.len()).sum();
-        own.number(&terms[..(end - self.first_own) as usize]).map(drop)
+        own.account()
     }
 
     fn own(&self) -> MutexGuard<'_, Own> {
         self.own.lock().expect("no holder panics")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{MEMORY_BYTES, Memory, Pool};
+    use oxrdf::NamedNode;
+
+    #[test]
+    fn a_released_id_stands_for_no_term_and_a_survivor_keeps_its_text() {
+        let ids = Ids::new(None, Memory::new(MEMORY_BYTES, Pool::default()).hold("its terms"));
+        let add = |name: &str| ids.add(NamedNode::new_unchecked(format!("x:{name}"))).unwrap();
+        let constant = add("constant");
+        let end = ids.end();
+        let released = add("released");
+        let mut survivor = add("survivor");
+        let terms = ids.term_ids(&[constant, survivor]).unwrap();
+
+        ids.release(end, [&mut survivor].into_iter()).unwrap();
+
+        assert!(![survivor, add("new"), add("released")].contains(&released));
+        assert!(ids.term_id(released).is_err() && ids.term_ids(&[released]).is_err());
+        assert_eq!(ids.term_ids(&[constant, survivor]).unwrap(), terms);
+        assert!(ids.with_encoded(|texts| texts.contains_key(&survivor)));
     }
 }

@@ -1,19 +1,22 @@
 //! What the joins of a query keep from one batch to the next: hash tables, adjacency lists, and the counts that decide about both.
 
+use crate::Result;
 use crate::access::{KeyCount, TableCosts, TableState};
-use crate::batch::Var;
+use crate::batch::{Batch, Var};
 use crate::bits::Bits;
 use crate::context::lock;
 use crate::data::Indexed;
 use crate::dataset::Graphs;
 use crate::expression::Memo;
-use crate::ids::Id;
+use crate::ids::{Id, Ids};
 use crate::memory::Held;
 use crate::operators::{ChangedKeys, Gathering};
+use crate::plan::Runs;
 use crate::table::Table;
 use beam_wire::TermId;
 use bytes::Bytes;
 use foldhash::HashMap;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 
@@ -30,6 +33,8 @@ pub struct Kept {
     pub filters: Mutex<HashMap<(usize, Var), Option<Bytes>>>,
     /// At an api node, the languages of the texts in the current batch.
     pub languages: Mutex<HashMap<Id, TermId>>,
+    /// The rows of the subqueries that must not run again.
+    pub settled: Mutex<BTreeMap<SettledKey, Settled>>,
     pub gathering: Gathering,
     largest_scan: AtomicUsize,
 }
@@ -58,6 +63,20 @@ pub struct HashTable {
     pub _held: Held,
 }
 
+/// A subquery, and the bindings with which it has run.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct SettledKey {
+    pub step: usize,
+    pub bindings: Vec<(Var, TermId)>,
+}
+
+/// The rows of one run of a subquery.
+pub struct Settled {
+    pub rows: Arc<Batch>,
+    pub runs: Runs,
+    pub _held: Held,
+}
+
 /// The number of a pattern, and the position of its key: 0 for the subject, 2 for the object.
 pub type IndexKey = (usize, usize);
 
@@ -72,12 +91,19 @@ pub struct Index {
 }
 
 impl Kept {
-    /// Drops all that holds ids.
-    pub fn clear(&self) {
-        lock(&self.tables).clear();
-        lock(&self.indexes).clear();
-        lock(&self.memos).clear();
-        lock(&self.languages).clear();
+    /// Releases the ids from `end` on. What can be built again is dropped, and settled rows get new ids.
+    pub fn release(&self, ids: &Ids<'_>, end: Id) -> Result<()> {
+        // Each field is named, so that a new one cannot be forgotten. The ignored ones hold no ids.
+        let Kept { tables, indexes, memos, languages, settled, filters: _, gathering: _, largest_scan: _ } = self;
+        lock(tables).clear();
+        lock(indexes).clear();
+        lock(memos).clear();
+        lock(languages).clear();
+
+        let mut settled = lock(settled);
+        settled.retain(|_, settled| settled.runs == Runs::Once);
+        let columns = settled.values_mut().flat_map(|settled| &mut Arc::make_mut(&mut settled.rows).columns);
+        ids.release(end, columns.flat_map(|(_, column)| column))
     }
 
     pub fn table_state(&self, key: &TableKey) -> TableState {

@@ -10,6 +10,7 @@ use super::explain::explain;
 use super::terms::{EncodedTerms, Slices};
 use crate::{Query, QueryError, Reads};
 use async_fn_stream::try_fn_stream;
+use beam_wire::env::Size;
 use beam_wire::message::api::Shape;
 use beam_wire::message::options::Purpose;
 use beam_wire::message::query::{Operator, Wanted};
@@ -21,7 +22,7 @@ use futures::stream::{BoxStream, TryStreamExt};
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The size at which a part of a result is sent: far below the frame limit, and large enough that the overhead of a frame is
+/// The usual [`Size::ResultChunkBytes`]: far below the frame limit, and large enough that the overhead of a frame is
 /// negligible.
 pub const CHUNK_BYTES: usize = 128 << 10;
 
@@ -77,7 +78,7 @@ fn answer<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStre
         let vars = compiled.columns.iter().copied().collect();
         let is_graph = compiled.shape == Shape::Graph;
         let mut encoder = Encoder { cx, columns: &compiled.columns, is_graph, labels: HashMap::default() };
-        let mut rows = compiled.root.run(cx, Batch::of(1), &vars);
+        let mut rows = compiled.root.run(cx, Batch::start(), &vars);
         while wanted != Wanted::Plan
             && let Some(batch) = rows.try_next().await?
         {
@@ -108,6 +109,9 @@ fn answer<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStre
         }
         let plan = if wanted == Wanted::Result { Vec::new() } else { explain(cx, &compiled, count, began).await? };
         let reads = cx.reads.as_ref().map(|reads| std::mem::take(&mut *lock(reads))).unwrap_or_default();
+        if reads.is_widened() {
+            cx.sizes().note_reached(Size::ReadPaths);
+        }
         out.emit(Event::End(Summary { facts: cx.facts.load(Relaxed), plan, reads })).await;
         Ok(())
     }))
@@ -131,7 +135,7 @@ impl Encoder<'_> {
         let width = codec::encode(&self.columns.len());
         let mut bytes = vec![0; HEADER];
         bytes.reserve((64 * rows.len() * self.columns.len()).min(CHUNK_BYTES + 4096));
-        while bytes.len() < CHUNK_BYTES
+        while (rows.start == first || !self.cx.sizes().is_reached(Size::ResultChunkBytes, bytes.len()))
             && let Some(row) = rows.next()
         {
             let start = bytes.len();

@@ -51,6 +51,8 @@ pub enum Modifier {
 pub struct Group {
     pub keys: Bits,
     pub aggregates: Vec<Aggregation>,
+    /// It has SAMPLE or GROUP_CONCAT, and its input has no order.
+    pub depends_on_order: bool,
 }
 
 pub struct Aggregation {
@@ -72,7 +74,7 @@ pub enum Function {
 
 #[derive(Clone)]
 pub struct Sort {
-    /// True for descending.
+    /// True for descending. Without keys, rows are sorted by the ids of all their terms.
     pub keys: Vec<(Var, bool)>,
     /// No more rows are needed.
     pub limit: usize,
@@ -85,6 +87,8 @@ pub struct Join {
     pub mentions: Bits,
     /// Nothing above it holds ids from one batch to the next.
     pub releases: bool,
+    /// One of its steps [is volatile](Step::is_volatile).
+    pub is_volatile: bool,
     pub consumer: Consumer,
     /// It is one of very many [parts](Action::Part), so it takes the most promising step without planning ahead.
     pub is_part: bool,
@@ -219,6 +223,8 @@ pub struct Path {
     pub text: String,
     pub ends: [Slot; 2],
     pub may_be_empty: bool,
+    /// If one of these variables is bound, an end has a term of the row around an EXISTS, and counts as a constant.
+    pub witnesses: Bits,
     pub edges: Vec<Edge>,
     /// Matches all facts. The patterns of all edges have its subject and object.
     pub any: Triple,
@@ -244,6 +250,18 @@ pub struct Subquery {
     pub pushable: Bits,
     pub forced: Bits,
     pub role: Role,
+    pub runs: Runs,
+}
+
+/// How often a subquery may run for one key.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Runs {
+    /// Each run has the same rows.
+    AsNeeded,
+    /// Its rows depend on chance, or on which ones a LIMIT has met first.
+    Once,
+    /// The same inside of EXISTS. The key stands for one outer row, and does not come again after that row.
+    OnceForEachOuterRow,
 }
 
 pub enum Role {
@@ -297,6 +315,10 @@ impl Function {
 }
 
 impl Sort {
+    pub const fn by_terms() -> Sort {
+        Sort { keys: Vec::new(), limit: usize::MAX }
+    }
+
     pub fn vars(&self) -> impl Iterator<Item = Var> {
         self.keys.iter().map(|(var, _)| *var)
     }
@@ -398,7 +420,8 @@ impl Step {
     /// Whether it has another result for each of several equal rows.
     pub fn is_volatile(&self) -> bool {
         match &self.action {
-            Action::Part { join, .. } => join.steps.iter().any(Step::is_volatile),
+            Action::Part { join, .. } | Action::Correlated { pattern: join, .. } => join.is_volatile,
+            Action::Union(branches) => branches.iter().any(|branch| branch.is_volatile),
             Action::Bind(_, expression) | Action::Filter(expression) => expression.uses.volatile,
             _ => false,
         }
@@ -418,7 +441,7 @@ impl Step {
 impl Join {
     /// What it provides of the variables that are needed. Equal rows cannot share a weight if a step treats each differently.
     pub fn provides(&self, needed: &Bits) -> Bits {
-        if self.steps.iter().any(Step::is_volatile) { needed.without(WEIGHT) } else { needed.clone() }
+        if self.is_volatile { needed.without(WEIGHT) } else { needed.clone() }
     }
 
     /// Those of some steps that are still of use when these variables are bound.

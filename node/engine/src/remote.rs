@@ -1,8 +1,8 @@
 //! Data on other nodes, read by look-ups.
 
 use super::Result;
-use super::data::{Data, Facts, Read};
-use super::ids::{Id, Ids, UNBOUND};
+use super::data::{Data, FactPage, Read};
+use super::ids::{Id, KeyTerms, UNBOUND};
 use super::terms::EncodedTerms;
 use crate::QueryError;
 use crate::source::{BATCH_MAX, Fragments, Source};
@@ -44,12 +44,12 @@ impl Data for Remote<'_> {
     }
 
     /// A look-up that is cut off is repeated with a higher limit or fewer patterns; a single large pattern is read in pages.
-    fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
+    fn facts<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxStream<'a, Result<FactPage>> {
         Box::pin(try_fn_stream(move |out| async move {
             let graphs = read.graphs.patterns();
             let pattern = |i: usize| read.pattern(ids, &read.keys[i / graphs.len()], graphs[i % graphs.len()]);
             let mut rest = 0..read.keys.len() * graphs.len();
-            let mut together = BATCH_MAX;
+            let mut together = self.sizes.limit(Size::LookupKeys, rest.len());
             let mut returned = HashSet::default();
             let first_facts = self.sizes.get(Size::FirstFacts);
             let batch_rows = self.sizes.get(Size::BatchRows);
@@ -69,11 +69,11 @@ impl Data for Remote<'_> {
                 {
                     found.facts.truncate(first_facts);
                     let first: HashSet<_> = found.facts.iter().copied().collect();
-                    out.emit(ids.facts(&std::mem::take(&mut found.facts))?).await;
+                    out.emit(FactPage::of(std::mem::take(&mut found.facts))).await;
                     while let Some(mut page) = pages.try_next().await? {
                         page.retain(|fact| read.graphs.contains(&fact.graph) && !first.contains(fact));
                         for facts in page.chunks(batch_rows) {
-                            out.emit(ids.facts(facts)?).await;
+                            out.emit(FactPage::of(facts.to_vec())).await;
                         }
                     }
                     rest.start += 1;
@@ -87,7 +87,7 @@ impl Data for Remote<'_> {
                     return Err(self.too_many());
                 }
                 for facts in found.facts.chunks(batch_rows) {
-                    out.emit(ids.facts(facts)?).await;
+                    out.emit(FactPage::of(facts.to_vec())).await;
                 }
             }
             Ok(())

@@ -8,6 +8,7 @@ use super::table::KeySet;
 use crate::QueryError;
 use beam_disk::budget::Share;
 use beam_segments::numbering::ABSENT;
+use beam_wire::env::Size;
 use beam_wire::{CallError, Code, codec};
 use futures::stream::{self, StreamExt};
 use std::fs::File;
@@ -35,7 +36,8 @@ pub struct Spilled {
 impl Spilled {
     /// Whether an operator that holds this much should go on with files.
     pub fn is_due(cx: Cx<'_>, held: usize) -> bool {
-        cx.options.spill.is_some() && held > cx.memory.max / SMALL_DIVISOR && !cx.memory.can_spare(0)
+        let lacks_memory = held > cx.memory.max / SMALL_DIVISOR && !cx.memory.can_spare(0);
+        cx.options.spill.is_some() && (lacks_memory || cx.sizes().is_reached(Size::SpilledBytes, held))
     }
 
     pub fn create(cx: Cx<'_>) -> Result<Spilled> {

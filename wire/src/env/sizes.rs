@@ -82,6 +82,39 @@ sizes! {
     EntryFacts = 16_384, tiny 12;
     /// The bytes of a part of a large transaction, before compression and without its last fact.
     PartBytes = crate::message::log::BODY_BYTES_MAX - 1024, tiny 2 << 10;
+    /// The bytes of facts that a client puts into the entry that commits them. More are sent in parts.
+    CommitBytes = 32 << 10, tiny 512;
+    /// With more access paths, a read set is widened to their predicates, and then to everything.
+    ReadPaths = crate::command::READS_MAX, tiny 32;
+
+    /// A long scan releases its ids when they take so many bytes. Usually the memory of its query decides.
+    ReleasedBytes = usize::MAX, tiny 1 << 10;
+    /// An operator that holds so many bytes goes on with files. Usually the memory of its query decides.
+    SpilledBytes = usize::MAX, tiny 4 << 10;
+    /// A batch of very many columns has fewer rows, so that it has at most so many cells: 16 MiB.
+    BatchCells = 256 * 16_384, tiny 256;
+    /// A join of more steps runs in parts. Planning so many takes about a millisecond for each.
+    JoinSteps = 256, tiny 32;
+    /// An api node reads bound graphs one by one, up to this many. Each multiplies the patterns of a look-up.
+    BoundGraphs = 8, tiny 2;
+    /// Finding a key or a graph takes as long as reading so many rows. That decides whether graphs are read whole.
+    SeekRows = 128, tiny 2;
+    /// The patterns in one look-up of a query.
+    LookupKeys = crate::message::view::KEYS_MAX, tiny 14;
+    /// The facts in one reply to a look-up. With the positions of their patterns they take less than 256 KiB.
+    ReplyFacts = 3_500, tiny 24;
+    /// The term ids of the keys in one request for a fragment. They fill about half of its 1 MiB.
+    FragmentIds = 32_768, tiny 20;
+    /// With more keys for each view, a fragment goes to all partitions, and its keys are not sorted.
+    SpreadKeys = 32, tiny 1;
+    /// If so many first cells of a column hardly repeat, a view sends it without looking for further repetitions.
+    ProbedCells = 1024, tiny 4;
+    /// The bytes at which a chunk of a result is sent.
+    ResultChunkBytes = 128 << 10, tiny 1 << 10;
+    /// The bytes at which a view ends a page of a result, and waits to be asked for the next.
+    ResultPageBytes = 1 << 20, tiny 8 << 10;
+    /// The export of a larger graph is a copy, since only a copy keeps its version for as long as the output takes.
+    SmallGraphFacts = 250_000, tiny 20;
 }
 
 /// A value for each [`Size`], and which of them were reached. Clones share that.
@@ -130,6 +163,12 @@ impl Sizes {
     #[inline]
     pub fn is_exceeded(&self, size: Size, count: usize) -> bool {
         self.is_reached(size, count.saturating_sub(1))
+    }
+
+    /// A count, or a size if that is smaller. The size then counts as reached.
+    #[inline]
+    pub fn limit(&self, size: Size, count: usize) -> usize {
+        if self.is_exceeded(size, count) { self.get(size) } else { count }
     }
 
     /// Notes that work was divided or decided by a size.

@@ -5,7 +5,7 @@
 //! 3. It looks for conflicts with what was committed meanwhile, and commits.
 //!
 //! A small revert has read the subjects and predicates that it changes, so a write between the last two steps makes it begin again. A
-//! read set holds no more than [`READS_MAX`] of those, and a wider one would conflict with every write of a busy cluster. So a large revert
+//! read set holds no more than [`Size::ReadPaths`] of those, and a wider one would conflict with every write of a busy cluster. So a large revert
 //! commits without reads, and afterwards reports the conflicts of those few milliseconds.
 
 use super::conflicts::{Conflicts, subjects};
@@ -13,7 +13,8 @@ use super::inverse::{Counts, Inverse};
 use super::{IDLE_MAX, Past};
 use crate::bulk::Parts;
 use crate::transact::{Preconditions, judge, too_large};
-use beam_wire::command::{AccessPath, Builder, Bulk, Command, READS_MAX, Verdict, Writer};
+use beam_wire::command::{AccessPath, Builder, Bulk, Command, Verdict, Writer};
+use beam_wire::env::Size;
 use beam_wire::message::history::{ApiRevert, CONFLICTS_LISTED_MAX, OnConflict, Revert, RevertReply, Reverted};
 use beam_wire::message::view::{Changed, GraphChoice, KEYS_MAX, Span};
 use beam_wire::quic::Handle;
@@ -88,7 +89,7 @@ impl Past {
         let (mut pages, mut changes) = (self.sources.fanout.difference(span.clone(), None, IDLE_MAX), Vec::new());
         while let Some(page) = pages.try_next().await? {
             changes.extend(page);
-            if changes.len() > READS_MAX.min(KEYS_MAX) {
+            if changes.len() > KEYS_MAX || self.env.sizes().is_exceeded(Size::ReadPaths, changes.len()) {
                 return Ok(None);
             }
         }

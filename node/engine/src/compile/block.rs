@@ -3,13 +3,16 @@
 //! A variable that every row binds may be bound early, by anything: the rows that remain agree on it. But FILTER, BIND, OPTIONAL and
 //! MINUS notice whether one of the others is bound. So they run after the earlier steps that mention it, and the pattern is
 //! *sensitive* to it: it is hidden from the pattern, and compared afterwards.
+//!
+//! A *volatile* step, such as `BIND(UUID() AS ?id)`, must run once for each solution of the steps before it. So it follows
+//! all of these, and no later step that multiplies rows may overtake it. If its pattern is joined with another one, the
+//! pattern becomes a subquery that [runs once](Runs).
 
 use super::Compiler;
 use super::formulas::Constant;
-use crate::Result;
 use crate::batch::Var;
 use crate::bits::Bits;
-use crate::plan::{Action, Consumer, Join, Node, Role, Step, Subquery};
+use crate::plan::{Action, Consumer, Join, Mode, Modifier, Node, Role, Runs, Step, Subquery};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
@@ -18,14 +21,6 @@ const STEPS_PER_NESTED_JOIN: usize = 8;
 
 /// The work of comparing two small sets of variables, in nanoseconds.
 const COMPARISON_STEPS: usize = 10;
-
-/// The variables of the rows around an EXISTS.
-#[derive(Clone, Default)]
-pub struct Outer {
-    /// The variables that every outer row binds. They count as constants.
-    pub certain: Bits,
-    pub maybe: Bits,
-}
 
 /// The steps of a pattern, and what is known of its rows.
 #[derive(Default)]
@@ -106,6 +101,12 @@ impl Compiler<'_> {
             self.owed_steps += recent.len() * (COMPARISON_STEPS + uncertain.heap_bytes());
             step.after = recent.filter(|i| block.steps[*i].mentions.meets(&uncertain)).collect();
         }
+        if step.is_volatile() {
+            step.after = self.recent(block.steps.len()).collect();
+            block.volatile = true;
+        } else if block.volatile && matches!(step.action, Action::Correlated { mode: Mode::Optional, .. }) {
+            step.after |= &self.recent(block.steps.len()).filter(|i| block.steps[*i].is_volatile()).collect();
+        }
         block.sensitive |= &(reads & &uncertain);
         block.maybe |= &step.binds;
         block.steps.push(step);
@@ -115,15 +116,6 @@ impl Compiler<'_> {
     /// [parts](super::parts).
     pub(super) fn recent(&self, position: usize) -> Range<usize> {
         position.saturating_sub(self.cx.options.join_steps_max)..position
-    }
-
-    /// Compiles a pattern that is evaluated for each of these outer rows.
-    pub(super) fn within(&mut self, rows: Outer, compile: impl FnOnce(&mut Self) -> Result<Block>) -> Result<Block> {
-        self.owed_steps += rows.certain.heap_bytes() + rows.maybe.heap_bytes();
-        let outer = std::mem::replace(&mut self.outer, rows);
-        let block = compile(self);
-        self.outer = outer;
-        block
     }
 
     /// Joins two blocks.
@@ -141,61 +133,87 @@ impl Compiler<'_> {
         }
         let right = self.embed(right, &left.maybe);
         let first = left.steps.len();
-        left.append(right);
+        if left.volatile {
+            // A hint for one of these variables would multiply the rows before the volatile step.
+            left.sensitive |= &right.maybe;
+        }
         if must_follow {
-            let before: Bits = self.recent(first).collect();
-            left.steps[first..].iter_mut().for_each(|step| step.after |= &before);
+            self.append_after(&mut left, right);
+        } else {
+            left.append(right);
         }
         self.owed_steps += (left.steps.len() - first) * self.recent(left.steps.len()).len();
         left
     }
 
-    /// A block with the same rows, even if the variables `outside` are bound before it.
-    pub(super) fn embed(&mut self, block: Block, outside: &Bits) -> Block {
+    /// Joins a block whose steps follow all steps so far.
+    pub(super) fn append_after(&self, block: &mut Block, later: Block) {
+        let first = block.steps.len();
+        let before: Bits = self.recent(first).collect();
+        block.append(later);
+        block.steps[first..].iter_mut().for_each(|step| step.after |= &before);
+    }
+
+    /// A block with the same rows, even if the variables `outside` are bound before it, and however often it runs.
+    pub(super) fn embed(&mut self, mut block: Block, outside: &Bits) -> Block {
+        if block.volatile {
+            block = self.sealed(block, &Bits::default(), |_, node| node);
+        }
         let hidden = self.hidden(&block, outside);
         if hidden.is_empty() { block } else { self.hide(block, &hidden, Role::Plain) }
     }
 
     /// Those of the variables outside that would change the rows of a block if they were bound before it.
-    fn hidden(&self, block: &Block, outside: &Bits) -> Bits {
-        let hidden = if block.volatile { &block.maybe | outside } else { &block.sensitive & outside };
-        &hidden - &self.outer.certain
+    pub(super) fn hidden(&self, block: &Block, outside: &Bits) -> Bits {
+        &(&block.sensitive & outside) - &self.outer.certain
     }
 
-    /// A block that runs without some variables.
+    /// A block that runs without some variables. It is not volatile.
     pub(super) fn hide(&mut self, block: Block, hidden: &Bits, role: Role) -> Block {
-        let outline = Block { sensitive: &block.sensitive - hidden, volatile: false, ..block.outline() };
+        let block = self.with_outer_terms(block, hidden);
+        let outline = Block { sensitive: &block.sensitive - hidden, ..block.outline() };
         let forced = &outline.sensitive | &self.each_graph;
         let node = Box::new(Node::Join(self.join(block)));
         let pushable = &(&outline.certain - hidden) | &forced;
-        self.subquery(outline, Subquery { node, pushable, forced, role })
+        self.subquery(outline, Subquery { node, pushable, forced, role, runs: Runs::AsNeeded })
     }
 
     /// A block with a modifier, which allows that the `pushable` variables are bound below it.
     pub(super) fn sealed(
         &mut self,
-        block: Block,
+        mut block: Block,
         pushable: &Bits,
         modify: impl FnOnce(&mut Self, Node) -> Node,
     ) -> Block {
-        let allowed = match &block.steps[..] {
-            _ if block.volatile => Bits::default(),
-            [Step { action: Action::Subquery(below), .. }] => &below.pushable & &block.certain,
-            _ => block.certain.clone(),
-        };
-        let pushable = &(pushable & &allowed) - &block.sensitive;
-        // Inside of EXISTS, an outer variable is a constant also where it cannot be pushed, as below a LIMIT. The block then runs for
-        // each outer row by itself, and is sensitive to that variable.
-        let correlated =
-            if self.outer.maybe.is_empty() { Bits::default() } else { &self.outer.maybe & &block.mentions() };
-        let sensitive = if correlated.is_subset(&pushable) { Bits::default() } else { correlated };
+        let mut runs = Runs::AsNeeded;
+        let mut allowed = pushable & &block.certain;
+        if block.volatile {
+            let outer_row = self.outer_row();
+            block.sensitive |= &outer_row.into_iter().collect();
+            runs = if outer_row.is_some() { Runs::OnceForEachOuterRow } else { Runs::Once };
+            allowed = Bits::default();
+        } else if let [Step { action: Action::Subquery(below), .. }] = &block.steps[..] {
+            runs = below.runs;
+            allowed = if matches!(below.role, Role::EachKey) { Bits::default() } else { &allowed & &below.pushable };
+        }
+
+        // Inside of EXISTS, an outer variable is a constant also where it cannot be pushed, as below a LIMIT. The block
+        // then runs for each outer row by itself, and is sensitive to that variable.
+        let outer = &self.outer.maybe | &self.outer_constants();
+        let correlated = if outer.is_empty() { outer } else { &outer & &(&block.mentions() | &block.sensitive) };
+        let is_for_each_key = !self.each_graph.is_empty() || !correlated.is_subset(&allowed);
+        let sensitive = if is_for_each_key { correlated } else { &correlated & &block.sensitive };
         let forced = &self.each_graph | &sensitive;
-        let (pushable, role) =
-            if forced.is_empty() { (pushable, Role::Plain) } else { (forced.clone(), Role::EachKey) };
+        let pushable = if is_for_each_key { forced.clone() } else { &(&allowed - &block.sensitive) | &forced };
+        let role = if is_for_each_key { Role::EachKey } else { Role::Plain };
+
         let outline = Block { sensitive, volatile: false, ..block.outline() };
         let input = self.node(block);
         let node = Box::new(modify(self, input));
-        self.subquery(outline, Subquery { node, pushable, forced, role })
+        if matches!(*node, Node::Modified { modifier: Modifier::Slice { .. }, .. }) && outline.sensitive.is_empty() {
+            runs = Runs::Once;
+        }
+        self.subquery(outline, Subquery { node, pushable, forced, role, runs })
     }
 
     fn subquery(&mut self, outline: Block, subquery: Subquery) -> Block {
@@ -217,6 +235,7 @@ impl Compiler<'_> {
         Join {
             number: self.number(),
             mentions,
+            is_volatile: steps.iter().any(Step::is_volatile),
             steps,
             releases: false,
             consumer: Consumer::Any,

@@ -14,7 +14,7 @@ use crate::plan::{Action, Mode};
 use crate::rewrite::Optimization;
 use crate::site::Site;
 use beam_functions::{Cell, List, Value, Volatility};
-use beam_sparql::algebra::{Expression as E, Function, Operator, Pattern};
+use beam_sparql::algebra::{Expression as E, Function, Operator};
 use beam_sparql::words;
 use beam_wire::TermId;
 use oxrdf::{Literal, NamedNode, Term, Variable};
@@ -73,21 +73,8 @@ impl Compiler<'_> {
             return Ok(expression);
         }
         let var = self.fresh();
-        let vars = Bits::from_iter([var]);
-        self.add_expression(block, expression, vars.clone(), |expression| Action::Bind(var, expression))?;
-        Ok(self.interpreted(Code::Variable(var), Uses { vars, ..Uses::default() }))
-    }
-
-    /// Compiles the pattern of EXISTS, in which the variables of the outer row count as constants.
-    fn exists(&mut self, outer: &Block, pattern: &Pattern) -> Result<Block> {
-        let mut around = self.outer.clone();
-        around.certain |= &outer.certain;
-        around.maybe |= &outer.maybe;
-        around.maybe |= &self.beside;
-        let beside = std::mem::take(&mut self.beside);
-        let inner = self.within(around, |this| this.pattern(pattern));
-        self.beside = beside;
-        inner
+        self.add_expression(block, expression, Bits::from_iter([var]), |expression| Action::Bind(var, expression))?;
+        Ok(self.copy_of(var))
     }
 
     pub(super) fn bind(&mut self, block: &mut Block, var: Var, source: &E) -> Result<()> {
@@ -115,18 +102,15 @@ impl Compiler<'_> {
     ) -> Result<()> {
         self.meter.take(expression.label.len())?;
         let reads = expression.uses.vars.clone();
-        let is_volatile = expression.uses.volatile;
-        self.add_dependent(block, action(expression), &reads, binds);
-        if is_volatile {
-            // A volatile expression must run once for each complete row, so it follows all steps before it.
-            let position = block.steps.len() - 1;
-            block.steps[position].after = self.recent(position).collect();
-            block.volatile = true;
+        if expression.uses.volatile {
+            // The pattern of GRAPH has solutions of its own in each graph.
+            self.bind_graph(block)?;
         }
+        self.add_dependent(block, action(expression), &reads, binds);
         self.settle()
     }
 
-    fn expression(&mut self, block: &mut Block, source: &E, wanted: Wanted) -> Result<Expression> {
+    pub(super) fn expression(&mut self, block: &mut Block, source: &E, wanted: Wanted) -> Result<Expression> {
         let mut uses = Uses::default();
         let code = match self.code(block, &mut uses, source)? {
             Code::Call(call, operands) => match kernel_input(source).filter(|_| call.kernel().is_some()) {
@@ -143,7 +127,7 @@ impl Compiler<'_> {
         Ok(Expression { formula, for_views, ..self.interpreted(code, uses) })
     }
 
-    fn interpreted(&mut self, code: Code, uses: Uses) -> Expression {
+    pub(super) fn interpreted(&mut self, code: Code, uses: Uses) -> Expression {
         Expression {
             number: self.number(),
             code,

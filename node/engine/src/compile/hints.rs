@@ -5,7 +5,7 @@ use super::block::Block;
 use crate::Result;
 use crate::batch::{Batch, Var};
 use crate::bits::Bits;
-use crate::plan::{Action, Join, Modifier, Node, Role, Slot, Step, Subquery, Triple};
+use crate::plan::{Action, Join, Modifier, Node, Role, Runs, Slot, Step, Subquery, Triple};
 use crate::rewrite::Optimization;
 use crate::search::filters::{PROBES_MAX, Probe, tested};
 use crate::values::{IdRange, IdRanges};
@@ -105,7 +105,7 @@ impl Compiler<'_> {
                     is_estimated = true;
                 }
                 // What may be bound before a sub-select may also be filtered inside of it.
-                Action::Subquery(Subquery { node, pushable, forced, role: Role::Plain })
+                Action::Subquery(Subquery { node, pushable, forced, role: Role::Plain, .. })
                     if !step.is_hint && pushable.contains(var) && forced.is_empty() =>
                 {
                     self.restrict(steps_below(node), var, ranges)?;
@@ -149,7 +149,13 @@ impl Compiler<'_> {
         if !vars.is_empty() {
             let input = self.node(patterns);
             let node = Box::new(self.modified(input, Modifier::Distinct { vars: vars.clone(), ordered: false }));
-            let values = Subquery { node, pushable: vars.clone(), forced: Bits::default(), role: Role::Plain };
+            let values = Subquery {
+                node,
+                pushable: vars.clone(),
+                forced: Bits::default(),
+                role: Role::Plain,
+                runs: Runs::AsNeeded,
+            };
             add_hint(block, [self.step(Action::Subquery(values), vars.clone(), vars)]);
         }
         Ok(())

@@ -5,6 +5,7 @@
 
 mod block;
 mod demands;
+mod exists;
 mod expressions;
 mod formulas;
 mod hints;
@@ -32,7 +33,8 @@ use beam_sparql::algebra::{Element, Expression, Form, Pattern, Query, TermPatter
 use beam_wire::TermId;
 use beam_wire::message::api::Shape;
 use beam_wire::message::query::Wanted;
-use block::{Block, Outer};
+use block::Block;
+use exists::{Outer, Preamble};
 use foldhash::HashMap;
 use oxrdf::{NamedNode, Variable};
 use std::fmt::{self, Display, Write};
@@ -114,7 +116,9 @@ struct Compiler<'a> {
     /// The variables of the rows for which the current EXISTS is evaluated.
     outer: Outer,
     /// The variables of the left side of an OPTIONAL, while its filters are compiled.
-    beside: Bits,
+    beside: Outer,
+    /// What the current EXISTS binds first. None outside of EXISTS.
+    preamble: Option<Preamble>,
     /// All triple patterns so far, for their statistics.
     triples: Vec<Estimated>,
     /// The filters so far that a text index may serve.
@@ -141,7 +145,8 @@ impl<'a> Compiler<'a> {
             graph: None,
             each_graph: Bits::default(),
             outer: Outer::default(),
-            beside: Bits::default(),
+            beside: Outer::default(),
+            preamble: None,
             triples: Vec::new(),
             probes: Vec::new(),
             candidates: &[],
@@ -264,7 +269,7 @@ impl<'a> Compiler<'a> {
     /// Gives the rows an order if the result must be repeatable, and they have none.
     fn repeatable(&mut self, node: Node) -> Node {
         match self.cx.options.repeatable && !is_ordered(&node) {
-            true => self.modified(node, Modifier::Sort(Sort { keys: Vec::new(), limit: usize::MAX })),
+            true => self.modified(node, Modifier::Sort(Sort::by_terms())),
             false => node,
         }
     }

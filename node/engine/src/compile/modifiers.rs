@@ -1,6 +1,7 @@
 //! Compiles SELECT, DISTINCT, ORDER BY, LIMIT and GROUP BY.
 
-use super::block::{Block, Outer};
+use super::block::Block;
+use super::exists::Outer;
 use super::{Compiler, is_ordered};
 use crate::QueryError;
 use crate::Result;
@@ -104,7 +105,11 @@ impl Compiler<'_> {
         variables: &[Variable],
         aggregates: &[(Variable, algebra::Aggregate)],
     ) -> Result<Block> {
-        let mut group = Group { keys: variables.iter().map(|v| self.var(v)).collect(), aggregates: Vec::new() };
+        let mut group = Group {
+            keys: variables.iter().map(|v| self.var(v)).collect(),
+            aggregates: Vec::new(),
+            depends_on_order: false,
+        };
         let results: Vec<_> = aggregates.iter().map(|(result, _)| self.var(result)).collect();
         let mut block = self.project(variables, |this| {
             let mut block = this.pattern(inner)?;
@@ -117,6 +122,9 @@ impl Compiler<'_> {
                     .as_ref()
                     .map(|source| this.argument(&mut block, source, aggregate.distinct))
                     .transpose()?;
+                if let Some(argument) = &argument {
+                    block.sensitive |= &(&argument.uses.vars - &block.certain);
+                }
                 let distinct = aggregate
                     .distinct
                     .then(|| argument.as_ref().map_or(&solution, |argument| &argument.uses.vars).clone());
@@ -137,6 +145,10 @@ impl Compiler<'_> {
             // Even a sum depends on the order of its rows, if they have floating-point numbers.
             let only_counts = group.aggregates.iter().all(|aggregate| matches!(aggregate.function, Function::Count));
             let mut input = if only_counts { input } else { this.repeatable(input) };
+            let picks_by_order = |aggregate: &Aggregation| {
+                matches!(aggregate.function, Function::Sample | Function::Other(Aggregate::GroupConcat(_)))
+            };
+            group.depends_on_order = group.aggregates.iter().any(picks_by_order) && !is_ordered(&input);
             if let Node::Join(join) = &mut input
                 && this.cx.site.combines_patterns()
             {

@@ -9,6 +9,7 @@
 use super::Compiler;
 use crate::bits::Bits;
 use crate::plan::{Action, Join, Step};
+use beam_wire::env::Size;
 
 /// A part has this fraction of the steps that a join may have.
 const PART_FRACTION: usize = 8;
@@ -20,6 +21,7 @@ impl Compiler<'_> {
         if steps.len() <= max {
             return steps;
         }
+        self.cx.sizes().note_reached(Size::JoinSteps);
         let width = (max / PART_FRACTION).max(2);
         while steps.len() > width {
             let count = steps.len().div_ceil(width);

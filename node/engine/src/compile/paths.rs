@@ -4,6 +4,7 @@ use super::Compiler;
 use super::block::Block;
 use super::patterns::vars_of;
 use crate::Result;
+use crate::bits::Bits;
 use crate::plan::{Action, Edge, Path};
 use beam_sparql::algebra::{Expression, Name, Path as P, TermPattern, TriplePattern};
 use oxrdf::{NamedNode, Variable};
@@ -20,18 +21,27 @@ impl Compiler<'_> {
             text: self.label(expression),
             ends: [self.slot(&mut block, ends[0])?, self.slot(&mut block, ends[1])?],
             may_be_empty: expression.may_be_empty(),
+            witnesses: Bits::default(),
             edges: Vec::new(),
             any: self.any_triple()?,
             origin: self.fresh(),
             node: self.fresh(),
         };
         self.edges(&mut path, expression, [0, 1], false, &mut 2)?;
-        block.reads_graph = !path.may_be_empty || path.ends.iter().all(|end| end.var().is_some());
         let vars = vars_of(&path.ends);
+        if path.may_be_empty && path.ends.iter().all(|end| end.var().is_some()) {
+            // Only a constant is connected with itself in a graph that lacks it.
+            path.witnesses = vars.iter().filter_map(|var| self.witness(var)).collect();
+            block.sensitive |= &(&path.witnesses | &(&vars & &self.outer.maybe));
+            block.reads_graph = path.witnesses.is_empty();
+        } else {
+            block.reads_graph = !path.may_be_empty;
+        }
+        let witnesses = path.witnesses.clone();
         let graph = vars_of(self.graph.as_slice());
         self.add(&mut block, Action::Path(path), vars);
         block.steps[first..].reverse();
-        block.steps[first].mentions |= &graph;
+        block.steps[first].mentions |= &(&graph | &witnesses);
         block.steps[first].needs = graph;
         Ok(block)
     }

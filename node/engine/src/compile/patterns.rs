@@ -2,6 +2,7 @@
 
 use super::Compiler;
 use super::block::Block;
+use super::exists::Outer;
 
 use crate::Result;
 use crate::batch::{Batch, Var};
@@ -82,9 +83,9 @@ impl Compiler<'_> {
         let right = self.pattern(pattern)?;
         self.bind_graph(left)?;
         let mut right = self.embed(right, &left.maybe);
-        self.beside = take(&mut left.maybe);
+        self.beside = Outer { certain: take(&mut left.certain), maybe: take(&mut left.maybe) };
         let filtered = conditions.iter().try_for_each(|condition| self.filter(&mut right, condition));
-        left.maybe = take(&mut self.beside);
+        Outer { certain: left.certain, maybe: left.maybe } = take(&mut self.beside);
         filtered?;
         self.correlate(left, right, Mode::Optional)
     }
@@ -233,7 +234,10 @@ impl Compiler<'_> {
         let right = match left.certain.meets(&right.certain) {
             true => self.embed(right, &left.maybe),
             false => {
-                let hidden = &right.sensitive & &left.maybe;
+                let mut right = self.embed(right, &Bits::default());
+                // A variable that the row around an EXISTS binds is bound on both sides.
+                right.sensitive |= &(&shared & &self.outer.maybe);
+                let hidden = self.hidden(&right, &left.maybe);
                 self.hide(right, &hidden, Role::Overlap(shared))
             }
         };
@@ -263,8 +267,9 @@ impl Compiler<'_> {
         let each_graph = graph.var().filter(|_| is_for_each).into_iter().collect();
         let outer_graph = self.graph.replace(graph);
         let outer_each_graph = replace(&mut self.each_graph, each_graph);
-        let mut block = self.pattern(inner)?;
+        let mut block = self.inside_graph(name, inner)?;
         if !self.each_graph.is_empty() {
+            block = self.embed(block, &Bits::default());
             block = Block { reads_graph: false, ..self.hide(block, &Bits::default(), Role::Plain) };
             self.each_graph = Bits::default();
         }

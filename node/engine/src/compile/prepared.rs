@@ -1,7 +1,7 @@
 //! Compiles patterns that their caller runs again and again, with bindings of its own.
 
 use super::Compiler;
-use super::block::Outer;
+use super::exists::Outer;
 use crate::batch::{Var, rows_for};
 use crate::bits::Bits;
 use crate::context::Context;

@@ -204,7 +204,7 @@ impl Expression {
             Box::pin(cx.fetch_languages(batch, &self.uses.languages)).await?;
         }
         let columns = self.uses.vars.iter().filter_map(|var| Some((var, batch.get(var)?.to_vec())));
-        let input = Batch { len: batch.len, columns: columns.collect() };
+        let input = Batch::of_columns(batch.len, columns.collect());
         let mut results = Vec::with_capacity(batch.len);
         for rows in input.chunks(KERNEL_ROWS) {
             results.extend(evaluate(formula, cx, &rows)?);

@@ -15,26 +15,28 @@ use crate::dataset::Graphs;
 use crate::ids::UNBOUND;
 use crate::kept::{HashTable, Origin, TableKey};
 use crate::operators::join_with;
-use crate::plan::{Slot, Step};
+use crate::plan::{Slot, Step, Triple};
+use crate::release::{Page, Scan};
 use crate::source::Subjects;
 use crate::table::Table;
 use crate::tuning::{
     FIRST_BATCHES, FIRST_BATCHES_OF_MANY, RANGE_BATCHES, ROWS_GROWTH, WIDTH_DIVISOR, WIDTH_GROWTH_MAX,
 };
 use async_fn_stream::try_fn_stream;
+use beam_wire::env::Size;
 use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::Piece;
 use beam_wire::{CallError, Code, Space, TermId};
 use bytes::Bytes;
-use futures::stream::{self, StreamExt, TryStreamExt};
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
+use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The most full replies for one range: six times what is wanted.
 const CHUNKS_MAX: usize = 96;
 /// A range of this width is unlikely to have two subjects.
 const ONE_SUBJECT: f64 = 1e10;
-/// The term ids of the keys in one request. They fill about half of its 1 MiB.
-const IDS_MAX: usize = 32_768;
 
 /// The variables of the rows that views send.
 struct Columns {
@@ -44,6 +46,27 @@ struct Columns {
     rechecked: Vec<Var>,
     is_counted: bool,
 }
+
+/// A star with its distinct keys, and what is wanted of its matches.
+struct Request<'a> {
+    star: Star<'a>,
+    keys: Batch,
+    /// The variables of its rows, with those of the keys.
+    vars: Bits,
+    columns: Columns,
+}
+
+/// What views have answered. Keys are given by their positions in the request.
+enum Reply {
+    /// The number of some rows that OFFSET skips.
+    Skipped(usize),
+    /// Rows for about one batch.
+    Rows { keys: Range<usize>, chunks: Vec<FragmentRows> },
+    /// The objects have far more rows than expected, so the api node must join their patterns.
+    TooLarge { keys: Range<usize> },
+}
+
+impl Page for Reply {}
 
 impl<'a> Star<'a> {
     /// Its situation for so many rows, without a table.
@@ -58,8 +81,7 @@ impl<'a> Star<'a> {
         later(async move {
             let bound = batch.vars();
             let on = &bound & &self.vars;
-            let own = &self.vars.with(WEIGHT) | &self.partials.iter().map(|partial| partial.var).collect();
-            let vars = &(&needed & &own) | &on;
+            let vars = &self.provides(&needed) | &on;
             let origin = Origin::Star(
                 self.text.sparql(),
                 self.default_graphs.cloned(),
@@ -89,91 +111,32 @@ impl<'a> Star<'a> {
         })
     }
 
+    /// All its rows, as the first step of a query.
+    pub fn scan_all(self, cx: Cx<'a>, needed: Bits) -> Scan<'a> {
+        Scan::later(async move {
+            cx.note_access(Access::Fragment);
+            self.notes().into_iter().for_each(|note| cx.note(note));
+            let vars = self.provides(&needed);
+            Ok(self.scan(cx, Batch::of(1), vars))
+        })
+    }
+
+    /// Those of the needed variables that its rows have.
+    fn provides(&self, needed: &Bits) -> Bits {
+        let own = &self.vars.with(WEIGHT) | &self.partials.iter().map(|partial| partial.var).collect();
+        needed & &own
+    }
+
     /// Distinct keys, each with the values of `vars` in its matches.
     pub fn matches(self, cx: Cx<'a>, keys: Batch, vars: Bits) -> Rows<'a> {
-        Box::pin(try_fn_stream(move |out| async move {
-            let views = cx.data.fragments().expect("its site sends fragments");
-            let columns = self.columns(&keys.vars(), &vars);
-            let mut options = self.options(cx, &columns).await?;
-            let mut skipped = self.skipped;
-            // The number of its key, and for each column a position and a term id.
-            let row_bytes = size_of::<u32>()
-                + (size_of::<u32>() + size_of::<TermId>())
-                    * (columns.returned.len() + columns.rechecked.len().max(columns.partials.len()));
-            if keys.is_unit() {
-                cx.kept.note_scan(self.fanout as usize);
-            }
-            for keys in keys.chunks(IDS_MAX / keys.columns.len().max(1)) {
-                let (mut fragment, subjects) = self.fragment(cx, &keys, &columns.returned, columns.is_counted)?;
-                let mut shares = self.shares(cx, &columns, keys.len);
-                while let Some(share) = shares.next() {
-                    fragment.share = share;
-                    if skipped > cx.full_rows()
-                        && let Some(rows) = count(cx, &fragment, subjects).await?.filter(|rows| *rows <= skipped)
-                    {
-                        skipped -= rows;
-                        options.limit = options.limit.map(|limit| limit - rows as u64);
-                        shares.advance(rows);
-                        out.emit(Batch::of(rows)).await;
-                        continue;
-                    }
-                    // The rows of one subject cannot be split.
-                    let is_one =
-                        self.centre == SUBJECT && (shares.width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_)));
-                    let chunks_max =
-                        CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / cx.full_rows() } else { 0 });
-                    let Some(chunks) =
-                        views.run(&fragment, self.has_options.then_some(&options), subjects, chunks_max).await?
-                    else {
-                        if is_one {
-                            return Err(cx.memory.exceeded("the rows of a single subject"));
-                        }
-                        if self.centre == SUBJECT {
-                            shares.width /= WIDTH_DIVISOR;
-                            continue;
-                        }
-                        // The objects have far more rows than expected, so their patterns are joined here.
-                        let needed = &vars | &self.arms.iter().fold(self.first.vars(), |all, arm| &all | &arm.mentions);
-                        let mut rows =
-                            run_here(cx, &self.arms, self.first.join(cx, keys.clone(), needed.clone()), needed);
-                        while let Some(batch) = rows.try_next().await? {
-                            out.emit(batch.keep(&(&vars | &keys.vars()))).await;
-                        }
-                        break;
-                    };
-                    let rows: usize = chunks.iter().map(|chunk| chunk.rows.keys.len()).sum();
-                    let mut held = cx.memory.hold("the rows of a fragment");
-                    held.resize(rows * row_bytes)?;
-                    cx.facts.fetch_add(rows as u64, Relaxed);
-                    if keys.is_unit() {
-                        cx.kept.note_scan(rows);
-                    }
-                    if skipped == 0 {
-                        cx.ids.reserve(chunks.iter().map(|chunk| chunk.rows.ids.len() / size_of::<TermId>()).sum());
-                    }
-                    // Each batch costs the further steps a round trip, so the replies of all views are united.
-                    let mut united = Batch::default();
-                    for chunk in chunks {
-                        let len = chunk.rows.keys.len();
-                        // No ids are held beyond a batch, since the join may release them.
-                        if united.len > 0 && united.len + len > cx.full_rows() {
-                            out.emit(std::mem::take(&mut united)).await;
-                        }
-                        let batch = if len <= skipped {
-                            Batch::of(len)
-                        } else {
-                            self.decode(cx, chunk, &keys, &columns).await?
-                        };
-                        skipped = skipped.saturating_sub(len);
+        self.scan(cx, keys, vars).into_rows()
+    }
 
-                        united.append(batch.keep(&(&vars | &keys.vars())));
-                    }
-                    out.emit(united).await;
-                    shares.advance(rows);
-                }
-            }
-            Ok(())
-        }))
+    /// As [`Star::matches`], reply by reply.
+    pub fn scan(self, cx: Cx<'a>, keys: Batch, vars: Bits) -> Scan<'a> {
+        let columns = self.columns(&keys.vars(), &vars);
+        let request = Arc::new(Request { star: self, vars: &vars | &keys.vars(), keys, columns });
+        Scan::new(request.clone().replies(cx), move |reply| request.clone().rows_of(cx, reply))
     }
 
     fn columns(&self, given: &Bits, wanted: &Bits) -> Columns {
@@ -214,13 +177,14 @@ impl<'a> Star<'a> {
     /// Of its terms for a variable. None if they are too many for a request.
     async fn semi_join_filter(&self, cx: Cx<'a>, var: Var) -> Result<Option<Bytes>> {
         let mut rows = self.clone().matches(cx, Batch::of(1), Bits::from_iter([WEIGHT, var]));
+        let ids_max = cx.sizes().get(Size::FragmentIds);
         let mut terms = Vec::new();
-        while terms.len() <= IDS_MAX
+        while terms.len() <= ids_max
             && let Some(batch) = rows.try_next().await?
         {
             terms.extend(cx.ids.term_ids(&batch.column(var))?);
         }
-        Ok((terms.len() <= IDS_MAX).then(|| bloom::build(&terms)))
+        Ok((terms.len() <= ids_max).then(|| bloom::build(&terms)))
     }
 
     fn shares(&self, cx: Cx<'_>, columns: &Columns, keys: usize) -> Shares {
@@ -300,6 +264,127 @@ impl<'a> Star<'a> {
         };
         Ok((fragment, subjects))
     }
+}
+
+impl<'a> Request<'a> {
+    /// Asks for each id range, and for as many keys at a time as fit into a call.
+    fn replies(self: Arc<Self>, cx: Cx<'a>) -> BoxStream<'a, Result<Reply>> {
+        Box::pin(try_fn_stream(move |out| async move {
+            let Request { star, keys: all_keys, columns, .. } = &*self;
+            let views = cx.data.fragments().expect("its site sends fragments");
+            let mut options = star.options(cx, columns).await?;
+            let mut skipped = star.skipped;
+            let row_bytes = columns.row_bytes();
+            if all_keys.is_unit() {
+                cx.kept.note_scan(star.fanout as usize);
+            }
+
+            let width = all_keys.columns.len().max(1);
+            let together = (cx.sizes().limit(Size::FragmentIds, all_keys.len * width) / width).max(1);
+            for first in (0..all_keys.len).step_by(together) {
+                let keys = first..all_keys.len.min(first + together);
+                let (mut fragment, subjects) =
+                    star.fragment(cx, &all_keys.slice(keys.clone()), &columns.returned, columns.is_counted)?;
+                let mut shares = star.shares(cx, columns, keys.len());
+                while let Some(share) = shares.next() {
+                    fragment.share = share;
+                    if skipped > cx.full_rows()
+                        && let Some(rows) = count(cx, &fragment, subjects).await?.filter(|rows| *rows <= skipped)
+                    {
+                        skipped -= rows;
+                        options.limit = options.limit.map(|limit| limit - rows as u64);
+                        shares.advance(rows);
+                        out.emit(Reply::Skipped(rows)).await;
+                        continue;
+                    }
+
+                    // The rows of one subject cannot be split.
+                    let is_one =
+                        star.centre == SUBJECT && (shares.width <= ONE_SUBJECT || matches!(subjects, Subjects::One(_)));
+                    let chunks_max =
+                        CHUNKS_MAX.max(if is_one { cx.memory.max / row_bytes / cx.full_rows() } else { 0 });
+                    let Some(chunks) =
+                        views.run(&fragment, star.has_options.then_some(&options), subjects, chunks_max).await?
+                    else {
+                        if is_one {
+                            return Err(cx.memory.exceeded("the rows of a single subject"));
+                        }
+                        if star.centre == SUBJECT {
+                            shares.width /= WIDTH_DIVISOR;
+                            continue;
+                        }
+                        out.emit(Reply::TooLarge { keys }).await;
+                        break;
+                    };
+
+                    let rows = rows_in(&chunks);
+                    let mut held = cx.memory.hold("the rows of a fragment");
+                    held.resize(rows * row_bytes)?;
+                    cx.facts.fetch_add(rows as u64, Relaxed);
+                    if all_keys.is_unit() {
+                        cx.kept.note_scan(rows);
+                    }
+                    if skipped == 0 {
+                        cx.ids.reserve(chunks.iter().map(|chunk| chunk.rows.ids.len() / size_of::<TermId>()).sum());
+                    }
+                    for reply in united(chunks, &keys, skipped, cx.full_rows()) {
+                        out.emit(reply).await;
+                    }
+                    skipped = skipped.saturating_sub(rows);
+                    shares.advance(rows);
+                }
+            }
+            Ok(())
+        }))
+    }
+
+    fn rows_of(self: Arc<Self>, cx: Cx<'a>, reply: Reply) -> Rows<'a> {
+        match reply {
+            Reply::Skipped(rows) => stream::iter([Ok(Batch::of(rows))]).boxed(),
+            Reply::Rows { keys, chunks } => Box::pin(stream::once(async move {
+                let keys = self.keys.slice(keys);
+                let mut rows = Batch::default();
+                for chunk in chunks {
+                    rows.append(self.star.decode(cx, chunk, &keys, &self.columns).await?.keep(&self.vars));
+                }
+                Ok(rows)
+            })),
+            Reply::TooLarge { keys } => {
+                let first: &'a Triple = self.star.first;
+                let needed = self.star.arms.iter().fold(&self.vars | &first.vars(), |all, arm| &all | &arm.mentions);
+                let rows = run_here(cx, &self.star.arms, first.join(cx, self.keys.slice(keys), needed.clone()), needed);
+                rows.map_ok(move |batch| batch.keep(&self.vars)).boxed()
+            }
+        }
+    }
+}
+
+impl Columns {
+    /// The memory of a row as it arrives: the number of its key, and for each column a position and a term id.
+    fn row_bytes(&self) -> usize {
+        let columns = self.returned.len() + self.rechecked.len().max(self.partials.len());
+        size_of::<u32>() + columns * (size_of::<u32>() + size_of::<TermId>())
+    }
+}
+
+/// Unites the chunks of all views, because each batch costs the further steps a round trip.
+fn united(all: Vec<FragmentRows>, keys: &Range<usize>, mut skipped: usize, rows_max: usize) -> Vec<Reply> {
+    let mut replies = Vec::new();
+    for chunk in all {
+        let rows = chunk.rows.keys.len();
+        match replies.last_mut() {
+            _ if rows == 0 => {}
+            _ if rows <= skipped => replies.push(Reply::Skipped(rows)),
+            Some(Reply::Rows { chunks, .. }) if rows_in(chunks) + rows <= rows_max => chunks.push(chunk),
+            _ => replies.push(Reply::Rows { keys: keys.clone(), chunks: vec![chunk] }),
+        }
+        skipped = skipped.saturating_sub(rows);
+    }
+    replies
+}
+
+fn rows_in(chunks: &[FragmentRows]) -> usize {
+    chunks.iter().map(|chunk| chunk.rows.keys.len()).sum()
 }
 
 /// Runs some steps of a star at the api node, one after the other.

@@ -15,14 +15,14 @@ use crate::site::Site;
 use crate::table::KeySet;
 use crate::{QueryError, Text};
 use async_fn_stream::try_fn_stream;
+use beam_wire::env::Size;
 use beam_wire::message::fragment::{FragmentOptions, FragmentRows};
 use beam_wire::message::query::{Piece, PieceRows};
 use beam_wire::{CallError, Code, TermId};
 use futures::stream::{BoxStream, StreamExt, TryStreamExt};
 
-/// With so few repetitions among the first cells, most terms of a full batch are different.
-const PROBED_CELLS: usize = 1024;
-const REPEATED_CELLS_MAX: usize = 16;
+/// If only one in so many of the first cells is a repetition, most terms of a full batch are different.
+const REPEATED_ONE_IN: usize = 64;
 
 /// Runs a fragment. `data` has only the subjects of its id range and partition.
 pub fn execute_fragment<'a>(
@@ -156,7 +156,7 @@ fn encode(cx: Cx<'_>, batch: &Batch, returned: &[Var]) -> Result<PieceRows> {
     let (mut ids, mut columns) = (Vec::new(), Vec::new());
     for var in returned {
         let column = batch.column(*var);
-        let (positions, listed) = dictionary(&column);
+        let (positions, listed) = dictionary(cx, &column);
         let first = ids.len() as u32;
         ids.extend(cx.ids.term_ids(&listed)?.into_iter().map(|term| term.0));
         columns.push(
@@ -178,12 +178,13 @@ fn encode(cx: Cx<'_>, batch: &Batch, returned: &[Var]) -> Result<PieceRows> {
 
 /// The position of each cell of a column in a list of its terms, and that list. If its first terms rarely come again, only equal
 /// neighbours share a position.
-fn dictionary(column: &[Id]) -> (Vec<u32>, Vec<Id>) {
+fn dictionary(cx: Cx<'_>, column: &[Id]) -> (Vec<u32>, Vec<Id>) {
     let mut listed = column.to_vec();
     listed.dedup();
     let numbered =
         |ids: &[Id]| KeySet::new(&Bits::from_iter([KEY])).insert(&Batch::of(ids.len()).with(KEY, ids.to_vec()));
-    if listed.len() > PROBED_CELLS && numbered(&listed[..PROBED_CELLS]).1.len() + REPEATED_CELLS_MAX >= PROBED_CELLS {
+    let probed = cx.sizes().limit(Size::ProbedCells, listed.len());
+    if listed.len() > probed && numbered(&listed[..probed]).1.len() + probed / REPEATED_ONE_IN >= probed {
         let steps = std::iter::once(0).chain(column.windows(2).map(|pair| u32::from(pair[0] != pair[1])));
         let positions = steps.scan(0, |position, step| {
             *position += step;

@@ -132,11 +132,6 @@ impl<'a> Star<'a> {
         Ok(Some(builder.star).filter(|star| star.has_options))
     }
 
-    /// Whether it holds no ids between its batches.
-    pub fn is_scan(&self) -> bool {
-        self.centre == SUBJECT
-    }
-
     /// What its views do beside its steps, for EXPLAIN.
     pub fn notes(&self) -> Vec<&'static str> {
         let notes = [

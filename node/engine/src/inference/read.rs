@@ -108,9 +108,9 @@ impl<'a> Axioms<'a> {
         let keys = BTreeSet::from_iter(numbers.chunks(3).map(only_given)).into_iter().collect();
         let read = Read { given, keys, by_object: false, objects: None, graphs: self.graphs.clone(), is_merged: false };
         for key in &read.keys {
-            self.reads.push(read.pattern(ids, key, GraphPattern::Any)?);
+            self.reads.push(read.pattern(ids.key_terms(), key, GraphPattern::Any)?);
         }
-        let mut facts = data.facts(ids, read);
+        let mut facts = ids.read(*data, read);
         while enough > 0
             && let Some([s, p, o, _]) = facts.try_next().await?
         {

@@ -64,8 +64,7 @@ pub fn gather<'a>(cx: Cx<'a>, mut rows: Rows<'a>, input_rows: usize) -> Rows<'a>
     Box::pin(try_fn_stream(move |out| async move {
         let (mut united, mut returned) = (Batch::default(), 0);
         while let Some(batch) = rows.try_next().await? {
-            // Rows that bind different variables widen each other. Those of one pattern never do, so no batch of a scan waits here
-            // while the join releases ids.
+            // Rows that bind different variables widen each other.
             let widens = united.len > 0 && united.vars() != batch.vars();
             if widens && !can_hold(cx, united.len + batch.len, united.columns.len() + batch.columns.len()) {
                 returned += united.len;

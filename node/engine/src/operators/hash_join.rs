@@ -29,7 +29,7 @@ impl HashTable {
         }
         let rows = rows()?;
         let built = build(cx, key, rows, is_optional).await?.map(Arc::new);
-        // Of two threads that have built it, both use the first table: a sub-select with LIMIT may have other rows each time.
+        // Of two threads that have built it, both use the first table.
         let mut tables = lock(&cx.kept.tables);
         let (state, table) = tables.entry(key.clone()).or_default();
         *table = table.take().or(built);

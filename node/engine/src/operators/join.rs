@@ -15,8 +15,8 @@ use crate::context::{Cx, HeldBatch};
 use crate::fragment::Star;
 use crate::ids::UNBOUND;
 use crate::plan::{Action, Consumer, Join, Place, Slot, Step};
+use crate::release::Stretches;
 use crate::rewrite::Optimization;
-use crate::table::Table;
 use crate::terms::Slices;
 use crate::values::is_equal_only_to_itself;
 use crate::{provider, traversal};
@@ -27,8 +27,6 @@ use oxrdf::Term;
 
 /// A row of very many columns counts as one more row of work for so many bytes.
 const WIDE_ROW_BYTES: usize = 256;
-/// Ids are released when they take this fraction of the query's memory. That also drops its hash tables, so it should be rare.
-const RELEASE_FRACTION: usize = 4;
 /// A batch with this fraction of the full rows is worth handing to another thread.
 const MORSEL_DIVISOR: usize = 4;
 /// A row whose texts are read takes as long as so many rows of ids.
@@ -44,12 +42,21 @@ struct Frame<'a> {
     /// None if its rows say nothing about a single step.
     input: Option<Input>,
     returned: usize,
-    /// Of those, the rows whose ids were released.
-    released: usize,
-    /// It holds no ids between its batches.
-    is_scan: bool,
+    /// It returns at most one row, and no other frame will run its step.
+    is_sole: bool,
+    /// None unless its ids are released on the way. `rows` is then the current stretch.
+    scan: Option<LongScan<'a>>,
     /// The memory of its input.
     _held: Option<HeldBatch<'a>>,
+}
+
+/// The first step of a query, if it is a scan and nothing above the join holds ids.
+struct LongScan<'a> {
+    stretches: Stretches<'a>,
+    /// The number of its step in an analysis.
+    number: usize,
+    /// The rows that it had returned at the last release.
+    released: usize,
 }
 
 /// What a step was given.
@@ -113,23 +120,23 @@ impl Join {
         let needed = self.provides(needed);
         let rows = try_fn_stream(move |out| async move {
             let len = bindings.len;
+            let is_sole = bindings.is_sole;
             let mut rows = bindings.into_rows_of(cx.batch_rows);
             if is_gathered(cx, len) && self.has_step_for_gathered(&steps) {
                 rows = gather(cx, rows, len);
             }
-            let constants = cx.ids.end();
             let first = Frame {
                 rows,
                 parts: Vec::new(),
                 pending: steps,
                 input: None,
                 returned: 0,
-                released: 0,
-                is_scan: false,
+                is_sole,
+                scan: None,
                 _held: None,
             };
             let mut stack = vec![first];
-            while let (depth, Some(frame)) = (stack.len(), stack.last_mut()) {
+            while let Some(frame) = stack.last_mut() {
                 if let Some(batch) = frame.parts.pop() {
                     let pending = self.unspent(&frame.pending, &batch.vars());
                     if pending.is_empty() {
@@ -154,30 +161,29 @@ impl Join {
                     }
                     continue;
                 }
-                // Between two batches of the first step, only the constants are in use. So a scan of any length can forget all other ids.
-                let is_between_scans = depth == 2 && frame.is_scan;
-                if self.releases && matches!(routing, Routing::Whole | Routing::Dividing) && is_between_scans {
+                if let Some(scan) = &frame.scan {
                     // The size of computed texts is known only when their morsels have run.
                     if routing == Routing::Dividing && self.computes_texts() {
                         out.emit(Routed::Barrier).await;
                     }
-                    let bytes_max = cx.memory.max / RELEASE_FRACTION;
-                    note_terms(cx, frame.returned - frame.released, bytes_max);
-                    if cx.ids.bytes() > bytes_max {
-                        out.emit(Routed::Barrier).await;
-                        cx.kept.clear();
-                        cx.traversed.clear()?;
-                        cx.ids.release(constants)?;
-                        frame.released = frame.returned;
-                    }
+                    note_terms(cx, frame.returned - scan.released, scan.stretches.bytes_max());
                 }
-                let Some(batch) = frame.rows.try_next().await? else {
+                let Some(mut batch) = frame.rows.try_next().await? else {
+                    if let Some(scan) = frame.scan.as_mut().filter(|scan| !scan.stretches.are_exhausted()) {
+                        frame.rows = stream::empty().boxed();
+                        out.emit(Routed::Barrier).await;
+                        scan.stretches.release()?;
+                        scan.released = frame.returned;
+                        frame.rows = self.in_batches(cx, scan.stretches.stretch(), scan.number, 1, &frame.pending);
+                        continue;
+                    }
                     if let Some(input) = &frame.input {
                         self.observe(input.step, &input.bound, input.rows, frame.returned);
                     }
                     stack.pop();
                     continue;
                 };
+                batch.is_sole = frame.is_sole;
                 debug_assert!(batch.is_well_formed());
                 frame.returned += batch.len;
                 cx.work(batch.len + batch.columns.len() + batch.bytes() / WIDE_ROW_BYTES).await;
@@ -242,26 +248,39 @@ impl Join {
         let pending =
             taken.map_or_else(|| self.unspent(&pending.without(chosen), &step.binds), |steps| pending - steps);
         let needed = needed | &self.mentioned_by(&pending);
-        let is_scan =
-            !is_prefetched && equi_join.is_none() && step.triple().is_some() && star.as_ref().is_none_or(Star::is_scan);
         let number = equi_join.as_ref().map_or(step.number, EquiJoin::number);
-        let (rows, input) = match (star, equi_join) {
-            (_, Some(equi_join)) => (equi_join.run(cx, batch, needed), None),
-            (Some(star), _) => {
-                for other in star.steps.without(chosen).iter().filter(|i| !self.steps[*i].is_hint) {
-                    cx.note_fragment(self.steps[other].number, step.number);
-                }
-                (star.join(cx, batch, needed), None)
+        if let Some(star) = &star {
+            for other in star.steps.without(chosen).iter().filter(|i| !self.steps[*i].is_hint) {
+                cx.note_fragment(self.steps[other].number, step.number);
             }
-            _ => (step.run_gathered(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
-        };
-        let first_rows =
-            if cx.reads_all || cx.site.sends_fragments() && !cx.has_limit && len > 1 { usize::MAX } else { len };
-        let mut rows = cx.measure(number, narrowed(cx, coalesce(cx, rows, first_rows)));
-        if self.has_step_for_gathered(&pending) {
-            rows = gather(cx, rows, len);
         }
-        Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, released: 0, is_scan, _held: Some(held) })
+
+        let is_sole = batch.is_sole && equi_join.is_none() && step.is_expression();
+        // No other row is under way then, and this one has no ids.
+        let may_release = self.releases && batch.is_sole && batch.is_unit() && !is_prefetched;
+        let mut scan = None;
+        let mut first_stretch = |whole| {
+            let long = scan.insert(LongScan { stretches: Stretches::of(cx, whole), number, released: 0 });
+            long.stretches.stretch()
+        };
+        let (rows, input) = match (equi_join, star, step.triple()) {
+            (Some(equi_join), ..) => (equi_join.run(cx, batch, needed), None),
+            (None, Some(star), _) if may_release => (first_stretch(star.scan_all(cx, needed)), None),
+            (None, Some(star), _) => (star.join(cx, batch, needed), None),
+            (None, None, Some(triple)) if may_release => (first_stretch(triple.scan_all(cx, needed)), None),
+            (None, None, _) => (step.run_gathered(cx, batch, needed), Some(Input { step: chosen, bound, rows: len })),
+        };
+
+        let rows = self.in_batches(cx, rows, number, len, &pending);
+        Ok(Frame { rows, parts: Vec::new(), pending, input, returned: 0, is_sole, scan, _held: Some(held) })
+    }
+
+    /// Gives what the step with a number returns for so many rows the size that suits the pending steps.
+    fn in_batches<'a>(&self, cx: Cx<'a>, rows: Rows<'a>, number: usize, input_rows: usize, pending: &Bits) -> Rows<'a> {
+        let can_wait = cx.reads_all || cx.site.sends_fragments() && !cx.has_limit && input_rows > 1;
+        let first_rows = if can_wait { usize::MAX } else { input_rows };
+        let rows = cx.measure(number, narrowed(cx, coalesce(cx, rows, first_rows)));
+        if self.has_step_for_gathered(pending) { gather(cx, rows, input_rows) } else { rows }
     }
 
     /// Whether one of some steps gains from gathered batches.
@@ -318,9 +337,7 @@ impl Step {
                 stream::iter(0..branches.len()).flat_map(run).boxed()
             }
             Action::Subquery(subquery) => later(subquery.join(cx, self, batch, needed)),
-            Action::Correlated { pattern, tag, mode } => {
-                correlate(cx, Table::new(batch, &on), pattern, *tag, *mode, needed)
-            }
+            Action::Correlated { pattern, tag, mode } => correlate(cx, batch, &on, pattern, *tag, *mode, needed),
             Action::Part { join, tag } => part(cx, batch, join, *tag, needed),
             Action::Filter(condition) => stream::once(condition.filter(cx, batch)).boxed(),
             Action::Bind(var, expression) => stream::once(expression.bind(cx, batch, *var)).boxed(),

@@ -16,6 +16,7 @@ mod parallel;
 mod path;
 mod ranks;
 mod sort;
+mod subquery;
 mod triple;
 
 pub use adjacency::ChangedKeys;
@@ -25,17 +26,28 @@ pub use nested::join_with;
 pub use ordered::is_chosen as is_ordered_scan;
 pub use parallel::Cores;
 
-use super::batch::{Batch, Rows};
+use super::batch::{Batch, Rows, WEIGHT};
 use super::bits::Bits;
 use super::context::Cx;
-use super::plan::{Modifier, Node};
+use super::plan::{Modifier, Node, Sort};
 use async_fn_stream::try_fn_stream;
 use futures::TryStreamExt;
+
+/// An order that does not depend on how the rows were found.
+static BY_TERMS: Sort = Sort::by_terms();
 
 impl Node {
     pub fn run<'a>(&'a self, cx: Cx<'a>, bindings: Batch, needed: &Bits) -> Rows<'a> {
         match self {
             Node::Join(join) => parallel::run(cx, join, bindings, needed, |rows| rows),
+            // Another batch may ask for the same group, and must get the same sample.
+            Node::Modified { number, input, modifier: modifier @ Modifier::Group(group) }
+                if group.depends_on_order && !bindings.is_sole =>
+            {
+                let below = modifier.needs(needed).without(WEIGHT);
+                let sorted = BY_TERMS.run(cx, input.run(cx, bindings.clone(), &below), below);
+                cx.measure(*number, group.run(cx, sorted, bindings))
+            }
             Node::Modified { number, input, modifier } => {
                 let below = modifier.needs(needed);
                 let consume = |rows| modifier.run(cx, rows, &bindings, below.clone());

@@ -1,24 +1,20 @@
-//! Steps that run a pattern of their own: left outer join (OPTIONAL), semi, anti and mark join (EXISTS, NOT EXISTS, MINUS), sub-selects.
+//! Steps that run a pattern of their own: left outer join (OPTIONAL), semi, anti and mark join (EXISTS, NOT EXISTS, MINUS).
 //!
 //! The inner pattern runs once for each batch, with the distinct keys of the batch as its input bindings. For `?s :age ?a OPTIONAL
 //! { ?s :mail ?m }`, each distinct ?s gets a number, and each match carries it back; the rows whose number never came back follow at the end.
-//! The step holds the batch as a hash table, and a flag for each key. A sub-select runs for the keys too, or once for a
-//! [hash join](super::hash_join), whichever is cheaper.
+//! The step holds the batch as a hash table, and a flag for each key. If the pattern is volatile, each row is a key.
 
 use super::gather::is_gathered;
 use crate::Result;
-use crate::access::Access;
 use crate::batch::{Batch, Rows, UNDECIDED, Var, WEIGHT};
 use crate::bits::Bits;
 use crate::context::Cx;
-use crate::ids::UNBOUND;
-use crate::kept::{HashTable, Origin, TableKey};
 use crate::memory::Held;
-use crate::plan::{Join, Mode, Role, Step, Subquery};
+use crate::plan::{Join, Mode, Step};
 use crate::rewrite::Optimization;
-use crate::table::{KeySet, Table};
+use crate::table::Table;
 use async_fn_stream::try_fn_stream;
-use futures::stream::{self, StreamExt, TryStreamExt};
+use futures::TryStreamExt;
 use oxrdf::Literal;
 
 /// Joins a stream with a table. Rows of the stream may leave variables of its key unbound.
@@ -41,15 +37,29 @@ pub fn join_with<'a>(cx: Cx<'a>, mut rows: Rows<'a>, table: Table, needed: Bits)
     }))
 }
 
-/// Runs a pattern once for all keys of a table.
-pub fn correlate<'a>(cx: Cx<'a>, table: Table, pattern: &'a Join, tag: Var, mode: Mode, needed: Bits) -> Rows<'a> {
+/// Runs a pattern once for all keys of a batch.
+pub fn correlate<'a>(
+    cx: Cx<'a>,
+    batch: Batch,
+    on: &Bits,
+    pattern: &'a Join,
+    tag: Var,
+    mode: Mode,
+    needed: Bits,
+) -> Rows<'a> {
+    let table = if pattern.is_volatile {
+        let numbers = (0..batch.len as u32).collect();
+        Table::new(batch.with(tag, numbers), &on.with(tag))
+    } else {
+        Table::new(batch, on)
+    };
+    let keys = table.keys().keep(on);
     Box::pin(try_fn_stream(move |out| async move {
         let mut held = cx.memory.hold("the rows between its steps");
         if is_gathered(cx, table.rows.len) {
             held.resize(table.rows.len * Table::ROW_BYTES)?;
         }
         let is_optional = matches!(mode, Mode::Optional);
-        let keys = table.keys();
         let mut matched = vec![false; keys.len];
         let mut missing = keys.len;
         let mut added = if is_optional { &(&needed & &pattern.mentions) - table.on() } else { Bits::default() };
@@ -112,8 +122,8 @@ pub fn part<'a>(cx: Cx<'a>, batch: Batch, join: &'a Join, tag: Var, needed: Bits
     Box::pin(try_fn_stream(move |out| async move {
         let len = batch.len;
         let (own, waiting): (Vec<_>, _) = batch.columns.into_iter().partition(|(var, _)| join.mentions.contains(*var));
-        let mut waiting = Batch { len, columns: waiting }.keep(&needed);
-        let bindings = Batch { len, columns: own }.with(tag, (0..len as u32).collect());
+        let mut waiting = Batch { columns: waiting, ..Batch::of(len) }.keep(&needed);
+        let bindings = Batch { columns: own, is_sole: batch.is_sole, len }.with(tag, (0..len as u32).collect());
         let mut rows = join.run(cx, bindings, &(&needed & &join.mentions).with(tag));
         let mut next = rows.try_next().await?;
         while let Some(batch) = next {
@@ -127,59 +137,4 @@ pub fn part<'a>(cx: Cx<'a>, batch: Batch, join: &'a Join, tag: Var, needed: Bits
         }
         Ok(())
     }))
-}
-
-impl Subquery {
-    pub async fn join<'a>(&'a self, cx: Cx<'a>, step: &Step, batch: Batch, needed: Bits) -> Result<Rows<'a>> {
-        let on = &batch.vars() & &step.mentions;
-        let pushed = &on & &self.pushable;
-        // Without pushed variables all are kept, so that a LIMIT chooses its rows once, whatever is needed of them.
-        let vars = if self.pushable.is_empty() { step.mentions.clone() } else { &(&needed & &step.mentions) | &on };
-        if matches!(self.role, Role::Graphs) && !on.is_empty() {
-            return Ok(batch.into_rows(cx));
-        }
-        if !self.needs_keys(cx, &on) && !batch.is_unit() {
-            cx.work(cx.effort.renew()).await;
-            // Without variables to push there is no other way than the table.
-            let costs = (!self.pushable.is_empty()).then(|| self.table_costs(cx, &on, batch.len as f64));
-            let key = TableKey { origin: Origin::Subquery(step.number), on: on.clone(), vars: vars.clone() };
-            let all = || Ok(self.run(cx, Batch::of(1), &on, &vars));
-            if costs.is_none_or(|costs| cx.kept.table_state(&key).pays(costs))
-                && let Some(table) = HashTable::get(cx, &key, costs.is_some(), all).await?
-            {
-                cx.note_access(Access::HashTable);
-                return Ok(table.join(cx, batch, needed));
-            }
-            cx.kept.spend(key, costs);
-        }
-        let rows = self.run(cx, KeySet::new(&pushed).unseen(&batch), &on, &vars);
-        Ok(join_with(cx, rows, Table::new(batch, &on), needed))
-    }
-
-    fn run<'a>(&'a self, cx: Cx<'a>, keys: Batch, on: &Bits, vars: &Bits) -> Rows<'a> {
-        let vars = vars.clone();
-        match &self.role {
-            Role::Plain | Role::Graphs => self.node.run(cx, keys, &vars),
-            Role::EachKey => {
-                let count = keys.len;
-                let run = move |row: usize| {
-                    let key = keys.slice(row..row + 1);
-                    // DISTINCT and GROUP BY drop the columns that they don't know.
-                    self.node.run(cx, key.clone(), &vars).map_ok(move |batch| {
-                        let dropped = &key.vars() - &batch.vars();
-                        let same = key.gather_only(&vec![0; batch.len], &dropped);
-                        batch.beside(same)
-                    })
-                };
-                stream::iter(0..count).flat_map(run).boxed()
-            }
-            Role::Overlap(shared) => {
-                let shared = shared & on;
-                let overlapping = move |batch: Batch| {
-                    batch.gather(&batch.rows_where(|row| shared.iter().any(|var| batch.cell(var, row) != UNBOUND)))
-                };
-                self.node.run(cx, keys, &vars).map_ok(overlapping).boxed()
-            }
-        }
-    }
 }

@@ -37,7 +37,8 @@ impl RowProvider for Path {
             let work = |end| walks(end) * self.fanout(cx, end);
             let from = usize::from(given[1] && (!given[0] || work(1) < work(0)));
             // A constant is connected with itself in any case, the value of a variable only if the graph has it.
-            let is_checked = self.may_be_empty && given[from] && self.ends.iter().all(|end| end.var().is_some());
+            let has_constant = self.ends.iter().any(|end| end.var().is_none()) || self.witnesses.meets(&keys.vars());
+            let is_checked = self.may_be_empty && given[from] && !has_constant;
             let mut seen = KeySet::new(&self.carried());
             let mut held = cx.memory.hold("the nodes at which a path begins");
             let mut candidates = self.origins(cx, keys, given[from].then_some(from));

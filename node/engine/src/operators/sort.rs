@@ -134,7 +134,7 @@ impl Sort {
 
     async fn sorted(&self, cx: Cx<'_>, rows: &Batch, limit: usize) -> Result<Batch> {
         let mut keys: Vec<(Var, By)> = self.keys.iter().map(direction).collect();
-        if cx.options.repeatable {
+        if cx.options.repeatable || self.keys.is_empty() {
             keys.extend(rows.vars().without(KEY).iter().map(|var| (var, By::TermId)));
         }
         let mut order: Vec<u32> = (0..rows.len as u32).collect();

@@ -11,15 +11,17 @@ use crate::access::{Access, Situation, TableState, choose_access};
 use crate::batch::{Batch, Rows, Var, WEIGHT, coalesce, later};
 use crate::bits::Bits;
 use crate::context::{Cx, lock};
-use crate::data::{Facts, GraphSizes, Read};
+use crate::data::{FactPage, Facts, GraphSizes, Read};
 use crate::dataset::Graphs;
 use crate::fragment::Star;
 use crate::kept::{HashTable, Index, Origin, TableKey};
 use crate::plan::{Slot, Triple};
+use crate::release::Scan;
 use crate::table::{KeySet, Table};
 use crate::tuning::{KEY_WITH_SUBJECT, KEY_WITHOUT_SUBJECT};
 use async_fn_stream::try_fn_stream;
 use beam_wire::TermId;
+use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use foldhash::HashSet;
 use futures::stream::{self, BoxStream};
@@ -27,14 +29,24 @@ use futures::{StreamExt, TryStreamExt};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// An api node reads bound graphs one by one, up to this many. Each multiplies the patterns of a look-up.
-const GRAPHS_MAX: usize = 8;
 /// An item of [`Data::facts`](crate::Data::facts) may be empty after much reading, so it counts as at least so many facts.
 const ITEM_FACTS_MIN: usize = 256;
 
 impl Triple {
     pub fn join<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits) -> Rows<'a> {
         self.join_by_choice(cx, batch, needed, true)
+    }
+
+    /// All its rows, as the first step of a query that needs no weights.
+    pub fn scan_all<'a>(&'a self, cx: Cx<'a>, needed: Bits) -> Scan<'a> {
+        Scan::later(async move {
+            self.record(cx, &Batch::of(1))?;
+            let vars = &needed & &self.vars();
+            let access = choose_access(&Situation::of(cx, self, &Bits::default(), 1, &vars));
+            let (access, scan) = self.scan(cx, access, Batch::of(1), vars)?;
+            cx.note_access(access);
+            Ok(scan)
+        })
     }
 
     fn join_by_choice<'a>(&'a self, cx: Cx<'a>, batch: Batch, needed: Bits, may_use_lists: bool) -> Rows<'a> {
@@ -118,17 +130,7 @@ impl Triple {
 
     /// The values of `vars` in the facts of distinct keys, and how these are read. Only now is the number of the keys known.
     fn matches<'a>(&'a self, cx: Cx<'a>, keys: Batch, vars: Bits) -> Result<(Access, Rows<'a>)> {
-        let bound = keys.vars();
-        let situation = Situation::of(cx, self, &bound, keys.len, &vars);
-        let access = choose_access(&situation);
-        if access == Access::Fragment
-            && let Some(star) = Star::of(cx, self, &bound)?
-        {
-            if cx.reads_one_graph && situation.is_start && self.vars().meets(&vars) {
-                return Ok((access, self.whole_graph(cx, star, vars)));
-            }
-            return Ok((access, star.matches(cx, keys, vars)));
-        }
+        let access = choose_access(&Situation::of(cx, self, &keys.vars(), keys.len, &vars));
         if access == Access::Counter
             && let Some(counts) = self.counts(cx, &vars)?
         {
@@ -140,7 +142,21 @@ impl Triple {
         {
             return Ok((access, weighted_graphs(cx, sizes, graph, vars)));
         }
-        Ok((Access::IndexScan, self.scan(cx, self.read(cx, &keys)?, vars)))
+        let (access, scan) = self.scan(cx, access, keys, vars)?;
+        Ok((access, scan.into_rows()))
+    }
+
+    /// Reads the facts of distinct keys: by a fragment if that is chosen and possible, and otherwise from an index.
+    fn scan<'a>(&'a self, cx: Cx<'a>, chosen: Access, keys: Batch, vars: Bits) -> Result<(Access, Scan<'a>)> {
+        if chosen == Access::Fragment
+            && let Some(star) = Star::of(cx, self, &keys.vars())?
+        {
+            if cx.reads_one_graph && keys.is_unit() && self.vars().meets(&vars) {
+                return Ok((chosen, self.whole_graph(cx, star, vars)));
+            }
+            return Ok((chosen, star.scan(cx, keys, vars)));
+        }
+        Ok((Access::IndexScan, self.rows_of(cx, pages(cx, self.read(cx, &keys)?), vars)))
     }
 
     /// A row with the number of its facts, or one for each predicate if that is needed. None if the view must read them.
@@ -185,14 +201,15 @@ impl Triple {
     }
 
     /// A small graph is looked up in one round trip. A larger one is then read by the fragment.
-    fn whole_graph<'a>(&'a self, cx: Cx<'a>, fragment: Star<'a>, vars: Bits) -> Rows<'a> {
-        later(async move {
+    fn whole_graph<'a>(&'a self, cx: Cx<'a>, fragment: Star<'a>, vars: Bits) -> Scan<'a> {
+        Scan::later(async move {
             let pattern = Pattern { subject: None, predicate: None, object: None, graph: self.graphs.patterns()[0] };
             let Some(facts) = cx.data.few_facts(pattern).await? else {
-                return Ok(fragment.matches(cx, Batch::of(1), vars));
+                return Ok(fragment.scan(cx, Batch::of(1), vars));
             };
             cx.facts.fetch_add(facts.len() as u64, Relaxed);
-            Ok(self.bind(cx.ids.facts(&facts)?).keep(&vars).into_rows(cx))
+            let pages = Vec::from_iter(facts.chunks(cx.full_rows()).map(|facts| Ok(FactPage::of(facts.to_vec()))));
+            Ok(self.rows_of(cx, stream::iter(pages).boxed(), vars))
         })
     }
 
@@ -203,28 +220,14 @@ impl Triple {
         Slot::bind_all(batch, slots.filter(|(slot, _)| slot.var().is_some()))
     }
 
-    fn scan<'a>(&'a self, cx: Cx<'a>, read: Read, vars: Bits) -> Rows<'a> {
-        Box::pin(try_fn_stream(move |out| async move {
-            let mut seen = (read.is_merged && !cx.site.is_local())
-                .then(|| (HashSet::default(), cx.memory.hold("the merged graphs")));
-            let is_weighed = cx.weighs(&vars) && !self.vars().is_subset(&vars);
-            let mut facts = cx.data.facts(&cx.ids, read);
-            while let Some(mut columns) = facts.try_next().await? {
-                let rows = columns[0].len();
-                assert!(columns.iter().all(|column| column.len() == rows), "the columns of facts differ in length");
-                cx.facts.fetch_add(rows as u64, Relaxed);
-                cx.work(rows.max(ITEM_FACTS_MIN) / 2).await;
-                if let Some((seen, held)) = &mut seen {
-                    columns = unseen(cx, columns, seen)?;
-                    held.resize(seen.capacity() * size_of::<[TermId; 3]>())?;
-                }
-                let batch = self.bind(columns).keep(&vars);
-                if batch.len > 0 {
-                    out.emit(if is_weighed { batch.without_runs() } else { batch }).await;
-                }
-            }
-            Ok(())
-        }))
+    /// The values of `vars` in some facts.
+    fn rows_of<'a>(&'a self, cx: Cx<'a>, pages: BoxStream<'a, Result<FactPage>>, vars: Bits) -> Scan<'a> {
+        let is_weighed = cx.weighs(&vars) && !self.vars().is_subset(&vars);
+        let batch_of = move |page: FactPage| -> Result<Option<Batch>> {
+            let batch = self.bind(cx.ids.facts(page)?).keep(&vars);
+            Ok((batch.len > 0).then(|| if is_weighed { batch.without_runs() } else { batch }))
+        };
+        Scan::new(pages, move |page| stream::iter(batch_of(page).transpose()).boxed())
     }
 
     /// Adds the keys to the read set, however their facts are fetched.
@@ -236,7 +239,7 @@ impl Triple {
         let graphs = if read.given.contains(&true) { 1 } else { usize::MAX };
         for graph in read.graphs.patterns().into_iter().take(graphs) {
             for key in &read.keys {
-                reads.record(&read.pattern(&cx.ids, key, graph)?);
+                reads.record(&read.pattern(cx.ids.key_terms(), key, graph)?);
             }
         }
         Ok(())
@@ -252,7 +255,7 @@ impl Triple {
         graphs.dedup();
         let given = self.slots.map(|slot| slot.is_given(&batch.vars()));
         let graphs = match graphs.len() {
-            count @ 1.. if count <= GRAPHS_MAX || cx.site.is_local() && !given[0] => {
+            count @ 1.. if cx.site.is_local() && !given[0] || !cx.sizes().is_exceeded(Size::BoundGraphs, count) => {
                 let mut graphs = graphs.into_iter().map(|id| cx.ids.term_id(id)).collect::<Result<Vec<_>>>()?;
                 graphs.sort_unstable();
                 Graphs::Only(graphs.into_iter().filter(|graph| self.graphs.contains(graph)).collect())
@@ -279,9 +282,25 @@ fn weighted_graphs<'a>(cx: Cx<'a>, mut sizes: BoxStream<'a, Result<GraphSizes>>,
     }))
 }
 
-/// The facts whose triples are new. These are kept as terms, because a long scan releases its ids on the way.
-fn unseen(cx: Cx<'_>, facts: Facts, seen: &mut HashSet<[TermId; 3]>) -> Result<Facts> {
-    let [s, p, o] = [cx.ids.term_ids(&facts[0])?, cx.ids.term_ids(&facts[1])?, cx.ids.term_ids(&facts[2])?];
-    let rows = Vec::from_iter((0..s.len()).filter(|row| seen.insert([s[*row], p[*row], o[*row]])));
-    Ok(facts.map(|column| rows.iter().map(|row| column[*row]).collect()))
+/// The facts of a read. If it merges graphs, each triple comes once.
+fn pages<'a>(cx: Cx<'a>, read: Read) -> BoxStream<'a, Result<FactPage>> {
+    Box::pin(try_fn_stream(move |out| async move {
+        let may_repeat = read.is_merged && !cx.site.is_local();
+        let mut seen = HashSet::default();
+        let mut held = cx.memory.hold("the merged graphs");
+        let mut pages = cx.data.facts(cx.ids.key_terms(), read);
+        while let Some(mut page) = pages.try_next().await? {
+            let rows = page.numbered[0].len();
+            assert!(page.numbered.iter().all(|column| column.len() == rows), "the columns of facts differ in length");
+            cx.facts.fetch_add(page.len() as u64, Relaxed);
+            cx.work(page.len().max(ITEM_FACTS_MIN) / 2).await;
+
+            if may_repeat {
+                page.others.retain(|fact| seen.insert([fact.subject, fact.predicate, fact.object]));
+                held.resize(seen.capacity() * size_of::<[TermId; 3]>())?;
+            }
+            out.emit(page).await;
+        }
+        Ok(())
+    }))
 }

@@ -17,6 +17,9 @@ type Result<T> = std::result::Result<T, QueryError>;
 /// The work of all walks of [`scope`] for one pattern, operand or variable.
 const NODE_STEPS: usize = 40;
 
+/// What the name of a variable inside of its GRAPH begins with.
+const INSIDE: &str = "_:in-";
+
 /// Rewrites a `GRAPH ?g` pattern:
 ///
 /// - `?g` is not bound inside of it. What the pattern calls `?g` becomes a variable of its own, which must equal the graph in the end,
@@ -27,13 +30,13 @@ pub fn scope(pattern: &mut Pattern, meter: &Meter<'_>) -> Result<()> {
     meter.spend(NODE_STEPS * size(Child::Pattern(inner)))?;
     let mut own = None;
     if usage(inner, graph).is_none() {
-        let renamed = Variable::new_unchecked(format!("_:in-{}", graph.as_str()));
+        // A nested GRAPH with the same variable has an inner name already, which must stay another one.
         inner.variables_mut(&mut |variable| {
-            if variable == graph {
-                *variable = renamed.clone();
+            if variable.as_str().trim_start_matches(INSIDE) == graph.as_str() {
+                *variable = name_inside_graph(variable);
             }
         });
-        own = Some(renamed);
+        own = Some(name_inside_graph(graph));
     }
     carry(Child::Pattern(inner), graph, meter)?;
     if let Some(own) = own
@@ -45,6 +48,11 @@ pub fn scope(pattern: &mut Pattern, meter: &Meter<'_>) -> Result<()> {
         *pattern = std::mem::take(pattern).filtered(vec![Expression::Or(vec![is_unbound, is_graph])]);
     }
     Ok(())
+}
+
+/// The name that [`scope`] may give to the variable of a GRAPH inside of its pattern.
+pub fn name_inside_graph(graph: &Variable) -> Variable {
+    Variable::new_unchecked(format!("{INSIDE}{}", graph.as_str()))
 }
 
 /// The number of patterns, operands and variables.

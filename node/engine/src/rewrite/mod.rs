@@ -14,7 +14,7 @@ mod graph;
 mod variables;
 
 pub use algebra::{Rewriter, is_transfer};
-pub use graph::needs_each_graph;
+pub use graph::{name_inside_graph, needs_each_graph};
 
 /// An enum with the list of its variants. Each must give its reason.
 macro_rules! listed {

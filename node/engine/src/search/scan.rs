@@ -5,6 +5,7 @@ use crate::batch::{Batch, KEY};
 use crate::context::{Context, Cx, Options};
 use crate::data::Read;
 use crate::dataset::Graphs;
+use crate::release::Releaser;
 use crate::terms::{Slices, borrow};
 use crate::values::IdRange;
 use crate::{QueryError, Result};
@@ -33,12 +34,12 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
         graphs: Graphs::from_ids(search.graphs.clone()),
         is_merged: false,
     };
-    let constants = cx.ids.end();
+    let mut releaser = Releaser::start(cx);
     let mut statistics = TextStatistics::default();
     let any_weights = query.weights(&statistics);
     let mut matches = Vec::new();
     let mut meter = outer.meter("the hits of text:query");
-    let mut facts = cx.data.facts(&cx.ids, read);
+    let mut facts = cx.ids.read(cx.data, read);
     while let Some([subjects, _, objects, graphs]) = facts.try_next().await? {
         outer.facts.fetch_add(objects.len() as u64, Relaxed);
         let [subject, object, graph] = [KEY, KEY + 1, KEY + 2];
@@ -68,7 +69,7 @@ pub async fn scan(outer: Cx<'_>, search: &Search, query: &Query) -> Result<Vec<H
                 }
             }
         }
-        cx.ids.release(constants)?;
+        releaser.release()?;
         cx.work(batch.len).await;
     }
     let weights = query.weights(&statistics);

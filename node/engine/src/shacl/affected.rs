@@ -7,6 +7,7 @@ use super::check::Findings;
 use super::model::{Shape, Target, Test, ValueTest};
 use super::validator::{Nodes, Pairs, Validator, has, sorted};
 use crate::Result;
+use crate::data::FactPage;
 use beam_sparql::algebra::Path;
 use beam_wire::{Fact, TermId};
 use futures::future::{BoxFuture, FutureExt};
@@ -31,7 +32,7 @@ impl<'a> Changed<'a> {
     pub async fn new(validator: &'a Validator<'a>, changed: &[Fact]) -> Result<Changed<'a>> {
         let mut facts: BTreeMap<_, Pairs> = BTreeMap::new();
         for some in changed.chunks(validator.cx.full_rows()) {
-            let [subjects, _, objects, _] = validator.cx.ids.facts(some)?;
+            let [subjects, _, objects, _] = validator.cx.ids.facts(FactPage::of(some.to_vec()))?;
             for (fact, pair) in some.iter().zip(subjects.into_iter().zip(objects)) {
                 facts.entry(fact.predicate).or_default().push(pair);
             }

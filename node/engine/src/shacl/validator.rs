@@ -6,6 +6,7 @@ use crate::batch::{Batch, Var};
 use crate::bits::Bits;
 use crate::compile::prepared::Prepared;
 use crate::context::{Cx, lock};
+use crate::release::Releaser;
 use crate::{Id, Result};
 use beam_sparql::algebra::Path;
 use beam_wire::TermId;
@@ -18,8 +19,6 @@ use std::sync::Mutex;
 
 /// The memory of a row, with the copies that sorting and joining it make.
 const ROW_BYTES: usize = 32;
-/// Ids are released when they take this fraction of the memory.
-const RELEASE_FRACTION: usize = 2;
 
 /// Ascending, each once.
 pub type Nodes = Vec<Id>;
@@ -53,7 +52,7 @@ impl<'a> Validator<'a> {
     /// The first results of all targets. They are the same on every node, because batches follow the order of the terms.
     pub async fn check_all(&self, results_max: usize) -> Result<Vec<Outcome>> {
         let cx = self.cx;
-        let constants = cx.ids.end();
+        let mut releaser = Releaser::start(cx);
         let mut results = Vec::new();
         let (mut held, mut bytes) = (cx.memory.hold("its targets and results"), 0);
         for (position, shape) in self.shapes.all.iter().enumerate() {
@@ -68,11 +67,9 @@ impl<'a> Validator<'a> {
                 if results.len() == results_max {
                     return Ok(results);
                 }
-                if cx.ids.bytes() > cx.memory.max / RELEASE_FRACTION {
+                if releaser.is_due() {
                     lock(&self.superclasses).clear();
-                    cx.kept.clear();
-                    cx.traversed.clear()?;
-                    cx.ids.release(constants)?;
+                    releaser.release()?;
                 }
             }
         }

@@ -83,7 +83,7 @@ async fn facts<'a>(
         graphs: graphs.clone(),
         is_merged: graphs.are_several(),
     };
-    let mut columns = data.facts(ids, read);
+    let mut columns = ids.read(data, read);
     let mut facts = Vec::new();
     while let Some([subjects, predicates, objects, _]) = columns.try_next().await? {
         let (nodes, neighbours) = if inverse { (objects, subjects) } else { (subjects, objects) };

@@ -118,6 +118,7 @@ pub async fn plan_update(
             streamed: Vec::new(),
             reads: Reads::default(),
         };
+        plan.reads.limit_by(env.sizes());
         limits.record_settings(&mut plan.reads);
         plan.update(update).await?;
         plan.finish().await

@@ -8,28 +8,46 @@
 
 use beam_wire::TermId;
 use beam_wire::command::{AccessPath, READS_MAX};
+use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::{GraphPattern, Pattern};
 use std::collections::HashSet;
 
 /// The access paths that were read.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reads {
     paths: HashSet<AccessPath>,
     /// Whether look-ups are recorded by their predicate only, because there were too many.
     coarse: bool,
+    paths_max: usize,
+}
+
+impl Default for Reads {
+    fn default() -> Reads {
+        Reads { paths: HashSet::new(), coarse: false, paths_max: READS_MAX }
+    }
 }
 
 impl Reads {
+    /// From now on, it is widened at the size of a node.
+    pub(crate) fn limit_by(&mut self, sizes: &Sizes) {
+        self.paths_max = sizes.get(Size::ReadPaths).min(READS_MAX);
+    }
+
+    /// Whether it had too many access paths.
+    pub(crate) fn is_widened(&self) -> bool {
+        self.coarse
+    }
+
     /// Records a pattern that was looked up.
     pub fn record(&mut self, pattern: &Pattern) {
         self.insert(access_path(pattern));
-        if self.paths.len() > READS_MAX && !self.coarse {
+        if self.paths.len() > self.paths_max && !self.coarse {
             self.coarse = true;
             for path in std::mem::take(&mut self.paths) {
                 self.insert(path);
             }
         }
-        if self.paths.len() > READS_MAX {
+        if self.paths.len() > self.paths_max {
             self.paths = HashSet::from([AccessPath::Everything]);
         }
     }
@@ -60,7 +78,7 @@ impl Reads {
 
     /// The same read set with wider access paths: look-ups by their predicate only.
     pub fn coarsened(&self) -> Reads {
-        let mut wider = Reads { paths: HashSet::new(), coarse: true };
+        let mut wider = Reads { paths: HashSet::new(), coarse: true, ..*self };
         self.paths.iter().for_each(|path| wider.insert(*path));
         wider
     }

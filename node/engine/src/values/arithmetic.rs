@@ -52,7 +52,8 @@ impl Scalar {
     #[inline]
     pub fn add_to(self, sum: Scalar, times: u32) -> Option<Scalar> {
         let part = if times == 1 { self } else { self.compute(Operator::Multiply, Scalar::integer(times)) };
-        let sum = if matches!(sum, Scalar::Unknown) { part } else { sum.compute(Operator::Add, part) };
+        let before = if matches!(sum, Scalar::Unknown) { Scalar::integer(0) } else { sum };
+        let sum = before.compute(Operator::Add, part);
         let fits = match sum {
             Scalar::Value(Decimal(digits, scale)) => {
                 scale <= FRACTION_DIGITS && digits.unsigned_abs() < TENS[17 + usize::from(scale)] as u128

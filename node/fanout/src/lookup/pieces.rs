@@ -6,6 +6,7 @@ use crate::exposure::Exposure;
 use crate::{Answer, Question, Topic, ranges_of};
 use beam_engine::{Fragments, Graphs, Schemas, Subjects};
 use beam_remote::view::{Asking, View, Views};
+use beam_wire::env::Size;
 use beam_wire::fact::Pattern;
 use beam_wire::message::contain::{QueryText, ViewPieceOf};
 use beam_wire::message::fragment::{FragmentOptions, FragmentRows, ViewFragment};
@@ -18,9 +19,6 @@ use futures::future::BoxFuture;
 use quick_cache::sync::Cache;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
-
-/// With so many keys for each view, all partitions are asked, and the keys are not sorted.
-const KEYS_EVERYWHERE: usize = 32;
 
 /// The hashes of pieces with filters that views have run without harm. Others go to two views at a time.
 pub struct HarmlessPieces(pub(super) Cache<u64, ()>);
@@ -81,7 +79,7 @@ impl<V: Views> Fragments for Lookups<'_, V> {
             let served: Vec<Range> = served.map(|served| served.range).collect();
             let is_spread = piece.given.len() == 1
                 && matches!(subjects, Subjects::Given(_))
-                && points.len() > KEYS_EVERYWHERE * served.len();
+                && self.fanout.sizes().is_exceeded(Size::SpreadKeys, points.len().div_ceil(served.len().max(1)));
             let wanted =
                 if points.is_empty() || is_spread { vec![Range::ALL] } else { ranges_of(points.iter().copied()) };
             let (at, exposure, harmless) = (self.at, self.exposure, self.harmless);

@@ -33,9 +33,6 @@ use tokio::sync::mpsc;
 /// The cache of an export: for predicates, classes, and what else is repeated.
 const TERM_CACHE_BYTES: usize = 64 << 20;
 
-/// The export of a larger graph is a copy, since only a copy keeps its version readable for as long as the output takes.
-const SMALL_GRAPH_FACTS: usize = 250_000;
-
 /// What to export.
 #[derive(Clone, Copy, Debug)]
 pub struct Wanted {
@@ -105,7 +102,7 @@ async fn small_graph<V: Views + Clone>(env: &Env, views: &V, wanted: Wanted) -> 
     let mut facts = Vec::new();
     while let Some(page) = pages.try_next().await? {
         facts.extend(page);
-        if facts.len() > SMALL_GRAPH_FACTS {
+        if env.sizes().is_exceeded(Size::SmallGraphFacts, facts.len()) {
             return Ok(None);
         }
     }

@@ -105,7 +105,9 @@ impl Sum {
     fn add(&mut self, element: &Term, budget: &dyn Budget) -> Result<(), Error> {
         let Some(value @ (Value::Number(_) | Value::Duration(_))) = Value::of(element) else { return Err(Error::Type) };
         self.total = Some(match &self.total {
-            None => value,
+            None if matches!(value, Value::Duration(_)) => value,
+            // A sum begins with the integer 0 (SPARQL 1.1 Query, 18.5.1.3), so it is never a negative zero.
+            None => arithmetic(Operator::Add, &Value::Number(Number::integer(0)), &value).ok_or(Error::Type)?,
             Some(total) => {
                 budget.work(total.steps())?;
                 arithmetic(Operator::Add, total, &value).ok_or(Error::Type)?

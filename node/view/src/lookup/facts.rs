@@ -13,8 +13,6 @@ use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{Fact, LogIndex, Point, Range, Space, TermId};
 use std::sync::Arc;
 
-/// Facts in one slice. With the positions of their patterns they take less than 256 KiB.
-const SLICE_FACTS: usize = 3_500;
 /// The most keys that one slice reads, which takes a few milliseconds.
 const SLICE_KEYS: usize = 20_000;
 
@@ -140,8 +138,10 @@ impl Lookup {
     pub fn slice(&mut self) -> Result<Slice, LookupError> {
         let mut slice = Slice { counts: std::mem::take(&mut self.counted), ..Slice::default() };
         for _ in 0..SLICE_KEYS {
-            let Some(&Plan { number, pattern, .. }) = self.plans.last().filter(|_| slice.facts.len() < SLICE_FACTS)
-            else {
+            if self.snapshot.sizes().is_reached(Size::ReplyFacts, slice.facts.len()) {
+                break;
+            }
+            let Some(&Plan { number, pattern, .. }) = self.plans.last() else {
                 break;
             };
             match if self.found < self.limit { self.next_candidate()? } else { None } {

@@ -124,10 +124,10 @@ impl Counting<'_> {
             graphs,
             is_merged: self.is_merged,
         };
-        let (mut facts, mut count) = (facts::count(self.data, self.ids, read), 0);
-        while let Some([subjects, ..]) = facts.try_next().await? {
-            count += subjects.len() as u64;
-            self.worked += subjects.len().max(STEP_FACTS);
+        let (mut facts, mut count) = (facts::read(self.data, self.ids.key_terms(), read), 0);
+        while let Some(page) = facts.try_next().await? {
+            count += page.len() as u64;
+            self.worked += page.len().max(STEP_FACTS);
             if self.worked >= PAUSE_FACTS {
                 self.worked = 0;
                 tokio::task::yield_now().await;

@@ -11,7 +11,7 @@ use super::{Result, ViewData, value_orders};
 use crate::lookup::facts_at;
 use crate::storage::{Deletions, Versions};
 use async_fn_stream::try_fn_stream;
-use beam_engine::{Dictionary, Facts, Id, IdRange, Ids, Read, id_prefix};
+use beam_engine::{Dictionary, FactPage, Facts, Id, IdRange, KeyTerms, Read, id_prefix};
 use beam_segments::{Block, Blocks, Lifetimes, NEVER, Order, Table};
 use beam_wire::env::Size;
 use beam_wire::{Fact, Space, TermId};
@@ -24,21 +24,12 @@ const KEY_ROWS: usize = 8;
 /// Outside the base, a skip scan jumps after so many unwanted facts, because a jump opens all tables again.
 const MISSES_MAX: usize = 16;
 
-pub fn read<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
-    items(data, ids, read, false)
-}
-
-/// As [`read`], but only the length of the columns is right. It takes no memory for the terms that the base lacks.
-pub fn count<'a>(data: &'a ViewData, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
-    items(data, ids, read, true)
-}
-
-fn items<'a>(data: &'a ViewData, ids: &'a Ids<'a>, mut read: Read, only_counts: bool) -> BoxStream<'a, Result<Facts>> {
+pub fn read<'a>(data: &'a ViewData, ids: KeyTerms<'a>, mut read: Read) -> BoxStream<'a, Result<FactPage>> {
     Box::pin(try_fn_stream(move |out| async move {
         if read.objects.is_some() {
             Box::pin(value_orders::narrow(data, ids, &mut read)).await?;
         }
-        let (mut reader, keys) = Reader::new(data, ids, &read, only_counts)?;
+        let (mut reader, keys) = Reader::new(data, ids, &read)?;
         let has_rest = reader.has_rest()?;
         let mut blocks = data.base().map(|base| base.blocks(Table::Live(reader.order), &[]));
         for key in keys {
@@ -79,9 +70,8 @@ fn items<'a>(data: &'a ViewData, ids: &'a Ids<'a>, mut read: Read, only_counts: 
 
 struct Reader<'a> {
     data: &'a ViewData,
-    ids: &'a Ids<'a>,
+    ids: KeyTerms<'a>,
     read: &'a Read,
-    only_counts: bool,
     order: Order,
     picker: Option<Picker>,
     objects: Option<WantedObjects>,
@@ -107,20 +97,19 @@ struct Reader<'a> {
     last_of_rest: Option<[TermId; 3]>,
     /// What was found since the last item.
     columns: Facts,
-    translated: Vec<Fact>,
+    others: Vec<Fact>,
     rows: usize,
     rows_max: usize,
 }
 
 impl<'a> Reader<'a> {
     /// Also returns the keys, in its order.
-    fn new(data: &'a ViewData, ids: &'a Ids<'a>, read: &'a Read, only_counts: bool) -> Result<(Self, Vec<[Id; 4]>)> {
+    fn new(data: &'a ViewData, ids: KeyTerms<'a>, read: &'a Read) -> Result<(Self, Vec<[Id; 4]>)> {
         let Route { order, keys, length, picker, objects } = Route::of(data, ids, read)?;
         let reader = Reader {
             data,
             ids,
             read,
-            only_counts: only_counts && picker.is_none(),
             order,
             picker,
             objects: data.checked(objects.map(|terms| WantedObjects::new(terms, data.base())).transpose())?,
@@ -137,7 +126,7 @@ impl<'a> Reader<'a> {
             last_of_base: None,
             last_of_rest: None,
             columns: Facts::default(),
-            translated: Vec::new(),
+            others: Vec::new(),
             rows: 0,
             rows_max: (FIRST_ROWS * keys.len()).min(data.snapshot.sizes().get(Size::ReadRows)),
         };
@@ -310,7 +299,7 @@ impl<'a> Reader<'a> {
 
     /// The facts of the key that are not in the base's live table, from the id range or from a jump on.
     fn rest(&self, jump: Option<[TermId; 4]>) -> Result<Versions> {
-        let prefix = self.key[..self.length].iter().map(|id| self.ids.term_id(*id));
+        let prefix = self.key[..self.length].iter().map(|id| self.term_of_key(*id));
         let prefix = prefix.collect::<Result<SmallVec<[TermId; 4]>>>()?;
         let mut selection = self.data.selection(self.order, &prefix);
         if let Some(id_range) = self.data.id_range().filter(|_| self.is_by_subject()) {
@@ -323,6 +312,14 @@ impl<'a> Reader<'a> {
             selection = selection.beginning_at(from);
         }
         self.data.checked(self.data.snapshot.versions_beside(self.data.base.as_ref(), &selection))
+    }
+
+    /// The term of an id in [`Route::keys`].
+    fn term_of_key(&self, id: Id) -> Result<TermId> {
+        match (self.order, self.read.graphs.listed(), id.checked_sub(self.data.ids())) {
+            (Order::Gspo, Some(graphs), Some(position)) => Ok(graphs[position as usize]),
+            _ => self.ids.term_id(id),
+        }
     }
 
     /// Where the rest goes on after a fact, if not with the next one.
@@ -346,7 +343,7 @@ impl<'a> Reader<'a> {
             && self.is_in_range(self.placed(&fact.subject, &fact.object))
             && !(self.is_merged && self.is_returned(&fact)?)
         {
-            self.translated.push(fact);
+            self.others.push(fact);
         }
         Ok(true)
     }
@@ -377,17 +374,10 @@ impl<'a> Reader<'a> {
         self.rows >= self.rows_max
     }
 
-    fn take(&mut self) -> Result<Facts> {
-        let mut facts = std::mem::take(&mut self.columns);
-        if self.only_counts {
-            let count = facts[0].len() + std::mem::take(&mut self.translated).len();
-            facts.iter_mut().for_each(|column| column.resize(count, 0));
-        } else if !self.translated.is_empty() {
-            let translated = self.ids.facts(&std::mem::take(&mut self.translated))?;
-            facts.iter_mut().zip(translated).for_each(|(column, more)| column.extend(more));
-        }
+    fn take(&mut self) -> Result<FactPage> {
+        let page = FactPage { numbered: std::mem::take(&mut self.columns), others: std::mem::take(&mut self.others) };
         if self.is_full() {
-            self.columns.iter_mut().for_each(|column| column.reserve(facts[0].len()));
+            self.columns.iter_mut().for_each(|column| column.reserve(page.numbered[0].len()));
         }
         let sizes = self.data.snapshot.sizes();
         if self.rows >= sizes.get(Size::ReadRows) {
@@ -395,10 +385,10 @@ impl<'a> Reader<'a> {
         }
         self.rows = 0;
         self.rows_max = sizes.get(Size::ReadRows).min(8 * self.rows_max);
-        Ok(match &mut self.picker {
-            Some(picker) => picker.pick(facts),
-            None => facts,
-        })
+        match &mut self.picker {
+            Some(picker) => picker.pick(self.data, self.ids, page),
+            None => Ok(page),
+        }
     }
 }
 

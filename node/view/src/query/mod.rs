@@ -1,7 +1,7 @@
 //! A view's side of the query engine: one version of its facts as columns of ids.
 //!
 //! The ids are the local ids of the *base*: the layer with the most live facts. Its columns are used as they are. Rows of
-//! other layers and past versions are translated ([`facts`]).
+//! other layers and past versions are returned by their terms ([`facts`]).
 
 mod counts;
 mod facts;
@@ -23,8 +23,8 @@ pub use statistics::Statistics;
 use crate::lookup::{LookupError, check_version, facts_at};
 use crate::serve::service::ViewService;
 use crate::storage::{Layer, Selection, Snapshot, StorageError};
-use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, Facts, GraphSizes, Graphs, Id, Ids, Indexed, Read};
-use beam_engine::{IdRange, ListScan, Property, QueryError, ValueOrder};
+use beam_engine::{ALL_ID_PREFIXES, Data, Dictionary, EncodedTerms, GraphSizes, Graphs, Id, Ids, Indexed, Read};
+use beam_engine::{FactPage, IdRange, KeyTerms, ListScan, Property, QueryError, ValueOrder};
 use beam_segments::{Order, Segment};
 use beam_wire::fact::Pattern;
 use beam_wire::message::query::Estimate;
@@ -192,7 +192,7 @@ impl Data for ViewData {
         Some(self)
     }
 
-    fn facts<'a>(&'a self, ids: &'a Ids<'a>, read: Read) -> BoxStream<'a, Result<Facts>> {
+    fn facts<'a>(&'a self, ids: KeyTerms<'a>, read: Read) -> BoxStream<'a, Result<FactPage>> {
         facts::read(self, ids, read)
     }
 

@@ -2,14 +2,15 @@
 
 use super::graphs::{Picker, cheaper_graphs};
 use super::{Result, ViewData};
-use beam_engine::{Id, IdRange, IdRanges, Ids, Read};
+use beam_engine::{Dictionary, Id, IdRange, IdRanges, KeyTerms, Read};
 use beam_segments::Order;
 use beam_wire::Space;
 
 /// Prefixes of an order, and what is kept of their facts.
 pub struct Route {
     pub order: Order,
-    /// Ascending. The first `length` ids of each are the prefix.
+    /// Ascending. The first `length` ids of each are the prefix. A graph that the base lacks is numbered after the
+    /// ids of the base, by its position in the read.
     pub keys: Vec<[Id; 4]>,
     pub length: usize,
     /// It picks the facts of the read's keys, if the prefixes have more.
@@ -19,15 +20,15 @@ pub struct Route {
 }
 
 impl Route {
-    pub fn of(data: &ViewData, ids: &Ids<'_>, read: &Read) -> Result<Route> {
+    pub fn of(data: &ViewData, ids: KeyTerms<'_>, read: &Read) -> Result<Route> {
         if data.space == Some(Space::Object) {
             let route = Route::by_keys(Order::Opsg, read);
             let has_more = route.length < read.given.iter().filter(|is_given| **is_given).count();
             return Ok(Route { picker: has_more.then(|| Picker::new(read, false)).flatten(), ..route });
         }
         if let Some(graphs) = cheaper_graphs(data, ids, read)? {
-            let mut keys =
-                Vec::from_iter(ids.number(graphs.iter().copied())?.into_iter().map(|graph| [graph, 0, 0, 0]));
+            let numbered = data.search(graphs)?.into_iter().zip(data.ids()..);
+            let mut keys = Vec::from_iter(numbered.map(|(local, by_position)| [local.unwrap_or(by_position), 0, 0, 0]));
             keys.sort_unstable();
             let picker = Picker::new(read, read.is_merged && read.graphs.are_several());
             return Ok(Route { order: Order::Gspo, keys, length: 1, picker, objects: None });

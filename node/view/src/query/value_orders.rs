@@ -3,7 +3,7 @@
 use super::objects::local_ids;
 use super::{Result, ViewData};
 use crate::storage::StorageError;
-use beam_engine::{Id, IdRange, IdRanges, Ids, Read, ValueOrder, digest};
+use beam_engine::{Id, IdRange, IdRanges, KeyTerms, Read, ValueOrder, digest};
 use beam_segments::{Order, Segment, Table};
 use beam_wire::{Space, TermId};
 use std::ops::Range;
@@ -16,7 +16,7 @@ const LISTED_ONE_IN: usize = 4;
 const PAUSE_OBJECTS: usize = 2048;
 
 /// Leaves only those hashed values among the wanted objects of a read that can match.
-pub async fn narrow(data: &ViewData, ids: &Ids<'_>, read: &mut Read) -> Result<()> {
+pub async fn narrow(data: &ViewData, ids: KeyTerms<'_>, read: &mut Read) -> Result<()> {
     let (Some(wanted), [false, true, false], [key]) = (&read.objects, read.given, &read.keys[..]) else {
         return Ok(());
     };

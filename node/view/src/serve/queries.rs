@@ -12,6 +12,7 @@ use beam_engine::{Limits, MEMORY_BYTES, QueryError, Rights, Text};
 use beam_quarantine as quarantine;
 use beam_quarantine::{Thread, query_text};
 use beam_wire::env::Control;
+use beam_wire::env::Size;
 use beam_wire::message::Call;
 use beam_wire::message::contain::ViewPieceOf;
 use beam_wire::message::fragment::{FragmentRows, ObjectSample, ViewFragment, ViewSample};
@@ -38,8 +39,6 @@ const FIRST_BYTES: usize = 16 << 10;
 const HEARTBEAT: Duration = Duration::from_millis(50);
 /// How often it shows that within one long step. That is rarer than the hedge delay, because the step may be waiting for a failed disk.
 const HEARTBEAT_IN_A_STEP: Duration = Duration::from_secs(1);
-/// A page ends with the slice in which it reaches this size. The first one ends with its first rows.
-const PAGE_BYTES: usize = 1 << 20;
 /// A query that is parked for longer, or that is the oldest of so many, is dropped. Its api node starts it again.
 const PARKED_MAX: Duration = Duration::from_secs(60);
 const CURSORS_MAX: usize = 1024;
@@ -169,7 +168,9 @@ impl ViewService {
                     _ => {}
                 }
             }
-            let is_due = bytes >= PAGE_BYTES || bytes > 0 && (is_first || self.env.now() - began >= HEARTBEAT);
+            // The first page ends with its first rows.
+            let is_full = self.env.sizes().is_reached(Size::ResultPageBytes, bytes);
+            let is_due = is_full || bytes > 0 && (is_first || self.env.now() - began >= HEARTBEAT);
             if is_due && slices.work.is_some() {
                 let cursor = self.env.random_u64();
                 self.cursors.park(cursor, self.env.now(), Slices { is_small: false, returned_at: None, ..slices });
