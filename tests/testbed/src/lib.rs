@@ -15,10 +15,12 @@ mod home;
 pub mod output;
 mod process;
 mod processes;
+mod sizes;
 mod topology;
 
 pub use beam_eventually::{Eventually, eventually};
 pub use home::Home;
 pub use process::Process;
 pub use processes::Processes;
+pub use sizes::SIZES_OF_REQUESTS;
 pub use topology::{TopologyBuilder, name, partition, to_toml};

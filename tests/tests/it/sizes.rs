@@ -1,4 +1,5 @@
 //! A cluster with tiny sizes gives the right results, and its work crosses every size: see [`Sizes`].
+//! The generated requests of `node/tests/exact` cross the [`SIZES_OF_REQUESTS`].
 
 use anyhow::{Context, Result, ensure};
 use beam_backup::export::export;
@@ -12,12 +13,13 @@ use beam_rdf::batch::batches;
 use beam_rdf::quads::{QuadFormat, Quads};
 use beam_rdf::read::Options;
 use beam_remote::view::RemoteViews;
+use beam_testbed::SIZES_OF_REQUESTS;
 use beam_tests::{SimCluster, with_large_stack};
 use beam_wire::env::sim::SimWorld;
 use beam_wire::env::{Size, Sizes};
 use beam_wire::fact::GraphPattern;
 use beam_wire::topology::Topology;
-use beam_wire::{Name, Range, Term};
+use beam_wire::{Name, Range, Term, TermId};
 use std::time::Duration;
 
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -74,14 +76,28 @@ async fn story(world: SimWorld) -> Result<()> {
     let report = verify(&env, &views, true, env.now() + PATIENCE).await;
     ensure!(report.all_agree() && report.compared.len() == 5 && report.facts == Some(facts.len() as u64), "{report:?}");
 
-    let wanted = Wanted { at: report.at.context("a version")?, graphs: GraphPattern::Any, idle: PATIENCE };
-    let (quads, _) = export(&env, views, wanted, Quads::new(QuadFormat::NQuads, false, Vec::new()), drop).await?;
-    let mut exported: Vec<String> = String::from_utf8(quads.finish()?)?.lines().map(str::to_owned).collect();
-    exported.sort();
+    let exported = async |at, graphs| {
+        let wanted = Wanted { at, graphs, idle: PATIENCE };
+        let (quads, _) =
+            export(&env, views.clone(), wanted, Quads::new(QuadFormat::NQuads, false, Vec::new()), drop).await?;
+        let mut lines: Vec<String> = String::from_utf8(quads.finish()?)?.lines().map(str::to_owned).collect();
+        lines.sort();
+        anyhow::Ok(lines)
+    };
     facts.sort();
-    ensure!(exported == facts, "{} facts were exported, and they are not those of the file", exported.len());
+    ensure!(exported(report.at.context("a version")?, GraphPattern::Any).await? == facts, "the export is not the file");
 
-    ensure!(sizes.never_reached().is_empty(), "no work has crossed {:?}", sizes.never_reached());
+    // A small graph is looked up, and a larger one is copied.
+    for (graph, count) in [("urn:small", 5), ("urn:large", 50)] {
+        let triples = Vec::from_iter((0..count).map(|number| format!("<urn:{number:02}> <urn:is> <urn:node>")));
+        let at =
+            client.update(&format!("INSERT DATA {{ GRAPH <{graph}> {{ {} }} }}", triples.join(" . "))).await?.version;
+        let lines = exported(at, GraphPattern::Named(TermId::of(&Term::Iri(graph.into())))).await?;
+        ensure!(lines == Vec::from_iter(triples.iter().map(|triple| format!("{triple} <{graph}> ."))), "{lines:?}");
+    }
+
+    let uncrossed = Vec::from_iter(sizes.never_reached().into_iter().filter(|size| !SIZES_OF_REQUESTS.contains(size)));
+    ensure!(uncrossed.is_empty(), "no work has crossed {uncrossed:?}");
     Ok(())
 }
 

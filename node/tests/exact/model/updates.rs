@@ -1,0 +1,93 @@
+//! Updates, one operation after the other (SPARQL 1.1 Update, section 3).
+
+use super::patterns::Row;
+use super::{Blanks, Failure, Model, Result, distinct, instantiate, value_of};
+use crate::PREFIX;
+use beam_sparql::algebra::{Graphs, Operation, Quads, Transfer};
+use oxrdf::{GraphName, NamedOrBlankNode, Quad};
+use std::collections::HashSet;
+
+/// Later requests would take too long with more facts.
+const FACTS_MAX: usize = 900;
+
+impl Model {
+    /// The database after an update.
+    pub fn updated(&self, text: &str) -> Result<Model> {
+        let update = beam_sparql::parse_update(&format!("{PREFIX} {text}"), &Default::default()).expect(text);
+        let mut model = self.clone();
+        for operation in &update.operations {
+            model.apply(operation)?;
+            if model.quads.len() > FACTS_MAX {
+                return Err(Failure::TooLarge);
+            }
+        }
+        Ok(model)
+    }
+
+    pub fn insert(&mut self, quads: Vec<Quad>) {
+        self.quads = distinct(self.quads.drain(..).chain(quads));
+    }
+
+    pub fn clear(&mut self, graph: &GraphName) {
+        self.quads.retain(|quad| quad.graph_name != *graph);
+    }
+
+    fn delete(&mut self, quads: Vec<Quad>) {
+        let deleted: HashSet<Quad> = quads.into_iter().collect();
+        self.quads.retain(|quad| !deleted.contains(quad));
+    }
+
+    fn apply(&mut self, operation: &Operation) -> Result<()> {
+        match operation {
+            Operation::InsertData(data) => self.insert(quads(data, &Row::new())),
+            Operation::DeleteData(data) => self.delete(quads(data, &Row::new())),
+            Operation::Modify(modify) => {
+                let rows = self.solutions(&modify.pattern, modify.using.as_ref())?;
+                self.delete(rows.iter().flat_map(|row| quads(&modify.delete, row)).collect());
+                self.insert(rows.iter().flat_map(|row| quads(&modify.insert, row)).collect());
+            }
+            Operation::Clear(Graphs::One(graph)) => self.clear(&graph.clone().into()),
+            Operation::Clear(Graphs::Default) => self.clear(&GraphName::DefaultGraph),
+            Operation::Clear(Graphs::Named) => self.quads.retain(|quad| quad.graph_name.is_default_graph()),
+            Operation::Clear(Graphs::All) => self.quads.clear(),
+            Operation::Create { silent, graph } => {
+                let graph = GraphName::from(graph.clone());
+                if !silent && self.quads.iter().any(|quad| quad.graph_name == graph) {
+                    return Err(Failure::Refused);
+                }
+            }
+            Operation::Transfer { from, to, .. } if from == to => {}
+            Operation::Transfer { kind, from, to } => {
+                let [from, to] = [from, to].map(|name| name.clone().map_or(GraphName::DefaultGraph, GraphName::from));
+                if *kind != Transfer::Add {
+                    self.clear(&to);
+                }
+                let source = self.quads.iter().filter(|quad| quad.graph_name == from);
+                self.insert(source.map(|quad| Quad { graph_name: to.clone(), ..quad.clone() }).collect());
+                if *kind == Transfer::Move {
+                    self.clear(&from);
+                }
+            }
+            Operation::Load { .. } => return Err(Failure::Undetermined),
+        }
+        Ok(())
+    }
+}
+
+/// The facts of a template for one row.
+fn quads(template: &[Quads], row: &Row<'_>) -> Vec<Quad> {
+    let mut blanks = Blanks::new();
+    let mut quads = Vec::new();
+    for Quads { graph, triples } in template {
+        let graph = match graph {
+            Some(name) => value_of(name, row).and_then(|term| Some(NamedOrBlankNode::try_from(term).ok()?.into())),
+            None => Some(GraphName::DefaultGraph),
+        };
+        if let Some(graph) = graph {
+            quads.extend(
+                instantiate(triples, row, &mut blanks).into_iter().map(|triple| triple.in_graph(graph.clone())),
+            );
+        }
+    }
+    quads
+}
