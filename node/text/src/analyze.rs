@@ -78,6 +78,32 @@ pub fn words(analyzer: Analyzer, text: &str, mut each: impl FnMut(&str)) {
     }
 }
 
+/// Divides a folded term at the punctuation between its words. As in Unicode's word boundaries (UAX #29), the signs in
+/// `o'brien`, `example.org`, `1,000` and `a_b` do not divide.
+pub fn separated(term: &str) -> Vec<&str> {
+    let mut parts = Vec::new();
+    let mut start = 0;
+    for (position, sign) in term.match_indices(|c| !is_in_word(c)) {
+        let end = position + sign.len();
+        let is_between = |class: fn(char) -> bool| term[..position].ends_with(class) && term[end..].starts_with(class);
+        let is_in_name = is_between(|c| c.is_alphabetic() && !is_unspaced(c));
+        let is_in_number = is_between(char::is_numeric);
+        let connects = match sign {
+            "_" => true,
+            "." | "'" | "’" => is_in_name || is_in_number,
+            ":" | "·" | "\u{200C}" | "\u{200D}" => is_in_name,
+            "," | ";" => is_in_number,
+            _ => false,
+        };
+        if !connects {
+            parts.push(&term[start..position]);
+            start = end;
+        }
+    }
+    parts.push(&term[start..]);
+    parts
+}
+
 fn is_in_word(c: char) -> bool {
     const GROUPS: GeneralCategoryGroup =
         GeneralCategoryGroup::Letter.union(GeneralCategoryGroup::Number).union(GeneralCategoryGroup::Mark);

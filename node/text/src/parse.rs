@@ -2,7 +2,7 @@
 //!
 //! As in Lucene, operators have no precedence. A group is a list of clauses, and AND makes both its neighbours required.
 
-use crate::analyze::{ANY, ONE, folded, words};
+use crate::analyze::{ANY, ONE, folded, separated, words};
 use crate::query::{Clause, Node, Occur, Query, WORDS_MAX};
 use crate::word::{EDITS_MAX, Word};
 use beam_wire::settings::Analyzer;
@@ -89,7 +89,7 @@ impl Parser<'_> {
         } else {
             let term = self.term()?;
             let edits = if self.take("~") { self.edits(&term)? } else { 0 };
-            self.sequence(&term, edits)?
+            self.alternatives(&term, edits)?
         };
         if self.take("^") {
             let boost = self.number().ok_or_else(|| self.wrong("a number must follow `^`, as in cat^2"))?;
@@ -170,6 +170,19 @@ impl Parser<'_> {
             Some(edits) => edits as u8,
             None => EDITS_MAX,
         }))
+    }
+
+    /// A term without quotes matches any of the words that punctuation separates in it. A term with wildcards or edits
+    /// describes one place in a text, so it stays whole.
+    fn alternatives(&mut self, term: &str, edits: u8) -> Result<Option<Node>> {
+        if self.analyzer == Analyzer::Keyword || edits > 0 || term.contains([ANY, ONE]) {
+            return self.sequence(term, edits);
+        }
+        let mut clauses = Vec::new();
+        for part in separated(term) {
+            clauses.extend(self.sequence(part, 0)?.map(|node| Clause { occur: Occur::Should, node }));
+        }
+        Ok(if clauses.len() > 1 { Some(Node::Group(clauses)) } else { clauses.pop().map(|only| only.node) })
     }
 
     /// The words of a folded text, which must follow each other.
