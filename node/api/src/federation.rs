@@ -1,18 +1,24 @@
 //! Calls other servers for SERVICE and LOAD, within the limits of `[federation]`.
 //!
-//! A response is received whole, and then parsed on threads that may block. It counts against the memory of the node's queries.
+//! A response is received whole, and then parsed on threads that may block. Both its bytes and its rows count
+//! against the memory of its request.
 
 use async_fn_stream::{TryStreamEmitter, try_fn_stream};
-use beam_engine::{Held, Limits, Memory, QueryError, Solutions, Variable};
+use beam_engine::{Held, Memory, QueryError, Select, Selected, Solutions, UPSTREAM_FAILURE, Variable};
 use beam_rdf::read::{Allowance, Quad};
-use beam_web::{Response, Web, WebError, listed};
+use beam_rdf::solutions::{self, Document};
+use beam_web::{Method, Query, Response, Web, WebError, listed};
 use beam_wire::env::Env;
 use beam_wire::topology::{Federation, LiveTopology};
 use beam_wire::{CallError, Code, Term};
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
+use std::collections::BTreeSet;
 use std::io::Cursor;
+use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
 use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
@@ -24,6 +30,10 @@ const TIME_LEFT: f64 = 0.2;
 const EXPANSION_MAX: u64 = 4;
 /// Parsing so much takes some milliseconds.
 const PART_BYTES: usize = 256 << 10;
+/// A server that asks for a pause gets a call so many more times.
+const RETRIES_MAX: usize = 3;
+/// The size of a query in a URL. Common servers refuse a request line of 8 KiB, not all of them with 414.
+const GET_BYTES_MAX: usize = 7000;
 
 /// What the requests of an api node share.
 pub(crate) struct Outside {
@@ -55,7 +65,6 @@ impl Outside {
     pub async fn enter(
         &self,
         has_right: bool,
-        limits: &Limits,
         deadline: Instant,
     ) -> std::result::Result<Arc<dyn beam_engine::Web>, CallError> {
         let busy =
@@ -72,7 +81,7 @@ impl Outside {
             allowed: current.clone(),
             has_right,
             deadline,
-            memory: Memory::new(limits.memory_bytes_max, limits.pool.clone()),
+            without_post: Mutex::default(),
             calls: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
             _turn: turn.expect("the semaphore is never closed"),
@@ -86,11 +95,37 @@ struct Calls {
     allowed: Arc<Allowed>,
     has_right: bool,
     deadline: Instant,
-    memory: Arc<Memory>,
+    /// The endpoints that have refused POST.
+    without_post: Mutex<BTreeSet<String>>,
     calls: AtomicU64,
     bytes: AtomicU64,
     _turn: OwnedSemaphorePermit,
 }
+
+/// A response with all of its body.
+struct Received {
+    response: Response,
+    body: Vec<u8>,
+    _held: Held,
+}
+
+/// Why a call has no response.
+enum FetchError {
+    Web(WebError),
+    /// The request has reached one of its own limits.
+    Limit(QueryError),
+}
+
+impl From<FetchError> for QueryError {
+    fn from(error: FetchError) -> QueryError {
+        match error {
+            FetchError::Web(error) => refusal(error),
+            FetchError::Limit(error) => error,
+        }
+    }
+}
+
+type Fetched = std::result::Result<Received, FetchError>;
 
 impl beam_engine::Web for Calls {
     fn check(&self, url: &str) -> Result<()> {
@@ -105,19 +140,33 @@ impl beam_engine::Web for Calls {
         listed(&self.allowed.policy, url).map(drop).map_err(refusal)
     }
 
-    fn select<'a>(&'a self, url: &'a str, query: String, variables: Vec<Variable>) -> BoxStream<'a, Result<Solutions>> {
-        Box::pin(try_fn_stream(move |out| async move {
-            let (response, body, _held) = self.fetch(url, Some(&query)).await?;
+    fn select<'a>(&'a self, url: &'a str, select: Select, memory: Arc<Memory>) -> BoxFuture<'a, Result<Selected>> {
+        Box::pin(async move {
+            let received = match self.ask(url, &select, &memory).await {
+                Err(FetchError::Web(WebError::TooLarge(why))) => {
+                    let advice = "make the clause more selective, bind its variables before it, or give it a LIMIT";
+                    return Ok(Selected::TooLarge(failure(format!("{why}. The request cannot be split: {advice}"))));
+                }
+                outcome => outcome?,
+            };
+
+            // The parser stops when this future is dropped.
+            let waiting = Arc::new(());
+            let caller = Arc::downgrade(&waiting);
             let number = self.env.random_u64();
-            let read = move || beam_rdf::solutions::read(body, &response.media_type(), variables, number);
-            let rows = self.env.blocking(read).await.map_err(failure)?;
-            in_parts(&self.env, rows.map(|row| row.map_err(failure)), out).await
-        }))
+            let read = move || received.solutions(&select.variables, number, &memory, &caller);
+            self.env.blocking(read).await.map(Selected::Complete)
+        })
     }
 
-    fn load<'a>(&'a self, url: &'a str, graph: Option<&'a str>) -> BoxStream<'a, Result<Vec<Quad>>> {
+    fn load<'a>(
+        &'a self,
+        url: &'a str,
+        graph: Option<&'a str>,
+        memory: Arc<Memory>,
+    ) -> BoxStream<'a, Result<Vec<Quad>>> {
         Box::pin(try_fn_stream(move |out| async move {
-            let (response, body, _held) = self.fetch(url, None).await?;
+            let Received { response, body, _held } = self.fetch(url, None, &memory).await?;
             let options =
                 beam_rdf::read::Options { graph: graph.map(|iri| Term::Iri(iri.into())), ..response.options(url) };
             let unknown = || {
@@ -127,7 +176,7 @@ impl beam_engine::Web for Calls {
                 ))
             };
             let format = options.format.ok_or_else(unknown)?;
-            let allowance = Allowance::new(EXPANSION_MAX * self.allowed.policy.response_bytes, self.memory.max as u64)
+            let allowance = Allowance::new(EXPANSION_MAX * self.allowed.policy.response_bytes, memory.max as u64)
                 .holding_little_text();
             let _cancel = Cancel(allowance.clone());
             let (number, released) = (self.env.random_u64(), allowance.clone());
@@ -145,23 +194,61 @@ impl beam_engine::Web for Calls {
 }
 
 impl Calls {
-    async fn fetch(&self, url: &str, query: Option<&str>) -> Result<(Response, Vec<u8>, Held)> {
+    /// Sends a query by POST, or by GET if the endpoint refuses that.
+    async fn ask(&self, url: &str, select: &Select, memory: &Arc<Memory>) -> Fetched {
+        let without_post = || self.without_post.lock().expect("no holder panics");
+        let query = Query { text: &select.text, method: Method::Post, rows_max: select.rows_max };
+        if !without_post().contains(url) {
+            match self.fetch(url, Some(query), memory).await {
+                Err(FetchError::Web(WebError::WrongMethod(_))) => without_post().insert(url.into()),
+                outcome => return outcome,
+            };
+        }
+
+        if query.encoded().len() > GET_BYTES_MAX {
+            let why =
+                format!("the server refuses POST, and the query has more than the {GET_BYTES_MAX} bytes of a URL");
+            return Err(FetchError::Web(WebError::TooLarge(why)));
+        }
+        self.fetch(url, Some(Query { method: Method::Get, ..query }), memory).await
+    }
+
+    /// Makes a call, and repeats it after each pause that the server asks for and that the request has time for.
+    async fn fetch(&self, url: &str, query: Option<Query<'_>>, memory: &Arc<Memory>) -> Fetched {
+        for _ in 0..RETRIES_MAX {
+            match self.call(url, query, memory).await {
+                Err(FetchError::Web(WebError::Unavailable { retry_after: Some(pause), .. }))
+                    if pause < self.time_left().min(self.allowed.policy.timeout) =>
+                {
+                    self.env.sleep(pause).await;
+                }
+                outcome => return outcome,
+            }
+        }
+        self.call(url, query, memory).await
+    }
+
+    fn time_left(&self) -> Duration {
+        self.deadline.saturating_duration_since(self.env.now()).mul_f64(1.0 - TIME_LEFT)
+    }
+
+    async fn call(&self, url: &str, query: Option<Query<'_>>, memory: &Arc<Memory>) -> Fetched {
         let policy = &self.allowed.policy;
         if self.calls.fetch_add(1, Relaxed) >= policy.calls {
-            return Err(QueryError::Limit(format!(
+            return Err(FetchError::Limit(QueryError::Limit(format!(
                 "it needs more than {} calls; send fewer bindings, or raise [federation] calls",
                 policy.calls
-            )));
+            ))));
         }
-        let left = self.deadline.saturating_duration_since(self.env.now()).mul_f64(1.0 - TIME_LEFT);
-        let (time, limit) = (policy.timeout, "[federation] timeout_ms").min((left, "the timeout of the request"));
+        let (time, limit) =
+            (policy.timeout, "[federation] timeout_ms").min((self.time_left(), "the timeout of the request"));
         let late = |_| {
             failure(format!("no complete answer within {:.1} s: ask for less, or raise {limit}", time.as_secs_f64()))
         };
-        self.env.timeout(time, self.receive(url, query)).await.map_err(late)?
+        self.env.timeout(time, self.receive(url, query, memory)).await.map_err(late).map_err(FetchError::Limit)?
     }
 
-    async fn receive(&self, url: &str, query: Option<&str>) -> Result<(Response, Vec<u8>, Held)> {
+    async fn receive(&self, url: &str, query: Option<Query<'_>>, memory: &Arc<Memory>) -> Fetched {
         let policy = self.allowed.policy.clone();
         let bytes_max = policy.response_bytes;
         let web = self
@@ -169,23 +256,55 @@ impl Calls {
             .web
             .get_or_try_init(|| self.env.blocking(move || Web::restricted(policy)))
             .await
-            .map_err(refusal)?;
-        let mut response = web.request(url, query).await.map_err(refusal)?;
+            .map_err(FetchError::Web)?;
+        let mut response = web.request(url, query).await.map_err(FetchError::Web)?;
         let announced = response.bytes().unwrap_or(0);
-        let mut held = self.memory.hold("the responses of other servers");
+        let mut held = memory.hold("the responses of other servers");
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(refusal)? {
+        while let Some(chunk) = response.chunk().await.map_err(FetchError::Web)? {
             let received = self.bytes.fetch_add(chunk.len() as u64, Relaxed) + chunk.len() as u64;
             if received.max(announced) > bytes_max {
-                return Err(QueryError::Limit(format!(
+                return Err(FetchError::Limit(QueryError::Limit(format!(
                     "its responses have more than {} MiB; ask for less, or raise [federation] response_mib",
                     bytes_max >> 20
-                )));
+                ))));
             }
-            held.resize(body.len() + chunk.len())?;
+            let size = (body.len() + chunk.len()).max(announced as usize);
+            held.resize(size).map_err(FetchError::Limit)?;
+            body.reserve(size - body.len());
             body.extend_from_slice(&chunk);
         }
-        Ok((response, body, held))
+        Ok(Received { response, body, _held: held })
+    }
+}
+
+impl Received {
+    /// Parses the result of a query, for as long as its rows fit into memory and the caller waits.
+    fn solutions(
+        self,
+        variables: &[Variable],
+        number: u64,
+        memory: &Arc<Memory>,
+        caller: &Weak<()>,
+    ) -> Result<Solutions> {
+        let media_type = self.response.media_type();
+        let base = self.response.endpoint();
+        let document = Document { body: &self.body, media_type: &media_type, base: &base, number };
+
+        let mut held = memory.hold("the responses of other servers");
+        let mut granted = Ok(());
+        let rows = solutions::read(&document, variables, &mut |bytes| {
+            if bytes > 0 {
+                granted = held.grow(bytes);
+            }
+            if granted.is_ok() && caller.strong_count() > 0 {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
+        });
+        granted?;
+        Ok(Solutions { rows: rows.map_err(failure)?, held })
     }
 }
 
@@ -231,7 +350,8 @@ async fn in_parts<T: Send + 'static>(
 fn refusal(error: WebError) -> QueryError {
     match error {
         WebError::Refused(why) => QueryError::Unsupported(why),
-        WebError::Failed(why) => failure(why),
+        WebError::Unavailable { why, .. } => failure(format!("{why}. {UPSTREAM_FAILURE}")),
+        WebError::Failed(why) | WebError::WrongMethod(why) | WebError::TooLarge(why) => failure(why),
     }
 }
 

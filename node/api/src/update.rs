@@ -110,9 +110,7 @@ impl Updates {
         let update = text.update(&limits, &self.env).await?;
         exposure.set_evaluating(false);
         let web = match update.calls_out {
-            true => {
-                Some(Box::pin(self.sources.outside.enter(asked.request.options.federates, &limits, deadline)).await?)
-            }
+            true => Some(Box::pin(self.sources.outside.enter(asked.request.options.federates, deadline)).await?),
             false => None,
         };
         let asked = Asked { web: web.as_ref(), ..asked };

@@ -93,7 +93,7 @@ pub use terms::EncodedTerms;
 pub use traversal::{TRANSITIONS_MAX, execute_traversal};
 pub use update::{Change, ChangedFacts, Changes, Large, Reads, StreamedMap, plan_update};
 pub use values::{IdRange, IdRanges, ValueOrder, digest};
-pub use web::{Solutions, Web};
+pub use web::{Select, Selected, Solutions, UPSTREAM_FAILURE, Web};
 
 use beam_wire::env::Control;
 use tokio::time::Instant;

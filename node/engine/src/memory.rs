@@ -84,6 +84,11 @@ impl Held {
         Ok(())
     }
 
+    /// Holds so many bytes more.
+    pub fn grow(&mut self, bytes: usize) -> Result<()> {
+        self.resize(self.bytes + bytes)
+    }
+
     /// Returns what the query and the pool hold then.
     fn set(&mut self, bytes: usize) -> [usize; 2] {
         let change = bytes.wrapping_sub(std::mem::replace(&mut self.bytes, bytes));

@@ -48,6 +48,9 @@ pub trait RowProvider: Send + Sync {
     /// At least its rows that agree with one of the [keys](Table::keys) of the input, including their columns of the key.
     fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a>;
 
+    /// Learns that the query needs only some rows of its join with the input. It may still return all.
+    fn set_demand(&mut self, _: Demand) {}
+
     /// All its rows, if they are written in the query.
     fn table(&self) -> Option<&Batch> {
         None
@@ -62,6 +65,16 @@ pub trait RowProvider: Send + Sync {
     fn recheck(&self) -> Option<&Expression> {
         None
     }
+}
+
+/// Which rows of the join with a provider are needed.
+#[derive(Clone, Copy)]
+pub enum Demand {
+    All,
+    /// Any so many rows, as for LIMIT and ASK.
+    Any(usize),
+    /// As for EXISTS.
+    OneForEachKey,
 }
 
 /// Joins a batch with a provider, on the variables that both have.

@@ -1,23 +1,58 @@
 //! What SERVICE and LOAD ask of other servers.
 
-use crate::{Limits, QueryError, Result};
+use crate::{Held, Limits, Memory, QueryError, Result};
 use beam_rdf::read::Quad;
+use beam_rdf::solutions::Row;
+use futures::future::BoxFuture;
 use futures::stream::BoxStream;
-use oxrdf::{Term, Variable};
+use oxrdf::Variable;
+use std::sync::Arc;
 
-/// Rows with a cell for each variable that was asked for.
-pub type Solutions = Vec<Vec<Option<Term>>>;
+/// An error has this sentence if another server is down or overloaded. A gateway recognizes the case by it, because
+/// earlier clients could not decode a new error code.
+pub const UPSTREAM_FAILURE: &str = "The other server has failed: retry later, or ask its operator";
+
+/// A query for an endpoint.
+pub struct Select {
+    /// Its text.
+    pub text: String,
+    /// The variables to read from its result.
+    pub variables: Vec<Variable>,
+    /// The most rows of its complete result, if a LIMIT bounds them.
+    pub rows_max: Option<usize>,
+}
+
+/// What an endpoint has done with a query.
+pub enum Selected {
+    /// It has returned all rows.
+    Complete(Solutions),
+    /// It has cut the result, or refused the size of the query. The error is for a query that cannot be split.
+    TooLarge(QueryError),
+}
+
+/// The result of a [`Select`]. Its blank nodes are new.
+pub struct Solutions {
+    /// Rows with a cell for each variable that was asked for.
+    pub rows: Vec<Row>,
+    /// The memory of the rows.
+    pub held: Held,
+}
 
 /// The servers that one request may call, with its limits. SILENT hides every error that comes from here.
 pub trait Web: Send + Sync + std::fmt::Debug {
     /// Refuses a URL that may not be called. It makes no request.
     fn check(&self, url: &str) -> Result<()>;
 
-    /// The result of a query at an endpoint, a bounded amount at a time. Its blank nodes are new.
-    fn select<'a>(&'a self, url: &'a str, query: String, variables: Vec<Variable>) -> BoxStream<'a, Result<Solutions>>;
+    /// Asks an endpoint. The response and its rows count against `memory`.
+    fn select<'a>(&'a self, url: &'a str, select: Select, memory: Arc<Memory>) -> BoxFuture<'a, Result<Selected>>;
 
-    /// The facts of a document, in the same way. Its triples go into `graph`.
-    fn load<'a>(&'a self, url: &'a str, graph: Option<&'a str>) -> BoxStream<'a, Result<Vec<Quad>>>;
+    /// The facts of a document, a bounded amount at a time. Its triples go into `graph`.
+    fn load<'a>(
+        &'a self,
+        url: &'a str,
+        graph: Option<&'a str>,
+        memory: Arc<Memory>,
+    ) -> BoxStream<'a, Result<Vec<Quad>>>;
 }
 
 impl Limits {

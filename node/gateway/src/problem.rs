@@ -104,7 +104,9 @@ impl Problem {
 
     /// The problem of an error code of the cluster.
     pub fn of_code(code: Code, detail: impl Into<String>) -> Problem {
+        let detail: String = detail.into();
         let status = match code {
+            Code::Rejected if detail.contains(beam_engine::UPSTREAM_FAILURE) => StatusCode::BAD_GATEWAY,
             Code::Invalid | Code::Unsupported | Code::Rejected => StatusCode::BAD_REQUEST,
             Code::Denied => StatusCode::FORBIDDEN,
             Code::Conflict | Code::WrongEpoch | Code::Ahead => StatusCode::CONFLICT,

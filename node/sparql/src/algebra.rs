@@ -86,6 +86,8 @@ pub struct Service {
     pub group: String,
     /// The variables that its rows may bind, and whether all rows do. The parser leaves this empty.
     pub variables: Vec<(Variable, bool)>,
+    /// The LIMIT of its group, if that is a sub-select.
+    pub limit: Option<usize>,
 }
 
 /// A part of a group.

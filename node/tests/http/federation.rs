@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 const COUNT: &str = "SELECT (COUNT(*) AS ?n) { ?s ?p ?o }";
 
-fn allowing(prefixes: &[&str], settings: &str) -> (Home, Server) {
+pub fn allowing(prefixes: &[&str], settings: &str) -> (Home, Server) {
     let home = Home::small();
     home.configure(&format!("[federation]\nallow = {prefixes:?}\n{settings}"));
     let beam = home.dev();

@@ -4,6 +4,7 @@
 
 mod access;
 mod cluster;
+mod endpoints;
 mod external;
 mod federation;
 mod history;

@@ -9,7 +9,7 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 
 const WORDS: [&str; 12] =
     ["river", "Rivers", "bank", "café", "CAFE", "the", "the", "running", "runs", "東京都", "Straße", "a-b"];
-const QUERIES: [&str; 11] = [
+const QUERIES: [&str; 12] = [
     "river",
     "the cafe",
     "run AND bank",
@@ -21,14 +21,16 @@ const QUERIES: [&str; 11] = [
     "京都",
     "strasse^3 (bank AND the)",
     "42",
+    "bank,river",
 ];
 /// `@` is the query, and `%` its predicate.
-const PATTERNS: [&str; 6] = [
+const PATTERNS: [&str; 7] = [
     "(?s ?score ?text) text:query (% '@')",
     "GRAPH ?g { (?s ?score ?text) text:query (% '@' 3) }",
     "GRAPH <urn:x-arq:UnionGraph> { (?s ?score) text:query (% '@' 5) }",
     "GRAPH :g1 { VALUES (?p ?lang) { (% 'lang:en*') (% 'lang:none') } (?s ?score ?text) text:query (?p '@' 4 ?lang) . ?s ?p ?text }",
     "(?s ?score ?text ?g ?p) text:query ('@' 7)",
+    "VALUES ?s { :s1 :s2 UNDEF } (?s ?score) text:query (% '@' 2)",
     "?s % ?any FILTER NOT EXISTS { ?s text:query (% '@') }",
 ];
 
@@ -122,6 +124,51 @@ fn a_named_subject_is_found_beyond_the_limit_and_the_default_graph_has_a_name() 
     memory.replace(&facts);
     assert_eq!(rows(&memory, "(:b ?score) text:query (:p 'river' 1)").len(), 1);
     assert_eq!(rows(&memory, "?s text:query (:p 'river' 'graph:urn:x-arq:DefaultGraph')").len(), 2);
+}
+
+#[test]
+fn what_is_bound_before_a_search_narrows_it_before_its_limit() {
+    let data =
+        ":a :p 'the long old river' ; a :Poem . :b :p 'river' . :c :p 'river bank' . :d :q 'a river', 'river b c' .
+        GRAPH :g1 { :u :p 'river' . :v :p 'river two' } GRAPH :g2 { :w :p 'river three far away' }";
+    let mut memory = Memory::default();
+    let facts = memory.update(&format!("{PREFIXES} INSERT DATA {{ {data} }}"), None).unwrap();
+    memory.replace(&facts);
+    for (pattern, subjects) in [
+        ("?s a :Poem . @", "a"),
+        ("VALUES ?s { :a :c } @", "ac"),
+        ("BIND(:a AS ?s) @", "a"),
+        ("BIND(:a AS ?s) { SELECT DISTINCT ?s { @ } }", "a"),
+        ("?s a :Poem FILTER EXISTS { @ }", "a"),
+        ("BIND(:a AS ?s) FILTER EXISTS { @ }", "a"),
+        ("?s a :Poem FILTER NOT EXISTS { @ }", ""),
+        ("?s a :Poem OPTIONAL { @ BIND(1 AS ?hit) } FILTER(?hit)", "a"),
+        ("?s a+ :Poem { @ } UNION { @ }", "aa"),
+        ("?s text:query (:p 'old') . @", "a"),
+        ("?s a :Poem ; text:query (:p ?words 1) VALUES ?words { 'river' }", "a"),
+        ("VALUES ?s { :a UNDEF } @", "ab"),
+        ("VALUES ?g { :g2 } GRAPH ?g { @ }", "w"),
+        ("GRAPH ?g { @ }", "uw"),
+        ("GRAPH <urn:x-arq:UnionGraph> { (?s ?score ?text :g2) text:query (:p 'river' 1) }", "w"),
+        ("VALUES ?text { 'river bank' } (?s ?score ?text) text:query (:p 'river' 1)", "c"),
+        ("VALUES ?p { :p :q } (?s ?score ?text ?g ?p) text:query (:p :q 'river' 1)", "bd"),
+        // Nothing else narrows it, however cheap it would be to begin there.
+        ("@ . ?s a :Poem", ""),
+        ("@ VALUES ?s { :a }", ""),
+        ("(?s ?score) text:query (:p 'river' 1) FILTER(?s = :a)", ""),
+        ("VALUES ?s { :c UNDEF } @ VALUES ?s { :a }", ""),
+        ("?s a :Poem { SELECT ?s { @ } LIMIT 5 }", ""),
+        ("?s a :Poem MINUS { @ }", "a"),
+    ] {
+        let query = format!("SELECT ?s {{ {} }}", pattern.replace('@', "?s text:query (:p 'river' 1)"));
+        let expected = Vec::from_iter(subjects.chars().map(|name| format!("<x:{name}> ")));
+        assert_eq!(rows(&memory, &query), expected, "{pattern}");
+    }
+
+    let update = format!("{PREFIXES} INSERT {{ ?s a :Hit }} WHERE {{ ?s a :Poem ; text:query (:p 'river' 1) }}");
+    let facts = memory.update(&update, None).unwrap();
+    memory.replace(&facts);
+    assert_eq!(rows(&memory, "?s a :Hit"), ["<x:a> "]);
 }
 
 #[test]

@@ -14,13 +14,16 @@ use beam_rdf::format::Format;
 use beam_rdf::read::{Encoding, Options};
 use beam_wire::topology::Federation;
 use bytes::Bytes;
-use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue, LOCATION};
+use reqwest::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderValue, LOCATION, RETRY_AFTER};
 use reqwest::{Client, ClientBuilder, StatusCode, redirect};
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 use url::Url;
 
 const REDIRECTS_MAX: usize = 8;
+/// The pause after a 429 that names none in seconds.
+const DEFAULT_PAUSE: Duration = Duration::from_secs(1);
 /// So much of the body of an error is shown.
 const EXCERPT_CHARS: usize = 300;
 const ROWS: &str = "application/sparql-results+json, application/sparql-results+xml;q=0.9";
@@ -33,9 +36,50 @@ pub enum WebError {
     /// It was not sent. The message says how to allow it.
     #[error("{0}")]
     Refused(String),
-    /// The other server, or the way to it, has failed.
+    /// The request or its response is wrong.
     #[error("{0}")]
     Failed(String),
+    /// The other server, or the way to it, is down or overloaded.
+    #[error("{why}")]
+    Unavailable {
+        /// What has happened.
+        why: String,
+        /// The pause after which the server invites another attempt.
+        retry_after: Option<Duration>,
+    },
+    /// The server does not take the method.
+    #[error("{0}")]
+    WrongMethod(String),
+    /// The server has refused the size of the request, or has marked its response as incomplete.
+    #[error("{0}")]
+    TooLarge(String),
+}
+
+/// A query for a SPARQL endpoint.
+#[derive(Clone, Copy)]
+pub struct Query<'a> {
+    /// Its text.
+    pub text: &'a str,
+    /// How the text travels.
+    pub method: Method,
+    /// The most rows of its complete result. An endpoint that stops at so many rows has cut nothing.
+    pub rows_max: Option<usize>,
+}
+
+/// How the text of a query travels.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Method {
+    /// As a form in the body.
+    Post,
+    /// In the URL.
+    Get,
+}
+
+impl Query<'_> {
+    /// The text as a parameter of a form or a URL.
+    pub fn encoded(&self) -> String {
+        url::form_urlencoded::Serializer::new(String::new()).append_pair("query", self.text).finish()
+    }
 }
 
 /// Makes requests, and keeps their connections.
@@ -65,14 +109,13 @@ impl Web {
         Ok(Web { client: client(|builder| builder.no_proxy().dns_resolver(resolver.clone()))?, policy: Some(policy) })
     }
 
-    /// Gets an RDF document, or posts a query.
+    /// Gets an RDF document, or asks a query.
     ///
     /// # Errors
-    /// Unless a response of the class 200 comes from a place that is allowed.
-    pub async fn request(&self, url: &str, query: Option<&str>) -> Result<Response, WebError> {
+    /// Unless a complete response of the class 200 comes from a place that is allowed.
+    pub async fn request(&self, url: &str, query: Option<Query<'_>>) -> Result<Response, WebError> {
         let accepted = if query.is_some() { ROWS } else { DOCUMENTS };
-        let encoded = |query| url::form_urlencoded::Serializer::new(String::new()).append_pair("query", query).finish();
-        let mut form = query.map(encoded).map(Bytes::from);
+        let mut unanswered = query;
         let mut url = url.to_owned();
         for redirects in 0..=REDIRECTS_MAX {
             let refused = |error| {
@@ -82,10 +125,13 @@ impl Web {
                     WebError::Refused(format!("it redirects to <{url:.300}>, and {error}"))
                 }
             };
-            let mut request = match &form {
-                Some(form) => {
-                    self.client.post(&url).header(CONTENT_TYPE, "application/x-www-form-urlencoded").body(form.clone())
-                }
+            let mut request = match unanswered {
+                Some(query) if query.method == Method::Get => self.client.get(with_query(&url, query.text)?),
+                Some(query) => self
+                    .client
+                    .post(&url)
+                    .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+                    .body(query.encoded()),
                 None => self.client.get(&url),
             };
             if let Some(policy) = &self.policy
@@ -98,13 +144,24 @@ impl Web {
             let location = response.headers().get(LOCATION).filter(|_| status.is_redirection());
             match location.and_then(|value| response.url().join(str::from_utf8(value.as_bytes()).ok()?).ok()) {
                 Some(next) => url = next.into(),
-                None if status.is_success() => return Ok(Response(response)),
+                None if status.is_success() => {
+                    return Response(response).if_complete(query.and_then(|query| query.rows_max));
+                }
                 None => return Err(Response(response).failure().await),
             }
-            form.take_if(|_| status == StatusCode::SEE_OTHER);
+            unanswered.take_if(|_| status == StatusCode::SEE_OTHER);
         }
         Err(WebError::Failed(format!("it redirects more than {REDIRECTS_MAX} times")))
     }
+}
+
+/// Adds the text of a query to a URL, unless a redirect has kept it there.
+fn with_query(url: &str, text: &str) -> Result<Url, WebError> {
+    let mut url = Url::parse(url).map_err(|error| WebError::Failed(error.to_string()))?;
+    if !url.query_pairs().any(|(name, value)| name == "query" && value == text) {
+        url.query_pairs_mut().append_pair("query", text);
+    }
+    Ok(url)
 }
 
 fn client(configure: impl Fn(ClientBuilder) -> ClientBuilder) -> Result<Client, WebError> {
@@ -165,11 +222,41 @@ impl Response {
             .content_type()
             .and_then(|own| Some(own.get_param(mime::CHARSET).filter(|name| *name != mime::UTF_8)?.to_string()));
         let encoding = charset.and_then(|name| Encoding::from_name(&name));
-        Options { format, encoding, base: Some(base_of(self.0.url())), ..Options::default() }
+        Options { format, encoding, base: Some(base_of(self.0.url(), url::Position::AfterQuery)), ..Options::default() }
+    }
+
+    /// The URL that has answered, as an IRI without parameters.
+    pub fn endpoint(&self) -> String {
+        base_of(self.0.url(), url::Position::AfterPath)
     }
 
     fn content_type(&self) -> Option<mime::Mime> {
-        self.0.headers().get(CONTENT_TYPE)?.to_str().ok()?.parse().ok()
+        self.header(CONTENT_TYPE.as_str())?.parse().ok()
+    }
+
+    fn header(&self, name: &str) -> Option<&str> {
+        self.0.headers().get(name)?.to_str().ok()
+    }
+
+    /// Virtuoso answers 200 when it reaches its limit of rows or of time, and says so only in a header.
+    fn if_complete(self, rows_max: Option<usize>) -> Result<Response, WebError> {
+        let is_enough = |rows: &str| rows_max.is_some_and(|max| rows.parse().is_ok_and(|rows: usize| rows >= max));
+        let how = match self.header("x-sparql-maxrows") {
+            Some(rows) if !is_enough(rows) => format!("at its limit of {rows:.20} rows (X-SPARQL-MaxRows)"),
+            _ if self.header("x-sql-state") == Some("S1TAT") => "at its time limit (X-SQL-State: S1TAT)".into(),
+            _ if self.0.status() == StatusCode::PARTIAL_CONTENT => "short (206 Partial Content)".into(),
+            _ => return Ok(self),
+        };
+        Err(WebError::TooLarge(format!("the result is incomplete, because the server has cut it {how}")))
+    }
+
+    fn retry_after(&self) -> Option<Duration> {
+        let named = self.header(RETRY_AFTER.as_str()).and_then(|seconds| seconds.parse().ok()).map(Duration::from_secs);
+        match self.0.status() {
+            StatusCode::TOO_MANY_REQUESTS => named.or(Some(DEFAULT_PAUSE)),
+            StatusCode::SERVICE_UNAVAILABLE => named,
+            _ => None,
+        }
     }
 
     async fn failure(mut self) -> WebError {
@@ -180,16 +267,20 @@ impl Response {
             let excerpt = String::from_iter(String::from_utf8_lossy(&start).chars().take(EXCERPT_CHARS));
             message += &format!(": {}", excerpt.replace(char::is_control, " ").trim());
         }
-        WebError::Failed(message)
+        match self.0.status().as_u16() {
+            405 | 501 => WebError::WrongMethod(message),
+            413 | 414 | 431 => WebError::TooLarge(message),
+            429 | 500.. => WebError::Unavailable { why: message, retry_after: self.retry_after() },
+            _ => WebError::Failed(message),
+        }
     }
 }
 
 /// A URL may have characters after its host that an IRI may not.
-fn base_of(url: &Url) -> String {
+fn base_of(url: &Url, end: url::Position) -> String {
     const UNSAFE: &percent_encoding::AsciiSet =
         &percent_encoding::CONTROLS.add(b'[').add(b']').add(b'{').add(b'}').add(b'|').add(b'^').add(b'`').add(b'\\');
-    let rest =
-        percent_encoding::utf8_percent_encode(&url[url::Position::BeforePath..url::Position::AfterQuery], UNSAFE);
+    let rest = percent_encoding::utf8_percent_encode(&url[url::Position::BeforePath..end], UNSAFE);
     format!("{}{rest}", url.origin().ascii_serialization())
 }
 
@@ -200,6 +291,9 @@ impl From<reqwest::Error> for WebError {
         while let Some(deeper) = cause.source() {
             cause = deeper;
         }
-        cause.downcast_ref().cloned().unwrap_or_else(|| WebError::Failed(cause.to_string()))
+        cause.downcast_ref().cloned().unwrap_or_else(|| match error.is_builder() {
+            true => WebError::Failed(cause.to_string()),
+            false => WebError::Unavailable { why: cause.to_string(), retry_after: None },
+        })
     }
 }

@@ -218,7 +218,7 @@ impl Queries {
             // The version comes first: calls that wait for the log hold no slot.
             exposure.set_evaluating(false);
             if parsed.as_ref().is_some_and(|query| query.calls_out) {
-                limits.web = Some(Box::pin(self.sources.outside.enter(options.federates, &limits, deadline)).await?);
+                limits.web = Some(Box::pin(self.sources.outside.enter(options.federates, deadline)).await?);
             }
             let at = match reads {
                 true => self.versions.resolve_snapshot(position, deadline).await?,

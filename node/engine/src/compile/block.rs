@@ -223,7 +223,8 @@ impl Compiler<'_> {
         Block { steps: vec![step], ..outline }
     }
 
-    pub(super) fn join(&mut self, block: Block) -> Join {
+    pub(super) fn join(&mut self, mut block: Block) -> Join {
+        self.order_observers(&mut block.steps);
         let steps = self.in_parts(block.steps);
         self.join_of(steps)
     }

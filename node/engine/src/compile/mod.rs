@@ -14,6 +14,7 @@ mod modifiers;
 mod parts;
 mod paths;
 mod patterns;
+mod preceding;
 pub mod prepared;
 mod providers;
 
@@ -37,6 +38,7 @@ use block::Block;
 use exists::{Outer, Preamble};
 use foldhash::HashMap;
 use oxrdf::{NamedNode, Variable};
+use preceding::Preceding;
 use std::fmt::{self, Display, Write};
 
 /// The work of adding a step or a variable to the plan, and of numbering a constant, in nanoseconds.
@@ -119,6 +121,9 @@ struct Compiler<'a> {
     beside: Outer,
     /// What the current EXISTS binds first. None outside of EXISTS.
     preamble: Option<Preamble>,
+    preceding: Preceding,
+    /// The variables that steps [observe](preceding), by the numbers of those steps.
+    observers: HashMap<usize, Bits>,
     /// All triple patterns so far, for their statistics.
     triples: Vec<Estimated>,
     /// The filters so far that a text index may serve.
@@ -147,6 +152,8 @@ impl<'a> Compiler<'a> {
             outer: Outer::default(),
             beside: Outer::default(),
             preamble: None,
+            preceding: Preceding::default(),
+            observers: HashMap::default(),
             triples: Vec::new(),
             probes: Vec::new(),
             candidates: &[],
@@ -176,7 +183,9 @@ impl<'a> Compiler<'a> {
             }
             Form::Ask => {
                 let block = self.pattern(pattern)?;
-                (self.node(block), Shape::Boolean(false), Vec::new())
+                let mut node = self.node(block);
+                self.limit_services(&mut node, 1);
+                (node, Shape::Boolean(false), Vec::new())
             }
             Form::Construct(template) => {
                 let triple = [(); 3].map(|()| self.fresh());

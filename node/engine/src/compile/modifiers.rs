@@ -71,9 +71,10 @@ impl Compiler<'_> {
     }
 
     pub(super) fn slice(&mut self, inner: &Pattern, skip: usize, take: usize) -> Result<Block> {
-        let block = self.pattern(inner)?;
+        let block = self.pattern_by_itself(inner)?;
         Ok(self.sealed(block, &Bits::default(), |this, input| {
             let mut input = this.repeatable(input);
+            this.limit_services(&mut input, skip.saturating_add(take));
             if this.optimizes(Optimization::TopK)
                 && let Node::Modified { modifier: Modifier::Sort(sort), input, .. } = &mut input
             {

@@ -29,7 +29,7 @@ impl Compiler<'_> {
             Pattern::Path(way) => self.inferred_path([&way.subject, &way.object], &way.path),
             Pattern::Values(values) => self.table(values),
             Pattern::Sequence(elements) => {
-                elements.iter().try_fold(Block::default(), |block, element| self.element(block, element))
+                elements.iter().try_fold(Block::default(), |block, element| self.element_after(block, element))
             }
             Pattern::Union(branches) => {
                 let branches: Result<_> = branches.iter().map(|branch| self.pattern(branch)).collect();
@@ -51,17 +51,12 @@ impl Compiler<'_> {
     }
 
     /// Applies a part of a group to the rows of those before it.
-    fn element(&mut self, mut block: Block, element: &Element) -> Result<Block> {
+    pub(super) fn element(&mut self, mut block: Block, element: &Element) -> Result<Block> {
         match element {
             Element::Join(pattern) => {
                 let right = self.pattern(pattern)?;
                 let is_first = block.steps.is_empty();
                 block = if is_first { right } else { self.join_blocks(block, right) };
-                // Nothing is known of an endpoint, so the text decides which bindings it gets.
-                if let (Pattern::Service(..), Some((last, before))) = (pattern, block.steps.split_last_mut()) {
-                    let always_runs = |i: &usize| !before[*i].is_hint;
-                    last.after = self.recent(before.len()).filter(always_runs).collect();
-                }
             }
             Element::Optional(pattern, conditions) => self.optional(&mut block, pattern, conditions)?,
             Element::Minus(pattern) => self.minus(&mut block, pattern)?,

@@ -3,8 +3,10 @@
 use super::Compiler;
 use super::block::Block;
 use super::patterns::vars_of;
+use super::preceding::Preceding;
 use crate::bits::Bits;
-use crate::plan::Action;
+use crate::plan::{Action, Join, Mode, Node, Step};
+use crate::provider::{Demand, RowProvider};
 use crate::search::{TEXT_QUERY, TextSearch};
 use crate::service::Service;
 use crate::site::Site;
@@ -32,28 +34,66 @@ impl Compiler<'_> {
             return Err(QueryError::Unsupported("this api node does not know text:query: upgrade it".into()));
         }
         let mut cells = HashMap::from_iter(others.iter().filter_map(|triple| Some((cell_of(triple)?, &triple.object))));
-        for search in searches {
-            let [results, arguments] = [&search.subject, &search.object].map(|list| take_items(list, &mut cells));
-            self.search(block, &results, &arguments)?;
+        let lists = Vec::from_iter(
+            searches.iter().map(|search| [&search.subject, &search.object].map(|list| take_items(list, &mut cells))),
+        );
+        let is_pattern = |triple: &TriplePattern| cell_of(triple).is_none_or(|cell| cells.contains_key(&cell));
+
+        let mut preceding = self.preceding();
+        let runs = triples.split(|triple| triple.predicate.as_str() == TEXT_QUERY);
+        for (before, [results, arguments]) in runs.zip(lists) {
+            for triple in before.iter().filter(|triple| is_pattern(triple)) {
+                triple.variables(&mut |variable| preceding.certain.insert(self.var(variable)));
+                self.settle()?;
+            }
+            preceding.certain |= &block.certain;
+            preceding.maybe |= &preceding.certain;
+            self.search(block, &results, &arguments, &preceding)?;
         }
-        others.retain(|triple| cell_of(triple).is_none_or(|cell| cells.contains_key(&cell)));
+        others.retain(|triple| is_pattern(triple));
         Ok(others)
     }
 
-    fn search(&mut self, block: &mut Block, results: &[&TermPattern], arguments: &[&TermPattern]) -> Result<()> {
+    fn search(
+        &mut self,
+        block: &mut Block,
+        results: &[&TermPattern],
+        arguments: &[&TermPattern],
+        preceding: &Preceding,
+    ) -> Result<()> {
         if results.len() > TextSearch::RESULTS || arguments.len() > ITEMS_MAX {
             let most = format!("(?subject ?score ?literal ?graph ?property) as its results, and {ITEMS_MAX} arguments");
             return Err(QueryError::Invalid(format!("text:query has at most {most}: remove the others")));
         }
         arguments.iter().map(|argument| argument.ground()).collect::<Option<_>>().map_or(Ok(()), TextSearch::check)?;
+        let first = block.steps.len();
         let mut slots =
             |terms: &[&TermPattern]| terms.iter().map(|term| self.slot(block, term)).collect::<Result<Vec<_>>>();
         let (results, arguments) = (slots(results)?, slots(arguments)?);
         let graph = self.graph.filter(|graph| graph.var().is_some());
         let vars = &(&vars_of(&results) | &vars_of(&arguments)) | &(&vars_of(graph.as_slice()) - &self.each_graph);
-        let search =
-            TextSearch { results, arguments, graph, graphs: self.current_graphs()?, known: Default::default() };
+
+        let mut given = &preceding.certain | &vars_of(graph.as_slice());
+        if !vars_of(&arguments).is_subset(&preceding.maybe) {
+            // The search waits for a later pattern, after which no row shows what was bound before.
+            given |= &preceding.maybe;
+        }
+        let observed = &(&vars_of(&results) & &preceding.maybe) - &given;
+        let search = TextSearch {
+            given: &given & &vars_of(&results),
+            observed: observed.clone(),
+            results,
+            arguments,
+            graph,
+            graphs: self.current_graphs()?,
+            known: Default::default(),
+        };
         self.add(block, Action::Provider(Box::new(search)), vars);
+        // A triple term among the results is taken apart after the search.
+        block.steps[first..].reverse();
+        if !observed.is_empty() {
+            self.observers.insert(block.steps[first].number, observed);
+        }
         self.settle()
     }
 
@@ -65,7 +105,15 @@ impl Compiler<'_> {
         self.meter.take(clause.prologue.len() + clause.group.len())?;
         let mut vars = Vec::new();
         local.variables(&mut |variable| vars.push(self.var(variable)));
-        let service = Service { endpoint: self.name(name)?, clause: clause.clone(), vars, known: Default::default() };
+        let mut service = Service::new(self.name(name)?, clause.clone(), vars);
+        let preceding = self.preceding();
+        let visible = &preceding.maybe | &preceding.compared;
+        // A clause that waits for a later pattern to name its endpoint could get the bindings of that pattern.
+        if service.needs().is_subset(&visible) {
+            service.sendable = &service.certain() & &visible;
+        }
+        let observed = &service.sendable | &(&service.needs() & &visible);
+
         let mut certain = vars_of(&[service.endpoint]);
         let maybe = &Bits::from_iter(service.vars.iter().copied()) | &certain;
         let binds = service.certain();
@@ -73,7 +121,42 @@ impl Compiler<'_> {
             certain |= &binds;
         }
         let steps = vec![self.step(Action::Provider(Box::new(service)), maybe.clone(), binds)];
+        self.observers.insert(steps[0].number, observed);
         Ok(Block { steps, certain, maybe, ..Block::default() })
+    }
+
+    /// Any `rows` rows of a node are enough. Passes that on to each SERVICE whose rows all become rows of the node.
+    pub(super) fn limit_services(&self, node: &mut Node, rows: usize) {
+        if let Node::Join(join) = node
+            && !self.observers.is_empty()
+        {
+            limit_last_step(join, &self.outer.maybe, rows);
+        }
+    }
+}
+
+/// A step with a SERVICE runs after all earlier ones, so only later steps could drop its rows.
+fn limit_last_step(join: &mut Join, outside: &Bits, rows: usize) {
+    let mut bound = outside.clone();
+    let mut last = None;
+    for step in &mut join.steps {
+        let keeps_rows = match step.action {
+            Action::Bind(var, _) => !bound.contains(var),
+            Action::Correlated { mode, .. } => !matches!(mode, Mode::Exists(_)),
+            _ => false,
+        };
+        let before = bound.clone();
+        bound |= &step.mentions;
+        if !keeps_rows {
+            last = Some((step, before));
+        }
+    }
+    match last {
+        Some((Step { action: Action::Provider(provider), .. }, _)) => provider.set_demand(Demand::Any(rows)),
+        Some((Step { action: Action::Union(branches), .. }, before)) => {
+            branches.iter_mut().for_each(|branch| limit_last_step(branch, &before, rows));
+        }
+        _ => {}
     }
 }
 

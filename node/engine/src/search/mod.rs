@@ -3,11 +3,13 @@
 //! One fact with a literal is one document. For each predicate, a first round adds up the statistics of all partitions, and a second
 //! one fetches their best hits with those weights. Without an index, or while it is built, a [scan] gives the same hits.
 //!
-//! Bindings of its results never change a search: it finds all its hits, which are then joined. It keeps them for later batches.
+//! A search finds its hits for all bindings at once, and keeps them for later batches. Results that are given before it
+//! only decide what its [limit] counts.
 //! [`filters`] uses the same indexes for CONTAINS and REGEX.
 
 mod arguments;
 pub mod filters;
+mod limit;
 mod scan;
 
 pub use scan::literal_text;
@@ -31,6 +33,7 @@ use beam_wire::message::search::{Hit, Search, SearchReply, TextQuery, TextStatis
 use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, TextIndex};
 use beam_wire::term::InlineValue;
 use foldhash::HashMap;
+use limit::Limit;
 use oxrdf::NamedNode;
 use std::sync::{Arc, Mutex};
 
@@ -42,6 +45,15 @@ const EXPECTED_HITS: f64 = 10.0;
 /// The memory of a hit, with its copies in replies and while it is sorted.
 const HIT_BYTES: usize = 3 * size_of::<Hit>();
 
+/// The term that a hit has for each result.
+const PARTS: [fn(&Hit) -> TermId; TextSearch::RESULTS] = [
+    |hit| hit.fact.subject,
+    |hit| TermId::of_value(InlineValue::Float(f32::from_bits(hit.score))).expect("a float fits into an id"),
+    |hit| hit.fact.object,
+    |hit| if hit.fact.graph == TermId::DEFAULT_GRAPH { RESERVED.default } else { hit.fact.graph },
+    |hit| hit.fact.predicate,
+];
+
 pub struct TextSearch {
     /// The first of subject, score, literal, graph and property.
     pub results: Vec<Slot>,
@@ -49,7 +61,10 @@ pub struct TextSearch {
     /// As in a triple pattern. The slot is a variable.
     pub graph: Option<Slot>,
     pub graphs: Graphs,
-    pub known: Mutex<HashMap<Arguments, Arc<Hits>>>,
+    /// The variables among its results that earlier patterns bind in every row, and those that they bind in some.
+    pub given: Bits,
+    pub observed: Bits,
+    pub known: Mutex<HashMap<(Arguments, Limit), Arc<Hits>>>,
 }
 
 pub struct Hits {
@@ -76,16 +91,19 @@ impl RowProvider for TextSearch {
 
     fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a> {
         let keys = KeySet::new(&self.needs()).unseen(&input.rows);
+        let given = self.given_results(input.on());
         Box::pin(try_fn_stream(move |out| async move {
             for key in keys.chunks(1) {
                 let arguments = Arguments::of(terms_of(cx, &self.arguments, &key).await?)?;
-                let known = lock(&self.known).get(&arguments).cloned();
+                let limit = Limit::new(arguments.limit, given);
+                let asked = (arguments, limit);
+                let known = lock(&self.known).get(&asked).cloned();
                 let hits = match known {
                     Some(hits) => hits,
-                    None => Arc::new(self.search(cx, &arguments).await?),
+                    None => Arc::new(self.search(cx, &asked.0, limit).await?),
                 };
                 if cx.memory.can_spare(0) {
-                    lock(&self.known).insert(arguments, hits.clone());
+                    lock(&self.known).insert(asked, hits.clone());
                 }
                 for hits in hits.best.chunks(cx.batch_rows) {
                     cx.work(hits.len()).await;
@@ -100,14 +118,24 @@ impl RowProvider for TextSearch {
 impl TextSearch {
     /// The results that it can have.
     pub const RESULTS: usize = 5;
+    const SUBJECT: usize = 0;
     const GRAPH: usize = 3;
+    const PROPERTY: usize = 4;
 
     /// Refuses wrong arguments before the query runs, if all are constants.
     pub fn check(arguments: Vec<oxrdf::Term>) -> Result<()> {
         Arguments::of(arguments).map(drop)
     }
 
-    async fn search(&self, cx: Cx<'_>, arguments: &Arguments) -> Result<Hits> {
+    /// Which results are chosen before the search, in rows that bind these variables.
+    fn given_results(&self, bound: &Bits) -> [bool; Self::RESULTS] {
+        let vars = &self.given | &(&self.observed & bound);
+        let mut given = std::array::from_fn(|i| self.results.get(i).is_some_and(|slot| slot.is_given(&vars)));
+        given[Self::GRAPH] |= self.graph.is_some();
+        given
+    }
+
+    async fn search(&self, cx: Cx<'_>, arguments: &Arguments, limit: Limit) -> Result<Hits> {
         let indexes = arguments.indexes(&cx.data.text_indexes(true).await?);
         if let Some(reads) = &cx.reads {
             let all_of = |index: &TextIndex| Pattern {
@@ -124,12 +152,11 @@ impl TextSearch {
                 Some(only) => Vec::from_iter(self.graphs.contains(&only).then_some(only)),
                 None => self.graphs.ids(),
             };
-        // As in Jena, a limit does not hide a subject that the query names.
-        let limit = if self.results[0].var().is_some() { arguments.limit } else { usize::MAX };
         // One hit more than fits ends the query below.
-        let limit = limit.min(cx.memory.max / HIT_BYTES + 1);
+        let fetched_max = limit.of_one_property().min(cx.memory.max / HIT_BYTES + 1);
         let is_merged = self.graph.is_none() && self.results.len() <= Self::GRAPH;
         let mut held = cx.memory.hold("the hits of text:query");
+        let bytes_of = |hits: &[Hit]| size_of::<(Arguments, Hits)>() + arguments.text.len() + hits.len() * HIT_BYTES;
         let mut best = Vec::new();
         for (index, is_defined) in indexes {
             let query = beam_text::Query::parse(&arguments.text, index.analyzer)
@@ -140,35 +167,32 @@ impl TextSearch {
                 query: TextQuery::Lucene(arguments.text.clone()),
                 language: arguments.language.clone(),
                 is_merged,
-                limit: limit as u64,
+                limit: fetched_max as u64,
                 statistics: (!query.is_weighted()).then(TextStatistics::default),
             };
             let indexed = if is_defined { in_index(cx, search.clone()).await? } else { None };
             cx.note(if indexed.is_some() { "text index" } else { "text scan" });
-            best.extend(match indexed {
+            let mut hits = match indexed {
                 Some(hits) => hits,
                 None => Box::pin(scan::scan(cx, &search, &query)).await?,
-            });
-            cx.work(best.len() + 256 * query.len()).await;
-            Hit::keep_best(&mut best, limit, is_merged);
-            held.resize(size_of::<(Arguments, Hits)>() + arguments.text.len() + best.len() * HIT_BYTES)?;
+            };
+            cx.work(best.len() + hits.len() + 256 * query.len()).await;
+            Hit::keep_best(&mut hits, fetched_max, is_merged);
+            best.append(&mut hits);
+            held.resize(bytes_of(&best))?;
+            limit.apply(&mut best);
         }
+        best.shrink_to_fit();
+        held.resize(bytes_of(&best))?;
         Ok(Hits { best, _held: held })
     }
 
     fn bind(&self, cx: Cx<'_>, rows: Batch, hits: &[Hit]) -> Result<Batch> {
-        let parts: [fn(&Hit) -> TermId; Self::RESULTS] = [
-            |hit| hit.fact.subject,
-            |hit| TermId::of_value(InlineValue::Float(f32::from_bits(hit.score))).expect("a float fits into an id"),
-            |hit| hit.fact.object,
-            |hit| if hit.fact.graph == TermId::DEFAULT_GRAPH { RESERVED.default } else { hit.fact.graph },
-            |hit| hit.fact.predicate,
-        ];
         if self.results.len() > Self::GRAPH {
             // No view has the text of this name.
             cx.ids.add(NamedNode::new_unchecked(DEFAULT_GRAPH))?;
         }
-        let slots = self.results.iter().copied().zip(parts).chain(self.graph.map(|graph| (graph, parts[Self::GRAPH])));
+        let slots = self.results.iter().copied().zip(PARTS).chain(self.graph.map(|graph| (graph, PARTS[Self::GRAPH])));
         let columns = slots.map(|(slot, part)| Ok((slot, cx.ids.number(hits.iter().map(part))?)));
         Ok(Slot::bind_all(rows, columns.collect::<Result<Vec<_>>>()?))
     }

@@ -32,7 +32,7 @@ impl Plan<'_> {
     }
 
     async fn read_document(&mut self, url: &str, into: Option<&str>, document: &mut Planned) -> Result<()> {
-        let mut parts = self.limits.web_for(url)?.load(url, into);
+        let mut parts = self.limits.web_for(url)?.load(url, into, self.memory.clone());
         while let Some(quads) = parts.try_next().await? {
             self.meter.prepare_for(4 * FACT_STEPS * quads.len()).await?;
             self.meter.take(FACT_BYTES * quads.len())?;

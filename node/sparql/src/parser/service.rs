@@ -19,6 +19,9 @@ impl Parser<'_> {
         let is_nested = std::mem::replace(&mut self.is_in_service, true);
         let pattern = self.group("SERVICE")?;
         self.is_in_service = is_nested;
+        if let Pattern::Slice(_, _, limit) = pattern {
+            service.limit = limit;
+        }
         if !is_nested {
             service.group = self.text[start..self.end].into();
             service.prologue = self.declarations_for(&service.group);
