@@ -10,13 +10,14 @@ mod term;
 mod tests;
 mod xml;
 
+use beam_wire::term::DEPTH_MAX;
 use oxiri::Iri;
 use oxrdf::{Term, Variable};
 use std::collections::HashMap;
 use std::ops::ControlFlow;
 
-/// The nesting of a part that is skipped. The tokenizers keep a stack of that depth.
-const SKIPPED_LEVELS_MAX: usize = 64;
+/// The nesting of a part that is skipped, for which the tokenizers keep a stack. A triple term takes two levels.
+const SKIPPED_LEVELS_MAX: usize = 2 * DEPTH_MAX + 2;
 
 /// A cell for each variable that was asked for.
 pub type Row = Vec<Option<Term>>;
