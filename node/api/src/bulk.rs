@@ -51,6 +51,12 @@ impl Transactions {
         self.format.check_takes_bulks().await?;
         let (id, counted) = (request.update.id, request.counted);
         let Large { mut planned, maps } = large;
+        // Views would reject a part with an invalid term, and could not name the term.
+        planned
+            .terms
+            .values()
+            .try_for_each(Term::check)
+            .map_err(|error| CallError::never(Code::Invalid, error.to_string()))?;
         // The rights of the update have been checked.
         self.settings
             .check(planned.inserts.iter().map(SettingsWrite::of_insert).max().unwrap_or_default(), true)

@@ -73,7 +73,7 @@ pub enum TermError {
     #[error("invalid blank node label {0:?}: use ASCII letters, digits and '_', and inside also '-' and '.'")]
     Blank(String),
     /// The language tag is invalid, or not in lower case.
-    #[error("invalid language tag {0:?}: use lower case, such as \"en\" or \"de-ch\"")]
+    #[error("invalid language tag {0:?}: use lower case, and parts of 1 to 8 characters, such as \"en\" or \"de-ch\"")]
     Language(String),
     /// A literal with datatype `rdf:langString` or `rdf:dirLangString` has no language tag.
     #[error("a literal of datatype {0} needs a language tag")]
