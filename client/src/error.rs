@@ -236,6 +236,15 @@ impl ClientError {
         }
     }
 
+    /// Whether the call was given up because it made nodes panic twice. A retry would most likely do so again.
+    pub fn is_repeated_panic(&self) -> bool {
+        match self {
+            ClientError::OutcomeUnknown { last, .. } => last.as_ref().is_some_and(|last| last.1.is_repeated_panic()),
+            ClientError::Refused { error, .. } | ClientError::BrokenOff { error, .. } => error.is_repeated_panic(),
+            _ => false,
+        }
+    }
+
     /// For a write with an unknown outcome: whether [`crate::Client::committed`], or a retry with the same idempotency key, can
     /// still determine the outcome. False if the key has expired; then only the data itself shows whether the write was
     /// committed. False for all other errors.

@@ -292,7 +292,7 @@ impl Complete {
 
 /// Whether the same write, with its idempotency key, can be retried.
 pub(crate) fn is_temporary(error: &ClientError) -> bool {
-    error.may_be_known_later() || error.is_retryable()
+    (error.may_be_known_later() || error.is_retryable()) && !error.is_repeated_panic()
 }
 
 /// Splits a stream of facts, each with its graph, into transactions of at most `facts_max` facts, which also respect the size

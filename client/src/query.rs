@@ -113,18 +113,20 @@ impl Client {
         query: impl Fn(Client) -> F,
     ) -> Result<T, ClientError> {
         let client = self.for_one_request();
-        for _ in 1..ATTEMPTS_MAX {
-            match query(client.clone()).await {
-                Err(ClientError::BrokenOff { node, error })
-                    if error.is_retryable() && self.env().now() < self.deadline() =>
-                {
-                    let end = if error.code == Code::Disconnected { End::Lost } else { End::Refused };
-                    client.request().inspect(|request| request.exposure().end(&node, end));
-                }
+        let request = client.request().expect("it is for one request");
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let (node, error) = match query(client.clone()).await {
+                Err(ClientError::BrokenOff { node, error }) => (node, request.panics.count(error)),
                 outcome => return outcome,
+            };
+            if !error.is_retryable() || attempts == ATTEMPTS_MAX || self.env().now() >= self.deadline() {
+                return Err(ClientError::BrokenOff { node, error });
             }
+            let end = if error.code == Code::Disconnected { End::Lost } else { End::Refused };
+            request.exposure().end(&node, end);
         }
-        query(client).await
     }
 
     /// The plan of a query, with estimates. The query is not run.

@@ -3,7 +3,7 @@
 //! A call goes to the best node ([`crate::nodes`]). If that fails, or exceeds the hedge delay ([`crate::pace`]), the call is also
 //! sent to the next node, and the first response counts. That is safe, because reads change nothing, and writes have an idempotency
 //! key. A node that does not support the call is skipped, and comes last for a while. After all nodes were tried, those that failed
-//! are retried after a pause, until the deadline.
+//! are retried after a pause, until the deadline or the second panic.
 //!
 //! The text of a query or an update goes to a further node only while [`crate::exposure`] has room for it.
 
@@ -13,6 +13,7 @@ use crate::exposure::End;
 use crate::pace::{Extra, text_delay};
 use crate::request::Request;
 use beam_wire::error::Retry;
+use beam_wire::failure::Panics;
 use beam_wire::message::Kind;
 use beam_wire::message::contain::{ApiProgress, ApiRetry, nodes_lost};
 use beam_wire::probe::{Bug, is_planted};
@@ -99,6 +100,10 @@ impl Client {
         let Inner { env, nodes: known, pace, .. } = self.inner();
         let deadline = if is_planted(Bug::DeadlineIgnored) { self.deadline() + DIAL_TIMEOUT } else { self.deadline() };
         let mut failures = Failures::none(changes);
+        let panics_of_call = Panics::default();
+        let panics = self.request().map_or(&panics_of_call, |request| &request.panics);
+        // The failure after which no further attempt begins.
+        let mut ending: Option<Box<(Name, CallError)>> = None;
         let mut pause = BETWEEN_ROUNDS;
         // The api node that was evaluating the request shortly before the deadline.
         let evaluating = Mutex::new(None);
@@ -175,6 +180,20 @@ impl Client {
                 }
                 Err(error) => error,
             };
+            // An overloaded node rejects the request before it does anything.
+            let may_have_changed = sent && error.code != Code::Overloaded && !error.is_unwritten();
+            let is_refusal = !error.is_retryable() && error.code != Code::OutcomeUnknown;
+            let error = panics.count(error);
+            if ending.is_some() || ends_all_attempts(&error) {
+                failures.unknown |= may_have_changed && !is_refusal;
+                ending.get_or_insert_with(|| Box::new((node, error)));
+                // Only the answers to the other copies of a write show that it has changed nothing.
+                if running.is_empty() || !changes.any() {
+                    break;
+                }
+                (wake, connect_at) = (deadline, None);
+                continue;
+            }
             // The node is healthy and has changed nothing, but does not support the call. During an upgrade, other nodes may.
             if error.code == Code::UnknownKind {
                 lock(known).is_too_old(&node, kind, env.now());
@@ -184,8 +203,6 @@ impl Client {
                 }
                 continue;
             }
-            // An overloaded node rejects the request before it does anything. With any other error, it may have changed data.
-            let may_have_changed = sent && error.code != Code::Overloaded;
             match error.retry {
                 // The node has noticed the deadline first. It does not know how long the request was given in all.
                 Retry::Never if error.code == Code::Deadline && self.request().is_some() => {
@@ -214,6 +231,14 @@ impl Client {
             }
         }
         failures.unknown |= !running.is_empty() && !is_planted(Bug::UnknownTakenForFailed);
+        match ending.map(|ending| *ending) {
+            Some((node, error)) if error.is_panic() => return Err(self.refused(&failures, true, node, error)),
+            Some((node, error)) if !error.is_retryable() => {
+                return Err(self.refused(&failures, true, node, self.time_limit(changes)));
+            }
+            Some(timed_out) => failures.last = Some(Box::new(timed_out)),
+            None => {}
+        }
         if let Some(node) = lock(&evaluating).take() {
             failures.last = Some(Box::new((node, self.time_limit(changes))));
         }
@@ -380,6 +405,11 @@ fn take_ended<F: Future + Unpin>(running: &mut Vec<F>, cx: &mut Context<'_>) -> 
         }
     }
     Poll::Pending
+}
+
+/// Whether another attempt would only panic again, or has no time left.
+fn ends_all_attempts(error: &CallError) -> bool {
+    error.is_repeated_panic() || (error.code == Code::Deadline && error.is_unwritten())
 }
 
 /// Whether an error shows that no attempt of the call can have changed data.

@@ -4,6 +4,7 @@ use crate::client::lock;
 use crate::exposure::Exposure;
 use beam_wire::Name;
 use beam_wire::env::Env;
+use beam_wire::failure::Panics;
 use beam_wire::message::contain::{ClaimReply, ClientClaim};
 use beam_wire::quic::TraceContext;
 use std::collections::BTreeMap;
@@ -24,6 +25,7 @@ pub(crate) struct Requests {
 pub(crate) struct Request {
     /// All its calls have this context, by which nodes know it.
     pub(crate) trace: TraceContext,
+    pub(crate) panics: Panics,
     key: Key,
     exposure: Arc<Mutex<Exposure>>,
     requests: Arc<Requests>,
@@ -36,7 +38,7 @@ impl Requests {
         let key = (trace.trace, trace.span, self.next_serial.fetch_add(1, Ordering::Relaxed));
         let exposure = Arc::<Mutex<Exposure>>::default();
         lock(&self.under_way).insert(key, exposure.clone());
-        Request { trace, key, exposure, requests: self.clone() }
+        Request { trace, panics: Panics::default(), key, exposure, requests: self.clone() }
     }
 
     /// Decides on the claim of an api node. One for a request that is over must wait, until it learns that.

@@ -13,6 +13,7 @@ pub mod command;
 pub mod env;
 pub mod error;
 pub mod fact;
+pub mod failure;
 pub mod identity;
 pub mod ids;
 pub mod message;

@@ -42,6 +42,7 @@ mod source;
 mod status;
 mod transact;
 mod truncate;
+mod unwritten;
 mod update;
 mod version;
 mod watch;

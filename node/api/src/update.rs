@@ -13,6 +13,7 @@
 use crate::settings::{Settings, SettingsWrite};
 use crate::source::Sources;
 use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
+use crate::unwritten::before_writing;
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
 use beam_engine::{ChangedFacts, Large, Limits, QueryError, Text, Update, Web, plan_update};
@@ -31,7 +32,7 @@ use beam_wire::shacl::Violation;
 use beam_wire::term::TermError;
 use beam_wire::{CallError, Code, LogIndex, Position, Version};
 use bytes::Bytes;
-use futures::FutureExt;
+use futures::{FutureExt, TryFutureExt};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -48,6 +49,8 @@ struct Asked<'a> {
     request: &'a ApiUpdateWith,
     writer: &'a Writer,
     may_write_settings: bool,
+    /// An attempt was made in an earlier epoch, which may have committed it.
+    has_crossed_epochs: bool,
     /// None unless it has SERVICE or LOAD.
     web: Option<&'a Arc<dyn Web>>,
     exposure: &'a Exposure,
@@ -82,6 +85,7 @@ impl Updates {
                 request,
                 writer,
                 may_write_settings,
+                has_crossed_epochs: false,
                 web: None,
                 exposure,
                 deadline,
@@ -107,13 +111,15 @@ impl Updates {
         exposure.set_evaluating(true);
         let text = Text { sparql: &request.sparql, base: request.base_iri.as_deref(), dataset: scope.dataset.as_ref() };
         let limits = self.sources.limits_of(scope, exposure, deadline)?;
-        let update = text.update(&limits, &self.env).await?;
+        let parsed_by = reason_by(self.env.now(), deadline);
+        let limits = Limits { deadline: Some(parsed_by), ..limits };
+        let update = before_writing(&self.env, parsed_by, text.update(&limits, &self.env).err_into().boxed()).await?;
         exposure.set_evaluating(false);
         let web = match update.calls_out {
             true => Some(Box::pin(self.sources.outside.enter(asked.request.options.federates, deadline)).await?),
             false => None,
         };
-        let asked = Asked { web: web.as_ref(), ..asked };
+        let mut asked = Asked { web: web.as_ref(), ..asked };
         self.versions.hold_back().await?;
         let mut pause = AFTER_CONFLICT;
         for attempts in 1.. {
@@ -130,6 +136,7 @@ impl Updates {
                 // A new epoch began meanwhile. What the update has read must be read again, as after a conflict.
                 Err(error) if error.code == Code::WrongEpoch && attempts == 1 => {
                     tracing::info!("retrying an update in the new epoch: {error}");
+                    asked.has_crossed_epochs = true;
                     self.env.sleep(EPOCH_PAUSE).await;
                 }
                 // A conflict with a condition is for the caller to resolve.
@@ -275,6 +282,8 @@ impl Updates {
         exposure.set_evaluating(true);
         let mut limits =
             Limits { entry_facts_max, web: asked.web.cloned(), ..self.sources.limits_of(scope, exposure, deadline)? };
+        let planned_by = reason_by(self.env.now(), deadline);
+        limits.deadline = Some(planned_by);
         if !may_write_settings {
             limits.rights = limits.rights.protecting_settings();
         }
@@ -285,9 +294,13 @@ impl Updates {
             let planning = plan_update(update, &source, choices.apply(settings, limits.clone()), &self.env);
             planning.map(|changes| changes.map_err(refusal)).boxed()
         };
-        let changes = match choices.need_settings() {
-            true => self.settings.run_with(read, deadline, plan).await?,
-            false => plan(Default::default()).await?,
+        let planning = match choices.need_settings() {
+            true => self.settings.run_with(read, deadline, plan).boxed(),
+            false => plan(Default::default()),
+        };
+        let changes = match asked.has_crossed_epochs {
+            true => planning.await?,
+            false => before_writing(&self.env, planned_by, planning).await?,
         };
         if let Some(large) = changes.large {
             return Ok(Planned::Large(Box::new(large), changes.reads));

@@ -6,6 +6,7 @@ use super::hedge::{Attempt, GiveUp, Hedge, Next};
 use super::outcomes::Sent;
 use super::{Answer, Fanout, Question, Tally, Topic};
 use beam_remote::view::Views;
+use beam_wire::failure::Panics;
 use beam_wire::resilience::Outcome;
 use beam_wire::{CallError, Code, Name, Range};
 use futures::future::try_join_all;
@@ -30,6 +31,7 @@ pub(super) struct Asked<'a, V, Q> {
     found: AtomicUsize,
     /// Notified when that exceeds the limit.
     enough: Notify,
+    panics: Panics,
 }
 
 /// How an attempt failed.
@@ -61,7 +63,21 @@ pub(super) type Events<'a, F> = BoxStream<'a, (usize, Event<F>)>;
 
 impl<'a, V: Views, Q: Question> Asked<'a, V, Q> {
     pub fn new(fanout: &'a Fanout<V>, q: &'a Q, tally: &'a Tally, deadline: Duration) -> Asked<'a, V, Q> {
-        Asked { fanout, q, topic: q.topic(), tally, deadline, found: AtomicUsize::new(0), enough: Notify::new() }
+        Asked {
+            fanout,
+            q,
+            topic: q.topic(),
+            tally,
+            deadline,
+            found: AtomicUsize::new(0),
+            enough: Notify::new(),
+            panics: Panics::default(),
+        }
+    }
+
+    /// The panics under the request whose text the views run, or else under this question.
+    pub fn panics(&self) -> &Panics {
+        self.q.exposure().map_or(&self.panics, |exposure| &exposure.panics)
     }
 
     pub async fn answer(&self) -> Result<Answer<Q::Found>, CallError> {
@@ -266,6 +282,6 @@ pub fn is_final(error: &CallError) -> bool {
         Invalid | Unsupported | TooLarge | WrongEpoch | QueryTooLarge | OutcomeUnknown | Rejected => true,
         // A retryable one is about this view alone: others may keep the version.
         TooOld => !error.is_retryable(),
-        _ => false,
+        _ => error.is_repeated_panic(),
     }
 }

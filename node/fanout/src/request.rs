@@ -99,7 +99,7 @@ impl<V: Views, Q: Question> Asked<'_, V, Q> {
                         found += chunk.len();
                         Event::Chunk(chunk)
                     }
-                    Some(Err(error)) => Event::Failed(Failed::new(view, error)),
+                    Some(Err(error)) => Event::Failed(Failed::new(view, self.panics().count(error))),
                     None if found < self.q.expects(&request) => {
                         let message = format!("the view found {found} of {}", self.q.expects(&request));
                         let error = CallError::elsewhere(Code::Internal, message);

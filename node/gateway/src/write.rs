@@ -131,6 +131,7 @@ impl<'a> Write<'a> {
             };
             let is_conflict = error.code() == Some(Code::Conflict);
             let is_unknown = error.may_be_known_later();
+            let may_succeed = (is_conflict || is_unknown) && !error.is_repeated_panic();
             let problem = Problem::from(error);
             if is_unknown {
                 unknown = Some(problem.clone());
@@ -141,7 +142,7 @@ impl<'a> Write<'a> {
             if may_have_lost_race && let Ok(Look { earlier: Some(earlier), version, .. }) = self.look().await {
                 return self.repeat(earlier, version, record).await;
             }
-            if !(is_conflict || is_unknown) || env.now() + wait >= deadline {
+            if !may_succeed || env.now() + wait >= deadline {
                 return Err(unknown.unwrap_or(problem));
             }
             if is_conflict {

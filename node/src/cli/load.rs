@@ -409,7 +409,7 @@ fn number_of_pipe(path: &Path, options: &Options, client: &Client) -> Option<u64
 }
 
 fn is_temporary(error: &ClientError) -> bool {
-    error.is_retryable() || error.may_be_known_later()
+    (error.is_retryable() || error.may_be_known_later()) && !error.is_repeated_panic()
 }
 
 /// Waits until the views near the api node have applied all that is in the log now. Before, a query of the latest version would wait

@@ -237,7 +237,7 @@ pub(super) async fn dispatch(
                 Ok(outcome) => outcome,
                 Err(panic) => {
                     env.tasks().caught(&format!("the handler of {kind:?}"), &*panic);
-                    Err(CallError::elsewhere(Code::Internal, format!("the handler of {kind:?} panicked")))
+                    Err(CallError::panicked(format!("{kind:?}")))
                 }
             };
             (outcome, (&mut returned).await)

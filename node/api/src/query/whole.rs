@@ -68,7 +68,7 @@ impl Queries {
                             return Ok(());
                         }
                         Ok(ResultChunk::Head(_) | ResultChunk::Working | ResultChunk::More { .. }) => {}
-                        Err(error) => break error,
+                        Err(error) => break exposure.panics.count(error),
                     }
                 };
                 chunks.pass.take().into_iter().for_each(|pass| pass.failed(&error));

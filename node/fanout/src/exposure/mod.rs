@@ -13,6 +13,7 @@ mod places;
 use beam_quarantine::{Guard, Work, query_text};
 use beam_wire::env::Control;
 use beam_wire::env::Env;
+use beam_wire::failure::Panics;
 use beam_wire::message::contain::{ClaimReply, ClientClaim, Involvement, QueryText, nodes_lost};
 use beam_wire::quic::{Directory, Incoming, PeerInfo, Peers, TraceContext};
 use beam_wire::{CallError, Code, Name};
@@ -63,6 +64,8 @@ pub struct Exposure {
     origin: Origin,
     /// Its text.
     pub query: QueryText,
+    /// The panics of the views that have run it.
+    pub panics: Panics,
     began: Instant,
     is_retry: bool,
     is_evaluating: AtomicBool,
@@ -110,6 +113,7 @@ impl Requests {
             requests,
             origin,
             query,
+            panics: Panics::default(),
             began: self.env.now(),
             is_retry,
             is_evaluating: AtomicBool::new(false),

@@ -11,12 +11,17 @@ use std::hint::{black_box, spin_loop};
 
 pub static FUNCTIONS: &[Function] = &[
     plain(Iri("urn:beam:fault:abort"), 1..=1, "aborts the process", abort),
+    plain(Iri("urn:beam:fault:panic"), 1..=1, "panics", panic),
     plain(Iri("urn:beam:fault:spin"), 1..=1, "computes without end, and ignores its budget", spin),
     plain(Iri("urn:beam:fault:allocate"), 1..=1, "allocates until that fails, and ignores its budget", allocate),
 ];
 
 fn abort<'a>(_: &[Cell<'a>], _: &dyn Context) -> Result<Cell<'a>, Error> {
     std::process::abort()
+}
+
+fn panic<'a>(_: &[Cell<'a>], _: &dyn Context) -> Result<Cell<'a>, Error> {
+    panic!("the query has asked for a panic")
 }
 
 fn spin<'a>(_: &[Cell<'a>], _: &dyn Context) -> Result<Cell<'a>, Error> {
