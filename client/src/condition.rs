@@ -14,6 +14,7 @@ use beam_wire::message::api::Effect;
 use beam_wire::message::condition::{ApiVersion, Condition, Receipt};
 use beam_wire::message::log::Place;
 use beam_wire::message::options::ApiUpdateWith;
+use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term, TransactionId, Version};
 
 /// The receipts that one transaction deletes: they fit into one log entry.
@@ -78,7 +79,7 @@ impl Client {
     pub async fn receipt(&self, key: u128, at: Version) -> Result<Option<String>, ClientError> {
         let (graph, subject) = (in_sparql(&Receipt::graph()), in_sparql(&Receipt::subject(key)));
         let sparql = format!("SELECT ?text {{ GRAPH {graph} {{ {subject} ?shelf ?text }} }}");
-        let rows = self.query_all(&sparql, Position::Exact(at)).await?.rows;
+        let rows = self.query_all(&own_statement(&sparql), Position::Exact(at)).await?.rows;
         Ok(rows.into_iter().flatten().find_map(|text| match text {
             Some(Term::Literal { lexical, .. }) => Some(lexical),
             _ => None,
@@ -107,7 +108,7 @@ impl Client {
         let sparql = format!("SELECT ?key ?text {{ {pattern} }} LIMIT {DELETED_AT_ONCE}");
         loop {
             let mut receipts = Builder::new();
-            for row in self.query_all(&sparql, Position::Latest).await?.rows {
+            for row in self.query_all(&own_statement(&sparql), Position::Latest).await?.rows {
                 if let [Some(key), Some(text)] = &row[..] {
                     receipts.delete([key.clone(), predicate.clone(), text.clone()], Some(graph.clone()))?;
                 }

@@ -3,6 +3,7 @@
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::statement::Statement;
+use beam_wire::own::own_statement;
 use beam_wire::{Position, Term, Version};
 use std::fmt;
 use std::time::Duration;
@@ -45,12 +46,13 @@ impl Client {
         let client = self.within(TIMEOUT.min(self.timeout())).for_one_call();
         let position = Position::AtLeast(version);
         let mut asked = statement.clone().infer(false);
-        asked.sparql = "ASK { ?s ?p ?o }".into();
+        asked.sparql = own_statement("ASK { ?s ?p ?o }");
         if client.query_statement(&asked, position).await?.all().await?.boolean() != Some(false) {
             return Ok(None);
         }
         let some = format!("SELECT ?g {{ GRAPH ?g {{ ?s ?p ?o }} }} LIMIT {}", COUNTED_MAX + 1);
-        asked.sparql = format!("SELECT ?g (COUNT(*) AS ?n) {{ {some} }} GROUP BY ?g ORDER BY DESC(?n) ?g");
+        let counts = format!("SELECT ?g (COUNT(*) AS ?n) {{ {some} }} GROUP BY ?g ORDER BY DESC(?n) ?g");
+        asked.sparql = own_statement(&counts);
         let mut rows = client.query_statement(&asked, position).await?;
         let (mut facts, mut graphs, mut largest) = (0, 0, Vec::new());
         while let Some(row) = rows.next().await? {

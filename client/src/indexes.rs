@@ -4,6 +4,7 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::settings::setting;
 use beam_wire::message::search::{ApiIndexes, Indexes};
+use beam_wire::own::own_statement;
 use beam_wire::settings::Analyzer;
 use beam_wire::{Term, Version};
 
@@ -22,7 +23,8 @@ impl Client {
         let fact = |analyzer: Analyzer| setting(&format!("<{}> <{predicate}>", analyzer.setting()));
         let old = Analyzer::ALL.map(fact).join(" ");
         let new = analyzer.into().map(fact).unwrap_or_default();
-        Ok(self.update(&format!("DELETE DATA {{ {old} }} ; INSERT DATA {{ {new} }}")).await?.version)
+        let sparql = format!("DELETE DATA {{ {old} }} ; INSERT DATA {{ {new} }}");
+        Ok(self.update(&own_statement(&sparql)).await?.version)
     }
 
     /// How far each view node has built each text index. Views that did not know of an index yet begin with it now.

@@ -5,6 +5,7 @@ use crate::error::ClientError;
 use crate::reach::Changes;
 use beam_wire::message::Kind;
 use beam_wire::message::options::ApiAddPrefixes;
+use beam_wire::own::own_statement;
 use beam_wire::settings::{
     Analyzer, INFERENCE, Inference, PREFIX, PREFIXES_MAX, RESERVED, SETTINGS_GRAPH, UNION_DEFAULT_GRAPH, check_prefix,
     check_prefix_name,
@@ -65,7 +66,7 @@ impl Client {
     /// As [`Client::query_all`].
     pub async fn settings(&self, position: Position) -> Result<Settings, ClientError> {
         let sparql = format!("SELECT ?p ?o {{ {} }}", setting("?p ?o"));
-        let rows = self.query_all(&sparql, position).await?.rows;
+        let rows = self.query_all(&own_statement(&sparql), position).await?.rows;
         Ok(Settings::from_facts(rows.into_iter().filter_map(|mut row| {
             let object = row.pop()??;
             Some([Term::Iri(SETTINGS_GRAPH.into()), row.pop()??, object])
@@ -105,7 +106,7 @@ impl Client {
     pub async fn remove_prefix(&self, name: &str) -> Result<bool, ClientError> {
         check_prefix_name(name)?;
         let sparql = format!("DELETE WHERE {{ {} }}", setting(&format!("<{PREFIX}{name}> ?namespace")));
-        let (_, effect) = self.update_counted(&sparql).await?;
+        let (_, effect) = self.update_counted(&own_statement(&sparql)).await?;
         Ok(effect.is_none_or(|effect| effect.deleted > 0))
     }
 
@@ -150,7 +151,8 @@ impl Client {
 
     async fn replace_setting(&self, predicate: &str, value: &str) -> Result<Version, ClientError> {
         let [old, new] = ["?old", value].map(|object| setting(&format!("<{predicate}> {object}")));
-        Ok(self.update(&format!("DELETE WHERE {{ {old} }} ; INSERT DATA {{ {new} }}")).await?.version)
+        let sparql = format!("DELETE WHERE {{ {old} }} ; INSERT DATA {{ {new} }}");
+        Ok(self.update(&own_statement(&sparql)).await?.version)
     }
 }
 

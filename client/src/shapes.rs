@@ -2,6 +2,7 @@
 
 use crate::{Client, ClientError, Statement};
 use beam_wire::message::options::Purpose;
+use beam_wire::own::own_statement;
 use beam_wire::shacl::ValidationReport;
 use beam_wire::{Position, Term, TermId};
 
@@ -22,7 +23,7 @@ impl Statement {
 
     /// A query whose rows are the axioms that inference ignores: `subject`, `axiom`, `about` and `reason`.
     pub fn ignored_axioms() -> Statement {
-        let mut statement = Statement::new("ASK { ?s ?p ?o }");
+        let mut statement = Statement::new(own_statement("ASK { ?s ?p ?o }"));
         statement.options.purpose = Purpose::CheckAxioms;
         statement.union_default_graph(true).infer(true)
     }

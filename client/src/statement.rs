@@ -2,7 +2,8 @@
 
 use beam_wire::message::api::{ApiQuery, ApiUpdate};
 use beam_wire::message::options::{ApiQueryWith, ApiUpdateWith, Purpose, RequestOptions};
-use beam_wire::message::scope::Scope;
+use beam_wire::message::scope::{Dataset, Scope};
+use beam_wire::own::own_statement;
 use beam_wire::settings::SETTINGS_GRAPH;
 use beam_wire::{Name, Position, TransactionId, Version};
 
@@ -40,6 +41,12 @@ impl Statement {
         let sparql = sparql.into();
         let options = RequestOptions { federates: may_call_out(&sparql), ..RequestOptions::default() };
         Statement { sparql, base_iri: None, scope: Scope::default(), options }
+    }
+
+    /// An ASK that is true if a graph has a stated fact. A named graph exists only then.
+    pub fn graph_exists(iri: impl Into<String>) -> Statement {
+        let dataset = Some(Dataset { default: vec![iri.into()], named: Vec::new() });
+        Statement::new(own_statement("ASK { ?s ?p ?o }")).infer(false).scope(Scope { dataset, ..Scope::default() })
     }
 
     /// Refuses its SERVICE and LOAD. For a client that runs the text of a user without that right.

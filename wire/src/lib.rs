@@ -17,6 +17,7 @@ pub mod failure;
 pub mod identity;
 pub mod ids;
 pub mod message;
+pub mod own;
 #[doc(hidden)]
 pub mod probe;
 pub mod quic;

@@ -19,6 +19,7 @@ use crate::version::resolve::reason_by;
 use beam_engine::{ChangedFacts, Large, Limits, QueryError, Text, Update, Web, plan_update};
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
+use beam_quarantine::request_text;
 use beam_rdf::read::Quad;
 use beam_wire::command::{Builder, Verdict, Writer};
 use beam_wire::env::{Env, Size};
@@ -77,7 +78,8 @@ impl Updates {
         origin: Origin,
     ) -> Result<CountedOutcome, CallError> {
         let deadline = origin.deadline;
-        let exposure = &*self.requests.expose(origin, &request.update.sparql).await?;
+        let text = request_text(&request.update.sparql, &request.scope, &request.options);
+        let exposure = &*self.requests.expose(origin, text).await?;
         let may_write_settings = *is_admin && !request.options.protects_settings;
         let work = self.requests.work(exposure);
         match work

@@ -14,8 +14,9 @@ use super::upload::{Destination, Upload, Uploaded};
 use super::version::{Reading, is_conditional, resolve};
 use super::write::{Change, Write, Written};
 use super::{negotiate, results, sparql};
-use beam_client::{Answer, DEFAULT_GRAPH, Dataset, Scope, Statement, UNION_GRAPH};
+use beam_client::{Answer, DEFAULT_GRAPH, Statement, UNION_GRAPH};
 use beam_rdf::convert::check_iri;
+use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term, TransactionId, Version};
 use hyper::header::LOCATION;
 use hyper::{Method, StatusCode};
@@ -45,7 +46,7 @@ pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, 
         Target::Graph(graph) if reads => read(exchange, graph.as_deref(), slot).await,
         Target::Union if reads => {
             let text = format!("CONSTRUCT {{ ?s ?p ?o }} {{ GRAPH <{UNION_GRAPH}> {{ ?s ?p ?o }} }}");
-            sparql::query(exchange, &text, slot).await
+            sparql::query(exchange, &own_statement(&text), slot).await
         }
         Target::Union => Err(Problem::invalid("the union of the named graphs cannot be written: name one graph")),
         Target::Store | Target::Dataset if method != Method::POST => {
@@ -210,10 +211,7 @@ pub async fn look_for(
     position: Position,
 ) -> Result<(Version, bool), Problem> {
     let Some(iri) = graph else { return Ok((resolve(exchange, position).await?.version, true)) };
-    let dataset = Some(Dataset { default: vec![iri.to_owned()], named: Vec::new() });
-    let statement = exchange
-        .caller
-        .own(Statement::new("ASK { ?s ?p ?o }").infer(false).scope(Scope { dataset, ..Scope::default() }));
+    let statement = exchange.caller.own(Statement::graph_exists(iri));
     let answer = exchange.client()?.query_statement(&statement, position).await?;
     Ok((answer.version(), answer.boolean() == Some(true)))
 }

@@ -11,17 +11,21 @@
 //! - a crash within seconds after the node has completed the same text for another request, unless the query was in a long step;
 //! - any crash after which the query has run to its end.
 //!
-//! What is left out: a query is known by its exact text, and an innocent one that shares two crashes with a guilty one is quarantined
-//! with it. How many nodes one request may reach is decided by api nodes and the SDK.
+//! Beam's own statements have no incidents at all.
+//!
+//! What is left out: a query is known by its exact [`fingerprint`], and an innocent one that shares two crashes with a
+//! guilty one is quarantined with it. How many nodes one request may reach is decided by api nodes and the SDK.
 
+mod fingerprint;
 mod journal;
 mod list;
 mod running;
 pub mod suspects;
 mod watchdog;
 
+pub use fingerprint::{query_text, request_text};
 pub use list::Quarantine;
-pub use running::{Running, Steps, Thread, Work, query_text};
+pub use running::{Running, Steps, Thread, Work};
 pub use watchdog::{HUNG_AFTER, WatchOptions};
 
 use beam_wire::Name;

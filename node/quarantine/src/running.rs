@@ -21,11 +21,6 @@ const COMPLETED_MAX: u64 = 1024;
 /// For how many ticks of the watchdog a completed text counts as harmless: 5 s.
 const HARMLESS_TICKS: u64 = 20;
 
-/// The fingerprint and the beginning of a text.
-pub fn query_text(text: &str) -> QueryText {
-    QueryText { fingerprint: xxh3_64(text.as_bytes()), beginning: text[..beginning_bytes(text)].to_owned() }
-}
-
 /// The length of the beginning of a text.
 pub(super) fn beginning_bytes(text: &str) -> usize {
     (0..=text.len().min(BEGINNING_BYTES_MAX)).rfind(|end| text.is_char_boundary(*end)).unwrap_or(0)
@@ -246,6 +241,7 @@ impl Drop for Taken<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::query_text;
     use beam_wire::env::sim::SimWorld;
 
     /// Runs a story with a node's queries, and with a function that returns those that a crash now would leave behind.

@@ -3,6 +3,7 @@
 //! Two lists are merged by uniting the incidents of each query and taking the later of its times, so the order of merges does not
 //! matter. Allowing a query voids its incidents up to that time, also those that a node which is down now will report later.
 
+use super::fingerprint::is_own;
 use super::running::beginning_bytes;
 use beam_wire::message::contain::{Incident, QueryText, Suspect};
 use beam_wire::{CallError, Code};
@@ -89,7 +90,7 @@ impl Suspects {
     /// Adds what another node knows. `now` is in Unix time.
     pub fn merge(&mut self, others: Vec<Suspect>, now: Duration) {
         self.0.values_mut().for_each(|suspect| forget_single_incident(suspect, now));
-        for mut other in others {
+        for mut other in others.into_iter().filter(|other| !is_own(other.query.fingerprint)) {
             forget_single_incident(&mut other, now);
             let Suspect { mut query, incidents, allowed_at, completed_at } = other;
             query.beginning.truncate(beginning_bytes(&query.beginning));
@@ -169,6 +170,14 @@ mod tests {
         assert!(refusal.message.contains("a and b. An administrator can allow it again: beam allow 0000000000000bad"));
         assert!(!refusal.is_retryable());
         assert!(crashed("a", &[1, 2]).check(QUERY).unwrap_err().message.contains("a twice"));
+    }
+
+    #[test]
+    fn an_own_statement_is_never_quarantined() {
+        let own = crate::query_text(&beam_wire::own::own_statement("ASK { ?s ?p ?o }")).fingerprint;
+        let mut list = Suspects::default();
+        (1..5).for_each(|seconds| incident(&mut list, own, "a", seconds, true));
+        assert_eq!(list.check(own), Ok(()));
     }
 
     #[test]

@@ -104,7 +104,7 @@ call!(ApiProgress -> ApiProgressReply);
 /// Identifies the text of a query or an update.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueryText {
-    /// XXH3-64 of the whole text.
+    /// A hash of the whole text, and of the dataset, the rights and the options with which it runs.
     pub fingerprint: u64,
     /// The beginning of the text.
     pub beginning: String,

@@ -15,7 +15,7 @@ use beam_engine::{QueryError, Reads, Text};
 use beam_fanout::Tally;
 use beam_fanout::exposure::{Exposure, Origin, Requests};
 use beam_fanout::lookup::Lookups;
-use beam_quarantine::Work;
+use beam_quarantine::{Work, request_text};
 use beam_wire::env::Env;
 use beam_wire::message::Call;
 use beam_wire::message::api::{ApiQuery, ApiRead, QueryReply};
@@ -129,7 +129,7 @@ impl Queries {
         let asked = call.request.asked();
         let wants_reads = asked.reads;
         let deadline = origin.deadline;
-        let exposure = self.requests.expose(origin, &asked.sparql).await?;
+        let exposure = self.requests.expose(origin, request_text(&asked.sparql, &asked.scope, &asked.options)).await?;
         let entry = self.registry.enter(&call.peer.hello.name, &asked.sparql, exposure.control());
         let mut events = self.events(asked, &exposure, deadline);
         let answering = async {
@@ -158,7 +158,7 @@ impl Queries {
     ) -> Result<(), CallError> {
         let asked = call.request.asked();
         let deadline = origin.deadline;
-        let exposure = self.requests.expose(origin, &asked.sparql).await?;
+        let exposure = self.requests.expose(origin, request_text(&asked.sparql, &asked.scope, &asked.options)).await?;
         let entry = self.registry.enter(&call.peer.hello.name, &asked.sparql, exposure.control());
         let mut events = self.events(asked, &exposure, deadline);
         let answering = async {

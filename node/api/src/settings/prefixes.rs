@@ -4,6 +4,7 @@ use beam_rdf::convert::check_iri;
 use beam_wire::message::api::ApiUpdate;
 use beam_wire::message::options::{ApiAddPrefixes, ApiUpdateWith, RequestOptions};
 use beam_wire::message::scope::Scope;
+use beam_wire::own::own_statement;
 use beam_wire::settings::{PREFIX, PREFIXES_MAX, SETTINGS_GRAPH, check_prefix};
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ pub(crate) fn adding_prefixes(request: &ApiAddPrefixes) -> ApiUpdateWith {
             VALUES (?name ?namespace) {{ {rows} }} FILTER NOT EXISTS {{ {same_name} }}
         }}"
     );
-    let update = ApiUpdate { sparql, base_iri: None, id: request.id, at_least: None };
+    let update = ApiUpdate { sparql: own_statement(&sparql), base_iri: None, id: request.id, at_least: None };
     ApiUpdateWith {
         update,
         counted: true,

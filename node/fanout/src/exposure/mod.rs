@@ -10,7 +10,7 @@
 mod inquire;
 mod places;
 
-use beam_quarantine::{Guard, Work, query_text};
+use beam_quarantine::{Guard, Work};
 use beam_wire::env::Control;
 use beam_wire::env::Env;
 use beam_wire::failure::Panics;
@@ -101,8 +101,7 @@ impl Origin {
 
 impl Requests {
     /// Begins a request with this text, unless that is quarantined.
-    pub async fn expose(self: &Arc<Self>, origin: Origin, text: &str) -> Result<Arc<Exposure>, CallError> {
-        let query = query_text(text);
+    pub async fn expose(self: &Arc<Self>, origin: Origin, query: QueryText) -> Result<Arc<Exposure>, CallError> {
         self.guard.quarantine.check(query.fingerprint).await?;
         let (requests, trace) = (self.clone(), origin.trace.trace);
         let is_retry = {

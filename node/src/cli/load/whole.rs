@@ -8,6 +8,7 @@ use crate::load::skipped::Skipped;
 use anyhow::{Context, Result, bail};
 use beam_client::{BulkTransaction, Client, ClientError, SHAPES_GRAPH};
 use beam_rdf::read::{Options, ReadError};
+use beam_wire::own::own_statement;
 use beam_wire::{Code, Position, Term, Version};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -43,7 +44,7 @@ pub async fn is_needed(args: &Args, client: &Client) -> bool {
     let any_shape = format!("SELECT ?p {{ GRAPH <{SHAPES_GRAPH}> {{ ?s ?p ?o }} }} LIMIT 1");
     let client = client.within(ASK_TIMEOUT.min(args.connection.limit()));
     for position in [Position::Latest, Position::Recent] {
-        match client.query_all(&any_shape, position).await {
+        match client.query_all(&own_statement(&any_shape), position).await {
             Ok(found) => return !found.rows.is_empty(),
             Err(error) => tracing::debug!("cannot tell whether the database has shapes: {error}"),
         }

@@ -6,6 +6,7 @@ use crate::cli::query::Format;
 use crate::cli::sparql::Visible;
 use anyhow::{Context, Result, bail};
 use beam_client::Position;
+use beam_wire::own::own_statement;
 use beam_wire::settings::check_prefix;
 use clap::ValueEnum;
 
@@ -63,7 +64,9 @@ pub async fn run(session: &mut Session, command: &str) -> Result<Flow> {
             load::run(&session.client, &session.connection, argument).await?;
         }
         ("graphs", "") => {
-            session.query(GRAPHS, Visible { union_default_graph: Some(false), infer: Some(false) }).await?
+            session
+                .query(&own_statement(GRAPHS), Visible { union_default_graph: Some(false), infer: Some(false) })
+                .await?
         }
         ("union", _) => {
             if !argument.is_empty() {

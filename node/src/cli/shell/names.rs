@@ -5,6 +5,7 @@
 
 use beam_client::{Client, ClientError, Position, Statement, Term};
 use beam_rdf::prefixes::Prefixes;
+use beam_wire::own::own_statement;
 use std::collections::BTreeSet;
 
 /// The facts that one query reads.
@@ -123,7 +124,7 @@ async fn search(
     place: Place,
     names: &mut BTreeSet<String>,
 ) -> Result<(), ClientError> {
-    let statement = Statement::new(wanted.query(place)).union_default_graph(true).infer(false);
+    let statement = Statement::new(own_statement(&wanted.query(place))).union_default_graph(true).infer(false);
     let mut answer = client.query_statement(&statement, Position::Recent).await?;
     while let Some(row) = answer.next().await? {
         if let [Some(Term::Iri(iri))] = row.as_slice() {
