@@ -172,7 +172,7 @@ impl ApiRole {
                 sources: sources.clone(),
                 requests: requests.clone(),
                 settings: settings.clone(),
-                registry: query::Registry::new(env),
+                registry: query::Registry::new(env, quarantine.clone()),
             },
             updates: update::Updates {
                 env: env.clone(),

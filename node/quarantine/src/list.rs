@@ -3,7 +3,7 @@
 //! Every node passes the list on to those that it is connected with, whatever its roles. So a new or restarted node learns it from
 //! any other, and it is lost only with all disks.
 
-use super::suspects::{Suspects, is_quarantined};
+use super::suspects::{ERASURE, Suspects, is_quarantined};
 use beam_disk::private;
 use beam_wire::env::Env;
 use beam_wire::env::Watched;
@@ -86,6 +86,11 @@ impl Quarantine {
         self.state().suspects.to_vec().into_iter().filter(is_quarantined).collect()
     }
 
+    /// See [`Suspects::erased_at`].
+    pub fn erased_at(&self) -> Duration {
+        self.state().suspects.erased_at()
+    }
+
     /// A query has run to its end. With `remember`, that also voids crashes before now that are not known yet.
     pub fn completed(&self, env: &Env, fingerprint: u64, remember: bool) {
         let mut state = self.state();
@@ -124,7 +129,14 @@ impl Quarantine {
     pub async fn serve(self: &Arc<Self>, env: &Env, call: Incoming) -> Result<(), CallError> {
         let mut call = call.open::<NodeSuspects>()?;
         let received = std::mem::take(&mut call.request.suspects);
+        let is_from_client = call.peer.identity.client_role().is_some();
+        let is_erasing = is_from_client && received.iter().any(|suspect| suspect.query.fingerprint == ERASURE);
         self.change(env.unix_time(), |suspects, now| suspects.merge(received, now));
+        // An erasure is the only change that is lost if the old file stays.
+        if is_erasing {
+            let this = self.clone();
+            env.blocking(move || this.write()).await?;
+        }
         self.save(env).await;
         let suspects = self.state().suspects.to_vec();
         call.reply(&NodeSuspects { suspects }).await
@@ -190,16 +202,21 @@ impl Quarantine {
 
     /// As [`Quarantine::save`], on this thread. After a failure, the list is still in memory and on other nodes.
     pub(super) fn save_here(&self) {
-        let Some(file) = &self.file else { return };
+        if let Err(error) = self.write() {
+            tracing::warn!("{error}");
+        }
+    }
+
+    fn write(&self) -> Result<(), CallError> {
+        let Some(file) = &self.file else { return Ok(()) };
         let mut saved = self.saved.lock().unwrap_or_else(PoisonError::into_inner);
         let list = {
             let state = self.state();
             *saved = state.revision;
             NodeSuspects { suspects: state.suspects.to_vec() }
         };
-        if let Err(error) = private::write(file, &codec::encode(&list)) {
-            tracing::warn!("cannot write {}: {error}", file.display());
-        }
+        let failed = |error| CallError::never(Code::Storage, format!("cannot write {}: {error}", file.display()));
+        private::write(file, &codec::encode(&list)).map_err(failed)
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

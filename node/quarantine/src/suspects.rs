@@ -2,6 +2,9 @@
 //!
 //! Two lists are merged by uniting the incidents of each query and taking the later of its times, so the order of merges does not
 //! matter. Allowing a query voids its incidents up to that time, also those that a node which is down now will report later.
+//!
+//! A text may quote data, so it is kept only while the query has an incident that is newer than the last `beam erase`.
+//! The time of that erasure is a record of the list. So nodes of any release store it, and pass it on.
 
 use super::fingerprint::is_own;
 use super::running::beginning_bytes;
@@ -21,6 +24,9 @@ const FORGOTTEN_AFTER: Duration = Duration::from_secs(7 * 24 * 3600);
 const SUSPECTS_MAX: usize = 128;
 const INCIDENTS_MAX: usize = 4;
 
+/// The fingerprint of the record whose `allowed_at` is the time of the last erasure. No suspect can have it.
+pub(super) const ERASURE: u64 = u64::MAX;
+
 /// Whether nodes refuse the query.
 pub fn is_quarantined(suspect: &Suspect) -> bool {
     suspect.incidents.len() >= INCIDENTS_FOR_QUARANTINE
@@ -38,17 +44,32 @@ pub fn nodes_of(suspect: &Suspect) -> String {
 
 /// Queries by their fingerprints.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Suspects(BTreeMap<u64, Suspect>);
+pub struct Suspects {
+    queries: BTreeMap<u64, Suspect>,
+    erased_at: Duration,
+}
 
 impl Suspects {
     /// The record of a query.
     pub fn get(&self, fingerprint: u64) -> Option<&Suspect> {
-        self.0.get(&fingerprint)
+        self.queries.get(&fingerprint)
     }
 
     /// All records, ascending by fingerprint.
     pub fn to_vec(&self) -> Vec<Suspect> {
-        self.0.values().cloned().collect()
+        let erasure = (!self.erased_at.is_zero()).then(|| erasure_at(self.erased_at));
+        self.queries.values().cloned().chain(erasure).collect()
+    }
+
+    /// The Unix time of the last erasure, or zero. Each erasure has a later one.
+    pub fn erased_at(&self) -> Duration {
+        self.erased_at
+    }
+
+    /// The record that erases all these texts wherever it is merged, even those that a clock dates after `now`.
+    pub fn erasure(&self, now: Duration) -> Suspect {
+        let earliest = now.max(self.erased_at + Duration::from_nanos(1));
+        erasure_at(self.queries.values().map(last_event).fold(earliest, Duration::max))
     }
 
     /// Refuses a quarantined query.
@@ -70,32 +91,39 @@ impl Suspects {
 
     /// Voids the incidents of a query so far, even those that a clock dates after `now`.
     pub fn allow(&mut self, fingerprint: u64, now: Duration) {
-        if let Some(suspect) = self.0.get_mut(&fingerprint) {
+        if let Some(suspect) = self.queries.get_mut(&fingerprint) {
             let times = suspect.incidents.drain(..).map(|incident| incident.at);
             suspect.allowed_at = times.fold(now.max(suspect.allowed_at), Duration::max);
+            drop_void_text(suspect, self.erased_at);
         }
     }
 
     /// Voids the crashes before a time at which the query has run to its end. Returns whether there were any.
     pub fn completed(&mut self, fingerprint: u64, at: Duration) -> bool {
-        let Some(suspect) = self.0.get_mut(&fingerprint) else { return false };
+        let Some(suspect) = self.queries.get_mut(&fingerprint) else { return false };
         let voids_any = suspect.incidents.iter().any(|incident| !incident.is_hang && incident.at <= at);
         if voids_any {
             suspect.completed_at = at;
             drop_void_incidents(suspect);
+            drop_void_text(suspect, self.erased_at);
         }
         voids_any
     }
 
     /// Adds what another node knows. `now` is in Unix time.
     pub fn merge(&mut self, others: Vec<Suspect>, now: Duration) {
-        self.0.values_mut().for_each(|suspect| forget_single_incident(suspect, now));
+        self.queries.values_mut().for_each(|suspect| forget_single_incident(suspect, now));
+        let erasures = others.iter().filter(|other| other.query.fingerprint == ERASURE);
+        self.erased_at = erasures.map(|erasure| erasure.allowed_at).fold(self.erased_at, Duration::max);
         for mut other in others.into_iter().filter(|other| !is_own(other.query.fingerprint)) {
             forget_single_incident(&mut other, now);
             let Suspect { mut query, incidents, allowed_at, completed_at } = other;
             query.beginning.truncate(beginning_bytes(&query.beginning));
-            let new = Suspect { query, incidents: Vec::new(), allowed_at, completed_at };
-            let own = self.0.entry(new.query.fingerprint).or_insert(new);
+            let new = Suspect { query: query.clone(), incidents: Vec::new(), allowed_at, completed_at };
+            let own = self.queries.entry(new.query.fingerprint).or_insert(new);
+            if own.query.beginning.is_empty() {
+                own.query = query;
+            }
             own.allowed_at = own.allowed_at.max(allowed_at);
             own.completed_at = own.completed_at.max(completed_at);
             own.incidents.extend(incidents);
@@ -105,12 +133,29 @@ impl Suspects {
             drop_void_incidents(own);
             own.incidents.drain(..own.incidents.len().saturating_sub(INCIDENTS_MAX));
         }
-        self.0.retain(|_, suspect| !last_event(suspect).is_zero());
-        if self.0.len() > SUSPECTS_MAX {
-            let mut all: Vec<(u64, Suspect)> = std::mem::take(&mut self.0).into_iter().collect();
+        self.queries.values_mut().for_each(|suspect| drop_void_text(suspect, self.erased_at));
+        self.queries.retain(|_, suspect| !last_event(suspect).is_zero());
+        if self.queries.len() > SUSPECTS_MAX {
+            let mut all: Vec<(u64, Suspect)> = std::mem::take(&mut self.queries).into_iter().collect();
             all.sort_by_key(|(_, suspect)| Reverse((is_quarantined(suspect), last_event(suspect))));
-            self.0.extend(all.into_iter().take(SUSPECTS_MAX));
+            self.queries.extend(all.into_iter().take(SUSPECTS_MAX));
         }
+    }
+}
+
+fn erasure_at(at: Duration) -> Suspect {
+    let query = QueryText { fingerprint: ERASURE, beginning: String::new() };
+    Suspect { query, incidents: Vec::new(), allowed_at: at, completed_at: Duration::ZERO }
+}
+
+/// Whether a record still has a text that an erasure at this time removes.
+pub fn has_void_text(suspect: &Suspect, erased_at: Duration) -> bool {
+    !suspect.query.beginning.is_empty() && suspect.incidents.iter().all(|incident| incident.at <= erased_at)
+}
+
+fn drop_void_text(suspect: &mut Suspect, erased_at: Duration) {
+    if has_void_text(suspect, erased_at) {
+        suspect.query.beginning = String::new();
     }
 }
 
@@ -178,6 +223,22 @@ mod tests {
         let mut list = Suspects::default();
         (1..5).for_each(|seconds| incident(&mut list, own, "a", seconds, true));
         assert_eq!(list.check(own), Ok(()));
+    }
+
+    #[test]
+    fn an_erased_or_allowed_text_comes_back_only_with_a_new_incident() {
+        let text = |list: Suspects| list.get(QUERY).unwrap().query.beginning.clone();
+        let down = crashed("a", &[1, 20]);
+        let mut erased = down.clone();
+        erased.merge(vec![down.erasure(at(10))], at(10));
+        assert!(erased.check(QUERY).is_err());
+        let mut allowed = down.clone();
+        allowed.allow(QUERY, at(10));
+
+        for list in [&erased, &allowed] {
+            assert_eq!(text(merged(&[&down, list, &down])), "");
+            assert_eq!(text(merged(&[list, &crashed("b", &[30])])), "ASK {}");
+        }
     }
 
     #[test]

@@ -3,9 +3,11 @@
 use super::confirm::{confirm, refuse};
 use super::connect::{Connection, topology_at};
 use super::plural::count;
+use super::suspects::Nodes;
 use super::{Output, runtime};
-use anyhow::Result;
+use anyhow::{Context, Result};
 use beam_control::erase::{Erasure, erase};
+use beam_quarantine::suspects::has_void_text;
 use beam_remote::view::RemoteViews;
 use serde_json::json;
 use std::time::Duration;
@@ -42,16 +44,19 @@ pub fn run(args: Args) -> Result<()> {
     if !args.yes && !confirm(CONSEQUENCE)? {
         return Err(refuse("it was not confirmed", false));
     }
-    let erasure = runtime()?.block_on(async {
+    let (erasure, texts_left) = runtime()?.block_on(async {
         let (peers, directory, log, env) = args.connection.open_nodes().await?;
         let near = args.connection.near(&topology_at(&args.connection.topology)?)?;
-        let views = RemoteViews::start(&env, peers, directory, near);
-        anyhow::Ok(erase(&env, &log, &views, env.now() + TIMEOUT).await?)
+        let views = RemoteViews::start(&env, peers.clone(), directory.clone(), near);
+        let erasure = erase(&env, &log, &views, env.now() + TIMEOUT).await?;
+        let texts_left = erase_texts(Nodes::new(&env, &peers, &directory), env.unix_time()).await;
+        anyhow::Ok((erasure, texts_left.context("the facts are erased, but the texts of requests are not")?))
     })?;
+    let remains = Vec::from_iter(remains(&erasure).into_iter().map(str::to_owned).chain(texts_left));
     let Erasure { oldest, log_begins, views, logs, .. } = &erasure;
     match args.output {
         Output::Json => {
-            let (oldest, remains) = (oldest.to_string(), remains(&erasure));
+            let oldest = oldest.to_string();
             let document = json!({
                 "version": 1, "oldest": oldest, "log_begins": log_begins.0, "views": views, "logs": logs, "remains": remains,
             });
@@ -61,10 +66,26 @@ pub fn run(args: Args) -> Result<()> {
             let (views, logs) = (count(views.len() as u64, "view node"), count(logs.len() as u64, "log node"));
             println!("erased what was deleted up to version {oldest} from {views} and {logs}");
             println!("it may remain in:");
-            remains(&erasure).iter().for_each(|place| println!("  {place}"));
+            remains.iter().for_each(|place| println!("  {place}"));
         }
     }
     Ok(())
+}
+
+/// Makes all nodes forget the texts of queries and updates. Returns the places where some may remain.
+async fn erase_texts(mut nodes: Nodes<'_>, now: Duration) -> Result<Vec<String>> {
+    let erasure = nodes.read().await?.erasure(now);
+    let erased_at = erasure.allowed_at;
+    let mut places = Vec::new();
+    for (node, list) in nodes.send(vec![erasure]).await? {
+        if list.iter().any(|suspect| has_void_text(suspect, erased_at)) {
+            places.push(format!("the texts of requests on {node}: upgrade that node, and erase again"));
+        }
+    }
+    for (node, error) in nodes.failed {
+        places.push(format!("the texts of requests on {node} ({error}): erase again when that node is healthy"));
+    }
+    Ok(places)
 }
 
 /// Where deleted data may still be.
@@ -72,7 +93,8 @@ fn remains(erasure: &Erasure) -> Vec<&'static str> {
     let always = [
         "backups and exports: make a new backup, and delete the old ones",
         "the disks of removed nodes, and files that a recovery has set aside",
-        "log lines and quarantined queries that quote it",
+        "log lines, and the histories of shells and browsers, that quote it",
+        "the receipts of writes with an Idempotency-Key, as a hash of the whole request, for up to two days",
         "free blocks of the file systems, and their snapshots",
     ];
     let pins =

@@ -43,6 +43,7 @@ mod shell;
 mod signals;
 mod sparql;
 mod status;
+mod suspects;
 mod table;
 mod threads;
 mod token;

@@ -1,12 +1,15 @@
 //! The queries that run on an api node, and the slowest recent ones.
+//!
+//! A text may quote data. So a query that began before `beam erase` is listed only while it runs.
 
+use beam_quarantine::Quarantine;
 use beam_wire::env::Control;
 use beam_wire::env::Env;
 use beam_wire::message::query::QueryRecord;
 use beam_wire::{CallError, Code, Name};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -18,6 +21,8 @@ const TEXT_MAX: usize = 2000;
 
 pub struct Registry {
     env: Env,
+    /// It learns of each erasure.
+    quarantine: Arc<Quarantine>,
     state: Mutex<State>,
 }
 
@@ -26,6 +31,8 @@ struct State {
     running: BTreeMap<u64, Running>,
     /// Slowest first, each with its end.
     ended: Vec<(Instant, QueryRecord)>,
+    /// The time of the last erasure. All ended queries began after it.
+    erased_at: Duration,
 }
 
 struct Running {
@@ -43,21 +50,24 @@ pub struct Entry<'a> {
     id: u64,
     cancelled: oneshot::Receiver<()>,
     outcome: &'static str,
+    /// The time of the last erasure before it began.
+    erased_at: Duration,
 }
 
 impl Registry {
-    pub fn new(env: &Env) -> Registry {
-        Registry { env: env.clone(), state: Mutex::default() }
+    pub fn new(env: &Env, quarantine: Arc<Quarantine>) -> Registry {
+        Registry { env: env.clone(), quarantine, state: Mutex::default() }
     }
 
     pub fn enter(&self, client: &Name, sparql: &str, control: &Control) -> Entry<'_> {
         let (id, (alive, cancelled)) = (self.env.random_u64(), oneshot::channel());
         let sparql = if sparql.len() <= TEXT_MAX { sparql.into() } else { sparql.chars().take(TEXT_MAX).collect() };
         let record = QueryRecord { id, client: client.clone(), sparql, time: Duration::ZERO, outcome: None };
-        self.state()
+        let mut state = self.state();
+        state
             .running
             .insert(id, Running { record, since: self.env.now(), alive: Some(alive), control: control.clone() });
-        Entry { registry: self, id, cancelled, outcome: "abandoned" }
+        Entry { registry: self, id, cancelled, outcome: "abandoned", erased_at: state.erased_at }
     }
 
     pub fn list(&self) -> Vec<QueryRecord> {
@@ -76,7 +86,13 @@ impl Registry {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("no holder panics")
+        let mut state = self.state.lock().expect("no holder panics");
+        let erased_at = self.quarantine.erased_at();
+        if state.erased_at != erased_at {
+            state.erased_at = erased_at;
+            state.ended.clear();
+        }
+        state
     }
 }
 
@@ -107,8 +123,11 @@ impl Entry<'_> {
 
 impl Drop for Entry<'_> {
     fn drop(&mut self) {
-        let (State { running, ended }, now) = (&mut *self.registry.state(), self.registry.env.now());
+        let (State { running, ended, erased_at }, now) = (&mut *self.registry.state(), self.registry.env.now());
         let Some(Running { record, since, .. }) = running.remove(&self.id) else { return };
+        if self.erased_at != *erased_at {
+            return;
+        }
         ended.retain(|(end, _)| now - *end < RECENT);
         if ended.get(SLOWEST - 1).is_some_and(|(_, fastest)| fastest.time >= now - since) {
             return;

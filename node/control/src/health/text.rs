@@ -171,7 +171,7 @@ impl fmt::Display for Cause {
                 let (id, nodes) = (suspect.query.fingerprint, nodes_of(suspect));
                 write!(f, "query {id:016x} is refused, because it was running when nodes ended or hung ({nodes})")?;
                 match suspect.query.beginning.as_str() {
-                    "" => write!(f, "; `beam status` shows its text to administrators"),
+                    "" => write!(f, "; `beam status` shows its text to administrators, unless it was erased"),
                     text => write!(f, ": {}", excerpt(text, QUERY_CHARS_MAX)),
                 }
             }
