@@ -1,14 +1,13 @@
-//! Who makes a request, what they may do, and how much of it.
+//! Who makes a request, and how much they may use.
 
 use super::body::header;
 use super::problem::Problem;
 use super::share::{Shares, Work};
 use super::tokens::{self, Credential, Token, TokensError};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use beam_client::{GraphSet, SETTINGS_GRAPH, SHAPES_GRAPH, Statement};
-use beam_engine::graph_name;
+use beam_client::GraphSet;
 use beam_wire::env::{Env, Task};
-use beam_wire::{ClientRole, Code, Name, Term};
+use beam_wire::{ClientRole, Code, Name};
 use hyper::header::{AUTHORIZATION, WWW_AUTHENTICATE};
 use hyper::{HeaderMap, StatusCode};
 use std::collections::HashMap;
@@ -59,6 +58,7 @@ pub(super) struct Caller {
     pub read: Option<GraphSet>,
     pub write: Option<GraphSet>,
     pub federate: bool,
+    pub monitor: bool,
     pub limits: Limits,
     usage: Arc<Usage>,
 }
@@ -121,7 +121,7 @@ impl Drop for Spooled {
 
 impl Caller {
     fn of(token: Token, defaults: Limits, usage: Arc<Usage>) -> Caller {
-        let Token { name, role, read, write, federate, limits: own, .. } = token;
+        let Token { name, role, read, write, federate, monitor, limits: own, .. } = token;
         let duration = |ms: NonZero<u32>| Duration::from_millis(ms.get().into());
         let limits = Limits {
             queries: own.queries.map_or(defaults.queries, NonZero::get),
@@ -130,7 +130,7 @@ impl Caller {
             memory_bytes: own.memory_bytes.map(NonZero::get).or(defaults.memory_bytes),
             body_bytes: own.body_bytes.map_or(defaults.body_bytes, NonZero::get),
         };
-        Caller { token: Some(name), role, read, write, federate, limits, usage }
+        Caller { token: Some(name), role, read, write, federate, monitor, limits, usage }
     }
 
     /// Admits a request, or refuses it at once.
@@ -151,50 +151,6 @@ impl Caller {
     /// Begins to count a temporary file.
     pub fn spool(&self) -> Spooled {
         Spooled { usage: self.usage.clone(), bytes: 0, bytes_max: self.limits.body_bytes }
-    }
-
-    /// Makes a statement run within the caller's share of each api node, and with its role.
-    pub fn own(&self, statement: Statement) -> Statement {
-        let Some(token) = &self.token else { return statement };
-        let statement = statement.tenant(token.clone());
-        let statement = if self.federate { statement } else { statement.forbid_federation() };
-        if self.role < ClientRole::Admin { statement.protect_settings() } else { statement }
-    }
-
-    pub fn require(&self, role: ClientRole) -> Result<(), Problem> {
-        if self.role >= role {
-            return Ok(());
-        }
-        Err(Problem::denied(format!("this needs the role {role}, and {self} has the role {}", self.role)))
-    }
-
-    /// The state of the cluster tells of all graphs.
-    pub fn may_monitor(&self) -> Result<(), Problem> {
-        if self.read.is_none() { Ok(()) } else { self.require(ClientRole::Admin) }
-    }
-
-    pub fn may_read(&self, graph: Option<&Term>) -> Result<(), Problem> {
-        self.check("read", self.read.as_ref(), graph)
-    }
-
-    pub fn may_write(&self, graph: Option<&Term>) -> Result<(), Problem> {
-        if let Some(Term::Iri(iri)) = graph
-            && [SETTINGS_GRAPH, SHAPES_GRAPH].contains(&iri.as_str())
-            && self.role < ClientRole::Admin
-        {
-            return Err(Problem::denied(format!(
-                "{self} may not write <{iri}>: only admins change settings and shapes"
-            )));
-        }
-        self.check("write", self.read.as_ref(), graph)?;
-        self.check("write", self.write.as_ref(), graph)
-    }
-
-    fn check(&self, verb: &str, allowed: Option<&GraphSet>, graph: Option<&Term>) -> Result<(), Problem> {
-        if allowed.is_none_or(|allowed| allowed.contains(graph)) {
-            return Ok(());
-        }
-        Err(Problem::denied(format!("{self} may not {verb} {}", graph_name(graph))))
     }
 }
 
@@ -230,6 +186,7 @@ impl Access {
                 read: None,
                 write: None,
                 federate: true,
+                monitor: false,
                 limits,
                 usage: Arc::default(),
             })));

@@ -11,6 +11,7 @@ use super::monitor::Monitor;
 use super::page::{self, Controls, Running};
 use super::parameters::Parameters;
 use super::problem::Problem;
+use super::rights::Right;
 use super::server::Server;
 use super::share::{Shares, Work};
 use super::site::{self, Site};
@@ -242,7 +243,7 @@ impl Gateway {
             caller,
             base: self.site.url.as_ref().unwrap_or(&own).as_str(),
         };
-        let reads_all = exchange.caller.read.is_none();
+        let reads_all = exchange.caller.has(Right::ReadAll);
         let served = match route {
             Route::Sparql => sparql::serve(&mut exchange, body).await,
             Route::Store => Box::pin(store::serve(&exchange, body)).await,

@@ -8,10 +8,11 @@
 use super::body::{Response, json};
 use super::exchange::Exchange;
 use super::problem::Problem;
+use super::rights::Right;
 use super::version::resolve;
 use beam_client::{Client, Receipt};
 use beam_wire::env::Env;
-use beam_wire::{ClientRole, Code, LogIndex, Position, TransactionId, Version};
+use beam_wire::{Code, LogIndex, Position, TransactionId, Version};
 use hyper::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -109,7 +110,7 @@ fn issued_for(key: &str) -> Option<TransactionId> {
 /// Answers `/outcome?key=KEY`: whether the write with a key is committed so far.
 pub async fn outcome(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let _slot = exchange.caller.enter()?;
-    exchange.caller.require(ClientRole::Writer)?;
+    exchange.caller.require(Right::Write)?;
     if !matches!(exchange.head.method, Method::GET | Method::HEAD) {
         return Err(Problem::method("GET, HEAD"));
     }

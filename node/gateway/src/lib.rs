@@ -34,6 +34,7 @@ mod parameters;
 mod precondition;
 mod problem;
 mod results;
+mod rights;
 pub mod scrape;
 pub mod server;
 mod shacl;

@@ -1,9 +1,11 @@
 //! The state of the whole cluster, for Prometheus and the cluster page.
 
+use super::access::Caller;
 use super::body::Response;
 use super::encoding::Coding;
 use super::exchange::Exchange;
 use super::problem::Problem;
+use super::rights::Right;
 use super::tls::Tls;
 use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, BackupStatus, Client, ClientError, Past, Suspect};
 use beam_control::expiry::Expiring;
@@ -97,8 +99,8 @@ impl Monitor {
 
     /// All metrics. That the cluster does not answer is one of them.
     pub async fn prometheus(&self, exchange: &Exchange<'_>, tls: Option<&Tls>) -> Result<Response, Problem> {
-        exchange.caller.may_monitor()?;
-        let (health, nodes) = futures::join!(self.health(|_, health| health), self.metrics());
+        exchange.caller.require(Right::Monitor)?;
+        let (health, nodes) = futures::join!(self.health(&exchange.caller, |_, health| health), self.metrics());
         let mut exposition = Exposition::new(&self.topology.cluster);
         let unknown = |problem: &Problem| tracing::warn!("metrics of the cluster are missing: {problem}");
         metrics::of_cluster(&mut exposition, health.inspect_err(unknown).ok().as_ref());
@@ -115,8 +117,9 @@ impl Monitor {
     }
 
     /// The document of `beam status --output json`.
-    pub async fn status(&self) -> Result<Value, Problem> {
-        self.health(|reports, health| beam_control::health::document(reports.status, reports.load, &health)).await
+    pub async fn status(&self, caller: &Caller) -> Result<Value, Problem> {
+        self.health(caller, |reports, health| beam_control::health::document(reports.status, reports.load, &health))
+            .await
     }
 
     /// Nodes, round trips and counters.
@@ -145,7 +148,7 @@ impl Monitor {
         self.metrics.get(env, asking).await
     }
 
-    async fn health<T>(&self, then: impl FnOnce(&Reports<'_>, Health) -> T) -> Result<T, Problem> {
+    async fn health<T>(&self, caller: &Caller, then: impl FnOnce(&Reports<'_>, Health) -> T) -> Result<T, Problem> {
         let quarantined = async {
             match self.client.quarantined().await {
                 Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
@@ -173,6 +176,10 @@ impl Monitor {
         let now = self.client.env().unix_time();
         let expiring: Vec<_> =
             nodes.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
+        let mut quarantined = quarantined.clone();
+        if !caller.has(Right::Operate) {
+            quarantined.iter_mut().for_each(|suspect| suspect.query.beginning.clear());
+        }
         let reports = Reports {
             past: *past,
             backups: backups.as_deref().map_err(|error| error as _),
@@ -181,7 +188,7 @@ impl Monitor {
             checks: checks.as_ref(),
             log: &log,
             expiring: &expiring,
-            quarantined,
+            quarantined: &quarantined,
             topology: &self.current_topology(),
         };
         Ok(then(&reports, diagnose(&reports)))

@@ -4,6 +4,7 @@ use super::body::Response;
 use super::encoding::Coding;
 use super::exchange::Exchange;
 use super::problem::Problem;
+use super::rights::Right;
 use super::{deliver, negotiate};
 use beam_client::{Answer, Row, Shape};
 use beam_rdf::format::Format;
@@ -33,7 +34,7 @@ pub async fn respond(exchange: &Exchange<'_>, answer: Answer, held: impl Send + 
         Shape::Graph => {
             let (media_type, format) = negotiate::graph(exchange)?;
             let prefixes = match format {
-                Format::Turtle | Format::TriG | Format::RdfXml => {
+                Format::Turtle | Format::TriG | Format::RdfXml if exchange.caller.has(Right::ReadPrefixes) => {
                     let version = answer.version();
                     exchange.known.settings(&exchange.client()?, version).await?.prefixes.clone()
                 }

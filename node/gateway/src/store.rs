@@ -9,6 +9,7 @@ use super::exchange::Exchange;
 use super::key::{Record, fingerprint};
 use super::precondition::Subject;
 use super::problem::Problem;
+use super::rights::Right;
 use super::share::Work;
 use super::upload::{Destination, Upload, Uploaded};
 use super::version::{Reading, is_conditional, resolve};
@@ -196,8 +197,7 @@ fn respond(exchange: &Exchange<'_>, written: &Written, uploaded: &Uploaded) -> R
 /// Prefixes serve all users, so a token that is confined to some graphs adds none. The facts are committed whatever happens here.
 async fn keep_prefixes(exchange: &Exchange<'_>, prefixes: Vec<(String, String)>) {
     let caller = &exchange.caller;
-    if caller.read.is_none()
-        && caller.write.is_none()
+    if caller.has(Right::WriteAll)
         && let Err(error) = exchange.cluster.within(caller.limits.timeout).add_prefixes(prefixes).await
     {
         tracing::warn!("the prefixes of an upload are not kept: {error}");

@@ -31,6 +31,9 @@ pub struct Token {
     /// It may use SERVICE and LOAD. Earlier releases refuse a file with this key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub federate: bool,
+    /// It sees the state of the cluster, whatever it may read. Earlier releases refuse a file with this key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub monitor: bool,
     /// Limits instead of those of the gateway.
     pub limits: TokenLimits,
 }

@@ -8,11 +8,12 @@ use super::exchange::Exchange;
 use super::key::{Earlier, Key, Record};
 use super::precondition::{Precondition, Subject};
 use super::problem::Problem;
+use super::rights::Right;
 use super::version::{Session, resolve};
 use beam_client::{BulkTransaction, ClientError, Condition, Effect, Statement};
 use beam_wire::command::AccessPath;
 use beam_wire::resilience::Backoff;
-use beam_wire::{ClientRole, Code, Position, TransactionId, Version};
+use beam_wire::{Code, Position, TransactionId, Version};
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
 use std::time::Duration;
@@ -72,7 +73,7 @@ impl Written {
 impl<'a> Write<'a> {
     /// Checks the role and the headers.
     pub fn of(exchange: &'a Exchange<'a>, subject: Subject<'a>) -> Result<Write<'a>, Problem> {
-        exchange.caller.require(ClientRole::Writer)?;
+        exchange.caller.require(Right::Write)?;
         let precondition = Precondition::of(exchange, subject);
         Ok(Write { exchange, key: Key::of(exchange)?, precondition, session: Session::of(exchange)? })
     }

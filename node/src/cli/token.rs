@@ -47,9 +47,9 @@ enum Command {
 struct Create {
     /// A name for the token: a-z, 0-9 and -
     name: Name,
-    /// reader, writer or admin
-    #[arg(long, default_value = "reader")]
-    role: ClientRole,
+    /// What it may do
+    #[arg(long, value_enum, default_value_t = Role::Reader)]
+    role: Role,
     /// Only this graph can be read: an IRI, `default` or `none`; may be repeated. Graphs of --write can be read, too
     #[arg(long, value_name = "GRAPH")]
     read: Vec<String>,
@@ -70,6 +70,18 @@ struct Create {
     /// Time limit for reading or writing a whole graph
     #[arg(long = "transfer-timeout", value_name = "SECONDS", value_parser = milliseconds)]
     transfer_timeout_ms: Option<NonZero<u32>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Role {
+    /// Query, and read graphs
+    Reader,
+    /// Also update, and write graphs
+    Writer,
+    /// Also change the settings and the shapes
+    Admin,
+    /// Only see metrics and the state of the cluster
+    Monitor,
 }
 
 pub fn run(Args { tokens: file, command }: Args) -> Result<()> {
@@ -94,6 +106,17 @@ pub fn run(Args { tokens: file, command }: Args) -> Result<()> {
 
 fn create(file: &Path, args: Create) -> Result<()> {
     let Create { name, role, mut read, write, federate, certificate, limits, timeout_ms, transfer_timeout_ms } = args;
+    let monitor = role == Role::Monitor;
+    if monitor {
+        let has_rights = !read.is_empty() || !write.is_empty() || federate;
+        ensure!(!has_rights, "a monitor has no access to data: leave out --read, --write and --federate");
+        read.push("none".into());
+    }
+    let role = match role {
+        Role::Reader | Role::Monitor => ClientRole::Reader,
+        Role::Writer => ClientRole::Writer,
+        Role::Admin => ClientRole::Admin,
+    };
     ensure!(write.is_empty() || role >= ClientRole::Writer, "a reader writes no graph: add --role writer");
     if !read.is_empty() {
         read.extend(write.clone());
@@ -108,8 +131,16 @@ fn create(file: &Path, args: Create) -> Result<()> {
     };
     let LimitArgs { queries, memory_bytes, body_bytes } = limits;
     let limits = TokenLimits { queries, timeout_ms, transfer_timeout_ms, memory_bytes, body_bytes };
-    let token =
-        Token { name: name.clone(), credential, role, read: graphs(read)?, write: graphs(write)?, federate, limits };
+    let token = Token {
+        name: name.clone(),
+        credential,
+        role,
+        read: graphs(read)?,
+        write: graphs(write)?,
+        federate,
+        monitor,
+        limits,
+    };
     tokens::change(file, |tokens| {
         if let Some(Token { name, .. }) =
             tokens.iter().find(|other| other.name == name || other.credential == token.credential)
@@ -155,7 +186,7 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
     table.load_style(presets::NOTHING).set_header([
         "TOKEN", "KIND", "ROLE", "READS", "WRITES", "QUERIES", "TIMEOUT", "MEMORY", "BODY", "TRANSFER", "FEDERATE",
     ]);
-    for Token { name, credential, role, read, write, federate, limits } in tokens {
+    for Token { name, credential, role, read, write, federate, monitor, limits } in tokens {
         let kind = if matches!(credential, Credential::SecretHash(_)) { "secret" } else { "certificate" };
         let writes = if *role == ClientRole::Reader { "none".into() } else { listed(write.as_ref().or(read.as_ref())) };
         let size = |bytes: NonZero<u64>| HumanBytes(bytes.get()).to_string();
@@ -168,7 +199,8 @@ fn list(tokens: &[Token], output: Output) -> Result<()> {
             limits.transfer_timeout_ms.map(time),
             federate.then(|| "yes".into()),
         ];
-        let rights = [name.to_string(), kind.into(), role.to_string(), listed(read.as_ref()), writes];
+        let role = if *monitor { "monitor".into() } else { role.to_string() };
+        let rights = [name.to_string(), kind.into(), role, listed(read.as_ref()), writes];
         table.add_row(rights.into_iter().chain(limits.map(|limit| limit.unwrap_or("-".into()))));
     }
     println!("{table}");

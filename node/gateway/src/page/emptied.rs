@@ -3,16 +3,16 @@
 use crate::body::{Incoming, Response, json};
 use crate::exchange::Exchange;
 use crate::problem::Problem;
+use crate::rights::Right;
 use crate::share::Work;
 use crate::sparql;
 use beam_engine::{Emptied, QueryError, Request, Text};
-use beam_wire::ClientRole;
 use beam_wire::env::Control;
 use serde_json::{Value, json};
 
 /// Parses the update in the body, and does not run it.
 pub(super) async fn emptied(mut exchange: Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
-    exchange.caller.require(ClientRole::Writer)?;
+    exchange.caller.require(Right::Write)?;
     let _slot = exchange.caller.enter()?;
     let _long_text = sparql::read_body(&mut exchange, body).await?;
     let Some((Request::Update, text)) = sparql::operation(&exchange)? else {

@@ -5,13 +5,14 @@
 use crate::body::{Incoming, Response, json};
 use crate::exchange::Exchange;
 use crate::problem::Problem;
+use crate::rights::Right;
 use crate::version::parse_when;
-use beam_client::{Client, DEFAULT_GRAPH, GraphSet, OnConflict, Revert, Subset, UNION_GRAPH, When};
+use beam_client::{Client, DEFAULT_GRAPH, OnConflict, Revert, Subset, UNION_GRAPH, When};
 use beam_rdf::history::{self as documents, parse_node};
 use beam_wire::command::Builder;
 use beam_wire::message::history::HISTORY_MAX;
 use beam_wire::term::TermError;
-use beam_wire::{ClientRole, Code, Term, Version};
+use beam_wire::{Code, Term, Version};
 use http_body_util::{BodyExt, Limited};
 use serde_json::json;
 
@@ -54,8 +55,8 @@ pub(super) async fn difference(exchange: &Exchange<'_>) -> Result<Response, Prob
 /// Undoes what has changed between the versions `after` and `until`. With `plan=true`, it only says what that would change.
 pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, Problem> {
     let (caller, subset) = (&exchange.caller, readable_subset(exchange)?);
-    caller.require(ClientRole::Writer)?;
-    if let Some(graph) = named_graph(&subset, caller.write.as_ref(), exchange)? {
+    caller.require(Right::Write)?;
+    if let Some(graph) = named_graph(&subset, Right::WriteAll, exchange)? {
         caller.may_write(graph)?;
     }
     let _slot = caller.enter()?;
@@ -97,7 +98,7 @@ fn readable_subset(exchange: &Exchange<'_>) -> Result<Subset, Problem> {
             "the union of graphs is not stored: leave out `graph` for the changes of all graphs",
         ));
     }
-    if let Some(graph) = named_graph(&subset, exchange.caller.read.as_ref(), exchange)? {
+    if let Some(graph) = named_graph(&subset, Right::ReadAll, exchange)? {
         exchange.caller.may_read(graph)?;
     }
     Ok(subset)
@@ -106,13 +107,13 @@ fn readable_subset(exchange: &Exchange<'_>) -> Result<Subset, Problem> {
 /// The one graph of a subset, as rights name it. A subset of all graphs is refused if the rights are on some.
 fn named_graph<'s>(
     subset: &'s Subset,
-    rights: Option<&GraphSet>,
+    for_all: Right,
     exchange: &Exchange<'_>,
 ) -> Result<Option<Option<&'s Term>>, Problem> {
     match &subset.graph {
         Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH => Ok(Some(None)),
         Some(graph) => Ok(Some(Some(graph))),
-        None if rights.is_none() => Ok(None),
+        None if exchange.caller.has(for_all) => Ok(None),
         None => {
             Err(Problem::denied(format!("{} has rights on some graphs only: name one with `graph`", exchange.caller)))
         }

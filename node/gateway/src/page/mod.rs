@@ -16,10 +16,11 @@ use super::encoding::Coding;
 use super::exchange::Exchange;
 use super::monitor::Monitor;
 use super::problem::Problem;
+use super::rights::Right;
 use super::sparql;
 use assets::ASSETS;
 use beam_rdf::prefixes::COMMON;
-use beam_wire::{ClientRole, Code, Name};
+use beam_wire::{Code, Name};
 use hyper::header::{CONTENT_SECURITY_POLICY, HeaderValue, REFERRER_POLICY};
 use hyper::http::request::Parts;
 use hyper::{Method, StatusCode};
@@ -78,11 +79,11 @@ pub(super) async fn api(
     match (&exchange.head.method, &uri.path().split('/').skip(2).collect::<Vec<_>>()[..]) {
         (&Method::GET, ["info"]) => Ok(json(&info(&exchange.caller, &monitor.topology.cluster, controls.is_some()))),
         (&Method::GET, ["status"]) => {
-            exchange.caller.may_monitor()?;
-            Ok(json(&monitor.status().await?))
+            exchange.caller.require(Right::Monitor)?;
+            Ok(json(&monitor.status(&exchange.caller).await?))
         }
         (&Method::GET, ["activity"]) => {
-            exchange.caller.may_monitor()?;
+            exchange.caller.require(Right::Monitor)?;
             let stopped = || controls.map(|controls| controls.stopped.borrow().clone()).unwrap_or_default();
             let none_runs = stopped().len() == monitor.topology.datacenters.len();
             let mut document = if none_runs { monitor.no_activity() } else { monitor.activity().await? };
@@ -102,7 +103,7 @@ pub(super) async fn api(
         (&Method::POST, ["emptied"]) => emptied::emptied(exchange, body).await,
         (&Method::POST, ["check"]) => sparql::check(exchange, body).await,
         (&Method::POST, ["datacenters", name, verb @ ("start" | "stop")]) => {
-            exchange.caller.require(ClientRole::Admin)?;
+            exchange.caller.require(Right::Operate)?;
             control(controls, &monitor.topology.datacenters, name, *verb == "start").await
         }
         _ => Err(unknown()),
@@ -120,7 +121,10 @@ fn info(caller: &Caller, cluster: &Name, has_controls: bool) -> Value {
         "role": caller.role,
         "read": caller.read,
         "write": caller.write,
-        "monitors": caller.may_monitor().is_ok(),
+        "writes": caller.has(Right::Write),
+        "configures": caller.has(Right::ChangeSettings),
+        "operates": caller.has(Right::Operate),
+        "monitors": caller.has(Right::Monitor),
     })
 }
 

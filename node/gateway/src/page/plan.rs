@@ -3,6 +3,7 @@
 use crate::body::{Incoming, Response, json};
 use crate::exchange::Exchange;
 use crate::problem::Problem;
+use crate::rights::Right;
 use crate::sparql;
 use crate::version::Reading;
 use beam_client::Operator;
@@ -28,7 +29,7 @@ async fn explain(exchange: &Exchange<'_>, text: &str) -> Result<Response, Proble
         Err(error) => return Err(sparql::explain(exchange, Request::Query, text, error).await),
     };
     // Estimates count the facts of all graphs, so they would tell of those that the caller may not read.
-    let shows_estimates = exchange.caller.read.is_none();
+    let shows_estimates = exchange.caller.has(Right::ReadAll);
     let operators: Vec<_> = plan.operators.iter().map(|operator| describe(operator, shows_estimates)).collect();
     Ok(json(&json!({ "version": plan.version.to_string(), "operators": operators })))
 }

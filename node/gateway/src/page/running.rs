@@ -7,8 +7,9 @@ use crate::access::Caller;
 use crate::body::{Response, empty, json};
 use crate::exchange::Exchange;
 use crate::problem::Problem;
+use crate::rights::Right;
 use beam_client::NodeQueries;
-use beam_wire::{ClientRole, Code, Name};
+use beam_wire::{Code, Name};
 use bytes::Bytes;
 use futures::stream::{self, StreamExt};
 use http_body_util::combinators::UnsyncBoxBody;
@@ -80,7 +81,7 @@ impl Running {
     /// The queries that the caller may see, and the api nodes whose queries are unknown.
     pub(super) async fn list(&self, exchange: &Exchange<'_>) -> Response {
         let own = self.visible(exchange);
-        let sees_all = sees_all(&exchange.caller);
+        let sees_all = exchange.caller.has(Right::Operate);
         let nodes = if sees_all { exchange.cluster.within(NODE_TIMEOUT).queries().await } else { Vec::new() };
         let others = nodes.iter().flat_map(|node| of_other_clients(node, &own));
         let unknown = nodes.iter().filter_map(|(node, queries)| {
@@ -110,7 +111,7 @@ impl Running {
         if self.remove(id, &exchange.caller) {
             return Ok(empty(StatusCode::NO_CONTENT));
         }
-        if !sees_all(&exchange.caller) {
+        if !exchange.caller.has(Right::Operate) {
             return Err(ended());
         }
         let nodes = exchange.cluster.within(NODE_TIMEOUT).cancel_query(id).await;
@@ -138,13 +139,8 @@ impl Running {
 
 impl Query {
     fn belongs_to(&self, caller: &Caller) -> bool {
-        self.token == caller.token || sees_all(caller)
+        self.token == caller.token || caller.has(Right::Operate)
     }
-}
-
-/// The text of a query may quote any graph.
-fn sees_all(caller: &Caller) -> bool {
-    caller.role == ClientRole::Admin && caller.read.is_none()
 }
 
 /// The running queries of an api node, without one for each of the gateway's own that has the same text.

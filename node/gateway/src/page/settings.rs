@@ -3,17 +3,20 @@
 use crate::body::{Response, json};
 use crate::exchange::Exchange;
 use crate::problem::Problem;
+use crate::rights::Right;
 use crate::sparql;
 use crate::version::{Reading, resolve};
 use beam_engine::Request;
-use beam_wire::ClientRole;
 use serde_json::json;
 use std::collections::BTreeMap;
 
 /// The settings at the version that `at` names.
 pub(super) async fn read(exchange: &Exchange<'_>) -> Result<Response, Problem> {
     let position = Reading::of(exchange, None::<()>).await?.position;
-    let settings = exchange.client()?.settings(position).await?;
+    let mut settings = exchange.client()?.settings(position).await?;
+    if !exchange.caller.has(Right::ReadPrefixes) {
+        settings.prefixes.clear();
+    }
     let indexes =
         BTreeMap::from_iter(settings.text_indexes.iter().map(|(predicate, analyzer)| (predicate, analyzer.name())));
     Ok(json(&json!({
@@ -26,7 +29,7 @@ pub(super) async fn read(exchange: &Exchange<'_>) -> Result<Response, Problem> {
 
 /// Sets `union-default-graph` to the value of that parameter.
 pub(super) async fn write(exchange: &Exchange<'_>) -> Result<Response, Problem> {
-    exchange.caller.require(ClientRole::Admin)?;
+    exchange.caller.require(Right::ChangeSettings)?;
     let is_on = exchange.parameters.switch("union-default-graph")?;
     let is_on = is_on.ok_or_else(|| Problem::invalid("name the setting: union-default-graph=true or false"))?;
     let version = exchange.client()?.set_union_default_graph(is_on).await?;

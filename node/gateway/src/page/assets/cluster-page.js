@@ -16,7 +16,7 @@ import { setTraffic } from "./traffic.js";
 /** @returns {import("./main.js").Page} */
 export function clusterPage() {
   if (!info.monitors) return drawRefusal;
-  const hasControls = info.controls && info.role === "admin";
+  const hasControls = info.controls && info.operates;
   const status = new Feed({
     path: "api/status",
     shows: "Leader, views and findings",

@@ -14,7 +14,7 @@ export const changes = new EventTarget();
 
 const SETTINGS_TIMEOUT_MS = 3000;
 
-export const mayWrite = () => info.role !== "reader";
+export const mayWrite = () => info.writes;
 
 /** Keeps the former settings if the cluster does not answer: the cluster page must open then, too. */
 export async function readSettings(at = "recent") {

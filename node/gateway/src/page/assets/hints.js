@@ -40,7 +40,7 @@ export async function emptyHint({ text, union }, result, runAgain, signal) {
   const always = { name: "union-always", title: "beam config set union-default-graph true", onclick: makeDefault };
   const hint = hintView(`${reason}, and the query read only that graph. ${size}.`, [
     html("button", { class: "primary", name: "union", onclick: () => runAgain(true) }, "Query all graphs"),
-    info.role === "admin" && html("button", always, "Always, for all clients"),
+    info.configures && html("button", always, "Always, for all clients"),
   ]);
   return hint;
 }

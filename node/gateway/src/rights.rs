@@ -1,0 +1,107 @@
+//! What a caller may do. Routes name a right or a graph, and never look at a role.
+
+use super::access::Caller;
+use super::problem::Problem;
+use beam_client::{GraphSet, SETTINGS_GRAPH, SHAPES_GRAPH, Statement};
+use beam_engine::graph_name;
+use beam_wire::{ClientRole, Term};
+
+/// A right that is not about one graph of the caller's choice.
+#[derive(Clone, Copy)]
+pub enum Right {
+    /// To learn what depends on the facts of all graphs.
+    ReadAll,
+    /// To see the prefixes of the database, which come with uploads into any graph.
+    ReadPrefixes,
+    /// To send a write at all. Even one that changes no fact can store a receipt.
+    Write,
+    /// To change what all users share, such as the prefixes that an upload adds.
+    WriteAll,
+    ChangeSettings,
+    ChangeShapes,
+    /// To see metrics and the state of the cluster.
+    Monitor,
+    /// To see and cancel the queries of others, whose texts may quote any graph, and to stop datacenters.
+    Operate,
+}
+
+impl Caller {
+    pub fn has(&self, right: Right) -> bool {
+        self.require(right).is_ok()
+    }
+
+    pub fn require(&self, right: Right) -> Result<(), Problem> {
+        let graph = |iri: &str| Term::Iri(iri.to_owned());
+        match right {
+            Right::ReadAll => self.check_all("read", self.read.as_ref()),
+            Right::ReadPrefixes => self.may_read(Some(&graph(SETTINGS_GRAPH))),
+            Right::Write => {
+                self.check_role(ClientRole::Writer)?;
+                let is_empty = |graphs: &GraphSet| *graphs == GraphSet::default();
+                if self.read.iter().chain(&self.write).any(is_empty) {
+                    return Err(Problem::denied(format!("{self} may not write any graph")));
+                }
+                Ok(())
+            }
+            Right::WriteAll => {
+                self.require(Right::Write)?;
+                self.check_all("write", self.write.as_ref().or(self.read.as_ref()))
+            }
+            Right::ChangeSettings => self.may_write(Some(&graph(SETTINGS_GRAPH))),
+            Right::ChangeShapes => self.may_write(Some(&graph(SHAPES_GRAPH))),
+            Right::Monitor if self.monitor || self.has(Right::ReadAll) => Ok(()),
+            Right::Monitor => self.check_role(ClientRole::Admin),
+            Right::Operate => {
+                self.check_role(ClientRole::Admin)?;
+                self.require(Right::ReadAll)
+            }
+        }
+    }
+
+    pub fn may_read(&self, graph: Option<&Term>) -> Result<(), Problem> {
+        self.check_graph("read", self.read.as_ref(), graph)
+    }
+
+    pub fn may_write(&self, graph: Option<&Term>) -> Result<(), Problem> {
+        if let Some(Term::Iri(iri)) = graph
+            && [SETTINGS_GRAPH, SHAPES_GRAPH].contains(&iri.as_str())
+            && self.role < ClientRole::Admin
+        {
+            let detail = format!("{self} may not write <{iri}>: only admins change settings and shapes");
+            return Err(Problem::denied(detail));
+        }
+        self.check_role(ClientRole::Writer)?;
+        self.check_graph("write", self.read.as_ref(), graph)?;
+        self.check_graph("write", self.write.as_ref(), graph)
+    }
+
+    /// Makes a statement run within the caller's share of each api node, and with its role.
+    pub fn own(&self, statement: Statement) -> Statement {
+        let Some(token) = &self.token else { return statement };
+        let statement = statement.tenant(token.clone());
+        let statement = if self.federate { statement } else { statement.forbid_federation() };
+        if self.role < ClientRole::Admin { statement.protect_settings() } else { statement }
+    }
+
+    fn check_role(&self, role: ClientRole) -> Result<(), Problem> {
+        if self.role >= role {
+            return Ok(());
+        }
+        let own = if self.monitor { "monitor".to_owned() } else { self.role.to_string() };
+        Err(Problem::denied(format!("this needs the role {role}, and {self} has the role {own}")))
+    }
+
+    fn check_all(&self, verb: &str, allowed: Option<&GraphSet>) -> Result<(), Problem> {
+        match allowed {
+            None => Ok(()),
+            Some(_) => Err(Problem::denied(format!("this concerns all graphs, and {self} may not {verb} them all"))),
+        }
+    }
+
+    fn check_graph(&self, verb: &str, allowed: Option<&GraphSet>, graph: Option<&Term>) -> Result<(), Problem> {
+        if allowed.is_none_or(|allowed| allowed.contains(graph)) {
+            return Ok(());
+        }
+        Err(Problem::denied(format!("{self} may not {verb} {}", graph_name(graph))))
+    }
+}
