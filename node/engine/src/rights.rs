@@ -7,7 +7,7 @@ use beam_sparql::algebra::{Operation, Transfer};
 use beam_wire::fact::{GraphPattern, Pattern};
 use beam_wire::message::scope::{GRAPHS_MAX, GraphSet, Scope};
 use beam_wire::settings::TextIndex;
-use beam_wire::settings::{DEFAULT_GRAPH, RESERVED};
+use beam_wire::settings::{DEFAULT_GRAPH, RESERVED, SETTINGS_GRAPH, SHAPES_GRAPH};
 use beam_wire::{CallError, Code, Term, TermId};
 use futures::future::BoxFuture;
 use std::collections::BTreeSet;
@@ -54,6 +54,15 @@ impl Rights {
     pub(super) fn may_write(&self, graphs: GraphPattern) -> bool {
         let is_protected = self.protects_settings && RESERVED.system().map(only).contains(&graphs);
         !is_protected && self.may_read(graphs) && covers(self.write.as_ref(), graphs)
+    }
+
+    /// Why the graph of the settings or of the shapes may not be written: for the role, or for the rights on graphs.
+    pub(super) fn refusal_of_system(&self, graph: TermId) -> QueryError {
+        let (iri, for_role) = match graph == RESERVED.shapes {
+            true => (SHAPES_GRAPH, QueryError::writes_shapes()),
+            false => (SETTINGS_GRAPH, QueryError::writes_settings()),
+        };
+        if self.protects_settings { for_role } else { QueryError::Denied(format!("the graph <{iri}>")) }
     }
 
     /// Refuses a COPY from a graph that may not be read: that graph seems empty, so the target would only be cleared.

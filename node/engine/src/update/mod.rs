@@ -160,8 +160,7 @@ impl Plan<'_> {
         Err(QueryError::Denied(match graphs {
             _ if self.limits.rights.may_write(graphs) => return Ok(()),
             In::Default => graph_name(None),
-            In::Named(id) if id == RESERVED.shapes => return Err(QueryError::writes_shapes()),
-            In::Named(id) if id == RESERVED.settings => return Err(QueryError::writes_settings()),
+            In::Named(id) if RESERVED.is_system(&id) => return Err(self.limits.rights.refusal_of_system(id)),
             In::Named(id) => {
                 self.planned.terms.get(&id).map_or("one of its graphs".into(), |graph| graph_name(Some(graph)))
             }
