@@ -145,8 +145,8 @@ impl Client {
         self.explain_statement(&Statement::new(sparql), position, true).await
     }
 
-    /// As [`Client::explain`], or with `analyze` as [`Client::analyze`], for a statement. Its rights limit the facts that are read, but
-    /// estimates are those of all graphs.
+    /// As [`Client::explain`], or with `analyze` as [`Client::analyze`], for a statement. If it may read only some
+    /// graphs, the plan is the one that their facts suggest, and only its first operator is measured.
     ///
     /// # Errors
     /// As [`Client::explain`].

@@ -14,11 +14,11 @@ use super::traversal::expected_steps;
 use crate::QueryError;
 use crate::meter::Meter;
 use async_fn_stream::try_fn_stream;
+use beam_wire::fact::GraphPattern;
 use beam_wire::message::query::{Operator, Wanted, add_traffic};
 use foldhash::HashMap;
 use futures::TryStreamExt;
 use std::sync::Mutex;
-use tokio::time::Instant;
 
 /// The number of the operator that reads statistics, and the terms of the result.
 const RESULT: usize = 0;
@@ -62,8 +62,14 @@ impl Measurements {
 }
 
 impl<'a> Context<'a> {
+    /// How operators read, and in which batches, depends on the facts of all graphs. So only a caller who may read all
+    /// of them gets measurements. Another one gets the expected plan, with the rows and the time of its result.
+    pub fn measures_operators(&self) -> bool {
+        self.options.wanted == Wanted::Analysis && self.options.limits.rights.may_read(GraphPattern::Any)
+    }
+
     pub fn measure(&'a self, number: usize, mut rows: Rows<'a>) -> Rows<'a> {
-        if self.options.wanted != Wanted::Analysis {
+        if !self.measures_operators() {
             return rows;
         }
         self.measurements.update(number, |_| ());
@@ -84,7 +90,7 @@ impl<'a> Context<'a> {
     }
 
     pub fn note_fragment(&self, step: usize, of: usize) {
-        if self.options.wanted == Wanted::Analysis {
+        if self.measures_operators() {
             self.measurements.update(of, |_| ());
             self.measurements.update(step, |measured| measured.fragment = Some(of));
         }
@@ -97,7 +103,7 @@ impl<'a> Context<'a> {
 
     /// The same for any words.
     pub fn note(&self, access: &'static str) {
-        if self.options.wanted == Wanted::Analysis {
+        if self.measures_operators() {
             self.measurements.update(*lock(&self.measurements.current), |Measured { accesses, .. }| {
                 accesses.extend((!accesses.contains(&access)).then_some(access));
             });
@@ -119,11 +125,9 @@ impl<'a> Context<'a> {
 }
 
 /// The steps of a join are listed in the order in which they first ran, or else in the expected one.
-pub async fn explain(cx: Cx<'_>, compiled: &Compiled, rows: u64, began: Instant) -> Result<Vec<Operator>> {
-    if cx.options.wanted == Wanted::Analysis {
+pub async fn explain(cx: Cx<'_>, compiled: &Compiled) -> Result<Vec<Operator>> {
+    if cx.measures_operators() {
         cx.switch_to(RESULT);
-        let time = cx.options.env.now() - began;
-        cx.measurements.update(RESULT, |result| (result.operator.rows, result.operator.time) = (rows, time));
     }
     let place = if cx.site.is_local() { "in a view" } else { "at the api node" };
     let list = |meter: &Meter<'_>| {
@@ -345,9 +349,7 @@ mod tests {
     fn a_plan_that_has_not_run_shows_the_expected_access() {
         let facts = Memory::default();
         let last_line = |query| {
-            let explain = with_plan(&facts, query, Some(Site::View), async |cx, plan| {
-                super::explain(cx, &plan, 0, cx.options.env.now()).await
-            });
+            let explain = with_plan(&facts, query, Some(Site::View), async |cx, plan| super::explain(cx, &plan).await);
             run(explain).unwrap().into_iter().rfind(|line| line.label.contains("<x:p>")).unwrap().label
         };
         assert_eq!(last_line("SELECT (COUNT(*) AS ?n) { ?s <x:p> ?o }"), "?s <x:p> ?o # counter");

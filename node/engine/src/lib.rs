@@ -31,6 +31,7 @@ mod bits;
 mod compile;
 mod context;
 mod cost;
+mod count;
 mod data;
 mod dataset;
 mod error;

@@ -73,6 +73,9 @@ fn answer<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStre
         cx.query_hash = *query.hash.as_bytes();
         let compiled = compile(&mut cx, &query.algebra).await?;
         let cx = &cx;
+        // A run corrects the estimates, so the expected plan is listed before it.
+        let shows_expected = wanted != Wanted::Result && !cx.measures_operators();
+        let mut plan = if shows_expected { explain(cx, &compiled).await? } else { Vec::new() };
         let mut head = Some(compiled.shape.clone()).filter(|_| wanted == Wanted::Result);
         let mut count = 0;
         let vars = compiled.columns.iter().copied().collect();
@@ -107,7 +110,14 @@ fn answer<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> BoxStre
         if let Some(shape) = head {
             out.emit(Event::Head(shape)).await;
         }
-        let plan = if wanted == Wanted::Result { Vec::new() } else { explain(cx, &compiled, count, began).await? };
+        if wanted == Wanted::Analysis {
+            let time = cx.options.env.now() - began;
+            if cx.measures_operators() {
+                plan = explain(cx, &compiled).await?;
+            }
+            plan[0].rows = count;
+            plan[0].time = time;
+        }
         let reads = cx.reads.as_ref().map(|reads| std::mem::take(&mut *lock(reads))).unwrap_or_default();
         if reads.is_widened() {
             cx.sizes().note_reached(Size::ReadPaths);

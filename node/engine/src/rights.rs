@@ -1,6 +1,6 @@
 //! Rights on graphs. They hold where facts enter an evaluation and where changes leave it, so no text can get around them.
 
-use super::dataset::{includes, is_alias};
+use super::dataset::{Graphs, includes, is_alias};
 use super::error::QueryError;
 use super::source::{BATCH_MAX, Found, Fragments, Source};
 use beam_sparql::algebra::{Operation, Transfer};
@@ -43,6 +43,11 @@ impl Rights {
     /// The same rights, but the graph of the settings may not be written.
     pub fn protecting_settings(self) -> Rights {
         Rights { protects_settings: true, ..self }
+    }
+
+    /// The graphs that may be read; none if all may.
+    pub(super) fn confinement(&self) -> Option<Graphs> {
+        self.read.as_ref().map(|read| Graphs::Only(read.iter().copied().collect()))
     }
 
     /// Whether all of these graphs may be read.

@@ -1,14 +1,19 @@
 //! The statistics of a query's patterns, as the views estimate them.
+//!
+//! Views count the facts of all graphs, and the order of a join shows which of two counts is less. So a caller who may
+//! read only some graphs gets other statistics. Its queries take each object to be as frequent as any other of its
+//! predicate. A plan that it asks to see rests on its own facts alone, which costs too much for every query.
 
 use crate::Result;
 use crate::context::Context;
+use crate::count::count_up_to;
 use crate::dataset::Graphs;
 use crate::plan::Slot;
 use crate::tuning::{OBSERVED_MIN, PREDICATES, SELECTIVITY};
 use crate::values::IdRanges;
 use beam_wire::TermId;
 use beam_wire::fact::{GraphPattern, Pattern};
-use beam_wire::message::query::Estimate;
+use beam_wire::message::query::{Estimate, Wanted};
 use foldhash::HashMap;
 use std::collections::BTreeSet;
 
@@ -23,6 +28,10 @@ const ESTIMATED_MAX: usize = 1024;
 const SAMPLED_MAX: usize = 16;
 /// An object is frequent if one in so many subjects of its predicate has it.
 const FREQUENT_OBJECTS: u64 = 16;
+
+/// For the plan of a confined caller, so many patterns are counted up to so many facts: a few batches for each.
+const COUNTED_PATTERNS_MAX: usize = 64;
+const COUNTED_FACTS_MAX: usize = 4096;
 
 /// A triple pattern that needs statistics.
 pub struct Estimated {
@@ -209,8 +218,36 @@ fn share(sample: &[TermId], ranges: &IdRanges) -> f64 {
 
 async fn ask(cx: &Context<'_>, asked: BTreeSet<Pattern>) -> Result<HashMap<Pattern, Estimate>> {
     let asked = Vec::from_iter(asked);
-    let found = if asked.is_empty() { Vec::new() } else { cx.data.estimates(asked.clone()).await? };
+    let found = match cx.options.limits.rights.confinement() {
+        _ if asked.is_empty() => Vec::new(),
+        None => cx.data.estimates(asked.clone()).await?,
+        Some(_) if cx.options.wanted == Wanted::Result => for_any_object(cx, &asked).await?,
+        Some(readable) => return Box::pin(in_graphs(cx, asked, &readable)).await,
+    };
     Ok(asked.into_iter().zip(found).collect())
+}
+
+/// The statistics of patterns, whichever objects they name.
+async fn for_any_object(cx: &Context<'_>, patterns: &[Pattern]) -> Result<Vec<Estimate>> {
+    let without_objects = patterns.iter().map(|pattern| Pattern { object: None, ..*pattern }).collect();
+    let mut estimates = cx.data.estimates(without_objects).await?;
+    for (estimate, _) in estimates.iter_mut().zip(patterns).filter(|(_, pattern)| pattern.object.is_some()) {
+        estimate.facts = estimate.facts.div_ceil(estimate.objects.max(1));
+    }
+    Ok(estimates)
+}
+
+/// Statistics that depend on the facts of some graphs alone. Pairs of predicates get none.
+async fn in_graphs(cx: &Context<'_>, patterns: Vec<Pattern>, graphs: &Graphs) -> Result<HashMap<Pattern, Estimate>> {
+    let mut estimates = HashMap::default();
+    for pattern in patterns.into_iter().filter(|pattern| pattern.subject.is_none()).take(COUNTED_PATTERNS_MAX) {
+        let graphs = Graphs::Only(graphs.ids().into_iter().filter(|graph| pattern.graph.matches(graph)).collect());
+        let counted = count_up_to(cx, [None, pattern.predicate, pattern.object], &graphs, COUNTED_FACTS_MAX).await?;
+        let guessed = guess(&pattern);
+        let many = Estimate { facts: guessed.facts.max(2 * COUNTED_FACTS_MAX as u64), ..guessed };
+        estimates.insert(pattern, counted.unwrap_or(many));
+    }
+    Ok(estimates)
 }
 
 /// What is assumed of a pattern without statistics.

@@ -28,12 +28,12 @@ async fn explain(exchange: &Exchange<'_>, text: &str) -> Result<Response, Proble
         Ok(plan) => plan,
         Err(error) => return Err(sparql::explain(exchange, Request::Query, text, error).await),
     };
-    // Estimates count the facts of all graphs, so they would tell of those that the caller may not read.
-    let shows_estimates = exchange.caller.has(Right::ReadAll);
-    let operators: Vec<_> = plan.operators.iter().map(|operator| describe(operator, shows_estimates)).collect();
-    Ok(json(&json!({ "version": plan.version.to_string(), "operators": operators })))
+    let reads_all = exchange.caller.has(Right::ReadAll);
+    let operators: Vec<_> = plan.operators.iter().map(|operator| describe(operator, reads_all)).collect();
+    Ok(json(&json!({ "version": plan.version.to_string(), "operators": operators, "confined": !reads_all })))
 }
 
+/// Nodes of earlier releases estimate by the facts of all graphs, so only a caller who may read those gets estimates.
 fn describe(operator: &Operator, shows_estimate: bool) -> Value {
     json!({
         "depth": operator.depth,

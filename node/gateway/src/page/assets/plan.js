@@ -27,13 +27,17 @@ export function planView(request, analyze, signal) {
     fill(view, html("p", { class: "empty" }, measures ? "Running the query to measure it… " : "Planning… ", cancel));
     const again = (text) => html("button", { class: "end", name: "measure", onclick: () => load(true) }, text);
     try {
-      const { operators } = await plan(request, measures, AbortSignal.any([signal, attempt.signal]));
+      const { operators, confined } = await plan(request, measures, AbortSignal.any([signal, attempt.signal]));
       const shown = operators.slice(0, OPERATORS_MAX);
       await loadLabels(shown.flatMap(({ label }) => [...tokens(label)].map(iriOf).filter(Boolean)));
-      const note = measures ? "A time includes that of the operators below it." : "Estimates: the query has not run.";
+      const measured = confined
+        ? `The query returned ${count(operators[0].rows, "row")} in ${duration(operators[0].time_ms)}.`
+        : "A time includes that of the operators below it.";
+      const note = measures ? measured : "Estimates: the query has not run.";
       const omitted = operators.length > shown.length && ` The first ${number(OPERATORS_MAX)} operators are shown.`;
       const heading = [html("span", { class: "muted" }, note, omitted), again(measures ? "Measure again" : "Measure")];
-      fill(view, html("div", { class: "bar" }, heading), tree(shown, measures, knownPrefixes(request.text)));
+      const table = tree(shown, measures && !confined, knownPrefixes(request.text));
+      fill(view, html("div", { class: "bar" }, heading), table);
     } catch (error) {
       fill(view, attempt.signal.aborted ? html("div", { class: "bar" }, again("Measure")) : problemView(error));
     }
