@@ -20,15 +20,22 @@ pub async fn serve(exchange: &Exchange<'_>, body: Incoming) -> Result<Response, 
     let slot = caller.enter()?;
     let graph = match exchange.parameters.one("graph")? {
         None => None,
-        Some("union") => Some(UNION_GRAPH),
-        Some("default") => caller.may_read(None).map(|()| Some(DEFAULT_GRAPH))?,
+        Some("union" | UNION_GRAPH) => Some(UNION_GRAPH),
+        Some("default" | DEFAULT_GRAPH) => caller.may_read(None).map(|()| Some(DEFAULT_GRAPH))?,
         named => caller.may_read(store::term(named).as_ref()).map(|()| named)?,
     };
     let shapes = Upload::of(exchange, body)?.triples().await?;
     let scope = Scope { read: caller.read.clone(), memory_bytes: caller.limits.memory_bytes, ..Scope::default() };
+    let named = graph.filter(|graph| ![UNION_GRAPH, DEFAULT_GRAPH].contains(graph));
     let graph = graph.map(str::to_owned);
     let validation = exchange.env().blocking(move || Statement::validation(&shapes, graph.as_deref())).await?;
     let reading = Reading::of(exchange, None::<()>).await?;
+    if named.is_some() {
+        let (_, exists) = store::look_for(exchange, named, reading.position).await?;
+        if !exists {
+            return Err(store::missing(named));
+        }
+    }
     let answer = exchange.client()?.query_statement(&caller.own(validation.scope(scope)), reading.position).await?;
     let version = answer.version();
     Ok(reading.label(results::respond(exchange, answer, slot).await?, version))

@@ -220,6 +220,6 @@ pub fn term(graph: Option<&str>) -> Option<Term> {
     graph.map(|iri| Term::Iri(iri.to_owned()))
 }
 
-fn missing(graph: Option<&str>) -> Problem {
+pub fn missing(graph: Option<&str>) -> Problem {
     Problem::not_found(format!("the graph <{}> has no facts", graph.unwrap_or_default()))
 }

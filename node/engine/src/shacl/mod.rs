@@ -21,6 +21,7 @@ pub use write::{Affected, Write};
 
 use crate::compile::prepared::prepare;
 use crate::context::{Context, Options};
+use crate::count::count_up_to;
 use crate::dataset::Dataset;
 use crate::{CHUNK_BYTES, Data, Event, Query, QueryError, Result, Summary};
 use async_fn_stream::try_fn_stream;
@@ -28,6 +29,7 @@ use beam_rdf::convert::from_oxrdf;
 use beam_sparql::algebra::{Form, TermPattern, TriplePattern};
 use beam_wire::command::Builder;
 use beam_wire::message::api::{QueryReply, Shape};
+use beam_wire::settings::{DEFAULT_GRAPH, UNION_GRAPH};
 use beam_wire::shacl::{RESULTS_MAX, SH};
 use beam_wire::{Term, codec};
 use futures::stream::BoxStream;
@@ -51,6 +53,7 @@ pub fn validate<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> B
         // The report has an order of its own.
         let mut cx = Context::new(data, Options { repeatable: false, ..options }, dataset);
         cx.memory.include(2 * query.footprint.bytes);
+        check_graph_exists(&cx, query).await?;
         let mut meter = cx.meter("its shapes");
         meter.prepare_for(TRIPLE_STEPS * template.len()).await?;
         let shapes = meter.run(|meter| parse::shapes(template.iter().filter_map(stated), meter)).await?;
@@ -71,6 +74,20 @@ pub fn validate<'a>(query: &'a Query, data: &'a dyn Data, options: Options) -> B
         out.emit(Event::End(Summary { facts: cx.facts.load(Relaxed), ..Summary::default() })).await;
         Ok(())
     }))
+}
+
+/// A misspelt graph has no facts, and would conform to most shapes.
+async fn check_graph_exists(cx: &Context<'_>, query: &Query) -> Result<()> {
+    let Some([graph]) = query.algebra.dataset.as_ref().map(|dataset| &dataset.default[..]) else { return Ok(()) };
+    if [DEFAULT_GRAPH, UNION_GRAPH].contains(&graph.as_str()) {
+        return Ok(());
+    }
+    let is_empty = count_up_to(cx, [None; 3], &cx.dataset.default, 0).await?.is_some();
+    if is_empty {
+        let message = format!("the graph {graph} does not exist: it has no facts to validate. Check its name");
+        return Err(QueryError::Invalid(message));
+    }
+    Ok(())
 }
 
 /// As in any template, a triple with a variable is left out.
