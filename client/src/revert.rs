@@ -7,6 +7,7 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::history::ended_early;
 use crate::reach::Changes;
+use beam_wire::failure::Panics;
 use beam_wire::message::history::{ApiRevert, Revert, RevertReply, Reverted};
 use beam_wire::{CallError, Code, Name, TransactionId};
 use std::time::Duration;
@@ -20,13 +21,15 @@ impl Client {
     /// What [`Client::revert`] would change now, and what conflicts with that. It changes nothing.
     ///
     /// # Errors
-    /// As [`Client::difference`].
+    /// As [`Client::difference`]; [`ClientError::Violation`] if the shapes would refuse the revert.
     pub async fn plan_revert(&self, revert: &Revert) -> Result<Reverted, ClientError> {
         self.for_one_call().send_revert(revert, None, drop).await
     }
 
     /// Undoes the changes between two versions as one new transaction, and keeps later work. The result has no version if there was
     /// nothing to undo, or if conflicts have refused it. `progress` gets the number of facts so far, once a second.
+    ///
+    /// Only an admin's revert undoes settings and shapes: see [`Client::reverts_settings`] and [`Client::not_undone`].
     ///
     /// A large revert takes about as long as loading its facts: see [`Client::within`].
     ///
@@ -61,6 +64,7 @@ impl Client {
         let request = ApiRevert { revert: revert.clone(), id, user: self.user.clone() };
         // Once an attempt has ended without a result, no later error shows that nothing was changed.
         let mut unknown = None;
+        let panics = Panics::default();
         for attempt in 1.. {
             let (node, error) = match self.follow_revert(&request, &mut progress).await {
                 Ok(Ok(reverted)) => return self.with_earlier_commit(reverted, unknown).await,
@@ -69,7 +73,9 @@ impl Client {
             };
             let is_interrupted = error.is_retryable() || matches!(error.code, Code::Deadline | Code::OutcomeUnknown);
             unknown = unknown.or(id.filter(|_| is_interrupted));
-            if !is_interrupted || attempt == ATTEMPTS_MAX || self.env().now() >= self.deadline() {
+            let error = panics.count(error);
+            let may_succeed = is_interrupted && !error.is_repeated_panic();
+            if !may_succeed || attempt == ATTEMPTS_MAX || self.env().now() >= self.deadline() {
                 return Err(match unknown {
                     Some(id) => ClientError::OutcomeUnknown { id, last: Some(Box::new((node, error))) },
                     None => ClientError::refused(node, error),

@@ -132,8 +132,8 @@ impl ApiRole {
                 Kind::ApiDifference => Box::pin(api.history.difference(call.open()?, deadline)).await,
                 Kind::ApiRevert => {
                     let call = call.open::<ApiRevert>()?;
-                    let writer = sender(call.request.user.clone()).writer;
-                    Box::pin(api.history.revert(call, &writer, deadline)).await
+                    let sender = sender(call.request.user.clone());
+                    Box::pin(api.history.revert(call, &sender, deadline)).await
                 }
                 Kind::ApiRetry => {
                     let mut call = call.open::<ApiRetry>()?;

@@ -71,3 +71,8 @@ pub fn reverted(reverted: &Reverted) -> Result<Value, TermError> {
         "listed_conflicts": reverted.listed.iter().map(conflict).collect::<Result<Vec<_>, TermError>>()?,
     }))
 }
+
+/// The changes that a revert leaves in effect in the graph of the shapes, or in that of the settings.
+pub fn not_undone(graph: &str, changes: u64) -> Value {
+    json!({ "graph": format!("<{graph}>"), "changes": changes })
+}

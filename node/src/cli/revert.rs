@@ -3,13 +3,15 @@
 use super::changes::{Facts, TIMEOUT, Transactions, line};
 use super::confirm::{confirm, refuse};
 use super::connect::Connection;
+use super::logging::note;
 use super::plural::count;
 use super::sparql::known_prefixes;
 use super::{Output, runtime};
-use anyhow::Result;
-use beam_client::{Client, OnConflict, Position, Revert, Reverted, When};
+use anyhow::{Result, anyhow};
+use beam_client::{Client, ClientError, NotUndone, OnConflict, Position, Revert, Reverted, SHAPES_GRAPH, When};
 use beam_rdf::history as documents;
 use beam_rdf::prefixes::Prefixes;
+use beam_wire::{CallError, Code};
 use indicatif::{HumanCount, ProgressBar};
 use std::io::Write;
 
@@ -49,17 +51,25 @@ pub struct Args {
 pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(args.connection.with_client(async |client| {
         let prefixes = known_prefixes(client, Position::Recent).await?;
-        let report = Report { revert: revert_of(&args, client, &prefixes).await?, prefixes, output: args.output };
+        let revert = revert_of(&args, client, &prefixes).await?;
+        let mut report = Report { revert, not_undone: Some(Vec::new()), prefixes, output: args.output };
         let client = client.within(TIMEOUT);
         if !args.yes {
-            let plan = client.plan_revert(&report.revert).await?;
+            let plan = client.plan_revert(&report.revert).await.map_err(|error| match error {
+                ClientError::Violation(_) => anyhow!(error).context("the revert would be refused"),
+                other => other.into(),
+            })?;
+            let is_empty = plan.inserted + plan.deleted == 0;
+            if is_empty || !client.reverts_settings(&report.revert) {
+                report.not_undone = Some(client.not_undone(&report.revert).await?);
+            }
             if args.plan {
                 return report.print(&plan);
             }
-            if report.is_refused(&plan) || plan.inserted + plan.deleted == 0 {
+            if report.is_refused(&plan) || is_empty {
                 return report.finish(&plan);
             }
-            report.conflicts(&plan).iter().for_each(|line| eprintln!("{line}"));
+            report.conflicts(&plan).into_iter().chain(report.omissions()).for_each(|line| eprintln!("{line}"));
             if !confirm(&report.consequence(&plan))? {
                 return Err(refuse("it was not confirmed", false));
             }
@@ -68,7 +78,13 @@ pub fn run(args: Args) -> Result<()> {
         let show = |facts| bar.set_message(format!("reverting: {} so far", count(facts, "fact")));
         let reverted = client.revert(&report.revert, show).await;
         bar.finish_and_clear();
-        report.finish(&reverted?)
+        let reverted = reverted?;
+        if !report.is_refused(&reverted) {
+            let warn =
+                |error: &ClientError| note(format_args!("warning: shapes and settings were not checked: {error}"));
+            report.not_undone = client.not_undone(&report.revert).await.inspect_err(warn).ok();
+        }
+        report.finish(&reverted)
     }))
 }
 
@@ -96,6 +112,8 @@ async fn revert_of(args: &Args, client: &Client, prefixes: &Prefixes) -> Result<
 /// Says what a revert would do, or has done.
 struct Report {
     revert: Revert,
+    /// None if it is unknown.
+    not_undone: Option<Vec<NotUndone>>,
     prefixes: Prefixes,
     output: Output,
 }
@@ -105,20 +123,28 @@ impl Report {
         self.revert.on_conflict == OnConflict::Refuse && reverted.version.is_none() && reverted.conflicts > 0
     }
 
-    /// Prints an outcome, and fails if conflicts have refused the revert.
+    /// Prints an outcome, and fails if conflicts have refused the revert, or if it has left out all that matters.
     fn finish(&self, reverted: &Reverted) -> Result<()> {
         self.print(reverted)?;
         if self.is_refused(reverted) {
-            Err(refuse("later transactions have changed the same values", false))
-        } else {
-            Ok(())
+            return Err(refuse("later transactions have changed the same values", false));
         }
+        let has_left_out = self.not_undone.iter().flatten().any(|left| !left.are_new_prefixes);
+        if has_left_out && reverted.version.is_none() && reverted.conflicts == 0 {
+            let why = "nothing was changed: undoing shapes and settings needs an admin's certificate, and api nodes \
+                       of this release";
+            return Err(CallError::never(Code::Denied, why).into());
+        }
+        Ok(())
     }
 
     fn print(&self, reverted: &Reverted) -> Result<()> {
         let mut out = std::io::stdout().lock();
         if self.output == Output::Json {
             let mut document = documents::reverted(reverted)?;
+            let describe = |left: &NotUndone| documents::not_undone(left.graph, left.changes);
+            let not_undone = self.not_undone.as_ref().map(|all| Vec::from_iter(all.iter().map(describe)));
+            document["not_undone"] = not_undone.into();
             document["version"] = 1.into();
             document["after"] = self.revert.after.to_string().into();
             document["until"] = self.revert.until.to_string().into();
@@ -127,6 +153,7 @@ impl Report {
         self.conflicts(reverted).iter().try_for_each(|line| writeln!(out, "{line}"))?;
         let Reverted { version, inserted, deleted, .. } = *reverted;
         let Revert { after, until, .. } = self.revert;
+        let omissions = self.omissions();
         match version {
             // Its counts are unknown if its api node has failed after the commit.
             Some(version) if inserted + deleted == 0 => writeln!(out, "committed at version {version}")?,
@@ -137,9 +164,25 @@ impl Report {
             None if inserted + deleted > 0 => writeln!(out, "{}.", self.consequence(reverted))?,
             None if self.is_refused(reverted) => {}
             None if reverted.conflicts > 0 => writeln!(out, "nothing else is left to undo")?,
+            None if !omissions.is_empty() => writeln!(out, "nothing to undo in the data")?,
             None => writeln!(out, "nothing to undo: no change after version {after} up to {until} is still in effect")?,
         }
-        Ok(())
+        Ok(omissions.iter().try_for_each(|line| writeln!(out, "{line}"))?)
+    }
+
+    /// What the revert leaves out, with the commands that undo it.
+    fn omissions(&self) -> Vec<String> {
+        let transactions = format!("{}..{}", self.revert.after.index.next(), self.revert.until.index);
+        let line = |left: &NotUndone| {
+            let what = match left.graph {
+                SHAPES_GRAPH => "the shapes",
+                _ if left.are_new_prefixes => "the prefixes",
+                _ => "the settings",
+            };
+            let command = format!("beam revert {transactions} --graph '{}'", left.graph);
+            format!("Not undone: {} of {what}. An admin undoes that with: {command}", count(left.changes, "change"))
+        };
+        self.not_undone.iter().flatten().map(line).collect()
     }
 
     fn consequence(&self, plan: &Reverted) -> String {

@@ -51,6 +51,30 @@ pub struct Subset {
     pub subject: Option<Term>,
 }
 
+impl Subset {
+    /// The same facts, for the revert of a user who is an admin: see [`Subset::reverts_settings`]. Api nodes of earlier
+    /// releases find no facts in it, unless it names a graph.
+    pub fn with_settings(self) -> Subset {
+        Subset { graph: self.graph.or_else(|| Some(every_graph())), ..self }
+    }
+
+    /// The graph that it names; none for all graphs.
+    pub fn only_graph(&self) -> Option<&Term> {
+        self.graph.as_ref().filter(|graph| **graph != every_graph())
+    }
+
+    /// Whether a revert by an admin's client undoes settings and shapes among these facts. A client that acts for a
+    /// user must ask for that, by naming their graph or by [`Subset::with_settings`], because the user may be no admin.
+    pub fn reverts_settings(&self, user: Option<&Name>) -> bool {
+        user.is_none() || self.graph.is_some()
+    }
+}
+
+/// It is a literal, so no user can give it as the name of a graph.
+fn every_graph() -> Term {
+    Term::string("*")
+}
+
 /// The maximum number of transactions in one [`History`].
 pub const HISTORY_MAX: u32 = 1000;
 

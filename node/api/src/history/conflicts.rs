@@ -8,6 +8,7 @@
 //! subjects. If the revert is small, only the later changes of its subjects are read. So a small revert after a large load is cheap, and
 //! so is a large revert after a few writes.
 
+use super::undone::Undone;
 use super::{IDLE_MAX, Past};
 use beam_fanout::past::ChangePages;
 use beam_wire::message::history::CONFLICTS_LISTED_MAX;
@@ -69,7 +70,7 @@ impl Past {
     /// Adds those changes of `later` that conflict with undoing `undone`.
     pub(super) async fn find_conflicts(
         &self,
-        undone: &Span,
+        undone: &Undone,
         later: Span,
         found: &mut Conflicts,
     ) -> Result<(), CallError> {
@@ -77,14 +78,14 @@ impl Past {
             return Ok(());
         }
         let fanout = &self.sources.fanout;
-        let mut pages = fanout.difference(later.clone(), None, IDLE_MAX);
+        let mut pages = undone.changes_in(self, later.clone());
         while let Some(page) = pages.try_next().await? {
             for changes in page.chunks(KEYS_MAX) {
                 let mut is_undone: HashMap<Property, bool> =
                     changes.iter().map(|c| (property(&c.fact), false)).collect();
                 let mut others: HashSet<Fact> = changes.iter().map(|change| change.fact).collect();
-                let of_subjects = Span { subjects: Some(subjects(changes)), ..undone.clone() };
-                let since = Span { after: undone.at.index, at: later.at, ..of_subjects.clone() };
+                let of_subjects = Span { subjects: Some(subjects(changes)), ..undone.span.clone() };
+                let since = Span { after: undone.span.at.index, at: later.at, ..of_subjects.clone() };
                 let mut done_already = Ascending::of(fanout.difference(since, None, IDLE_MAX));
                 let mut earlier = fanout.difference(of_subjects, None, IDLE_MAX);
                 while let Some(page) = earlier.try_next().await? {

@@ -7,12 +7,17 @@
 //! deleted facts, and so may one whose history passes them before the commit.
 
 use super::conflicts::{Ascending, Conflicts};
+use super::undone::Undone;
 use super::{IDLE_MAX, Past};
 use crate::bulk::Parts;
+use crate::settings::SettingsWrite;
 use async_fn_stream::try_fn_stream;
+use beam_engine::Write;
 use beam_fanout::snapshot::Batch;
+use beam_wire::command::PartBuilder;
 use beam_wire::message::view::{Changed, Span};
-use beam_wire::{CallError, Fact};
+use beam_wire::settings::RESERVED;
+use beam_wire::{CallError, Fact, LogIndex, TermId, TransactionId};
 use futures::stream::{BoxStream, TryStreamExt};
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::mpsc;
@@ -25,12 +30,15 @@ const BATCHES_QUEUED: usize = 2;
 pub(super) struct Counts {
     pub inserted: u64,
     pub deleted: u64,
+    /// What the inserted facts do to the settings.
+    pub settings: SettingsWrite,
+    pub changes_shapes: bool,
 }
 
 /// See the top of this file.
 pub(super) struct Inverse<'a> {
     pub past: &'a Past,
-    pub undone: &'a Span,
+    pub undone: &'a Undone,
     /// The changes since then.
     pub later: Span,
     pub conflicts: &'a Conflicts,
@@ -58,7 +66,7 @@ impl Inverse<'_> {
             while let Some(page) = pages.recv().await {
                 let facts = |inserted| page.iter().filter(|c| c.inserted == inserted).map(|c| c.fact).collect();
                 let _ = to_parts.send(Step::Delete(facts(true))).await;
-                let mut batches = self.past.batches(self.undone.at, facts(false));
+                let mut batches = self.past.batches(self.undone.span.at, facts(false));
                 while let Some(batch) = batches.try_next().await? {
                     let _ = to_parts.send(Step::Insert(batch)).await;
                 }
@@ -85,6 +93,32 @@ impl Inverse<'_> {
         Ok(futures::try_join!(finding, looking_up, building)?.0)
     }
 
+    /// All facts in memory, so that they can be validated although the log has none of them.
+    pub async fn as_write(&self) -> Result<Write, CallError> {
+        let mut write = Write::clearing(&[], &self.past.sources.limits);
+        let mut add = |builder: PartBuilder| {
+            let part = builder.build(TransactionId::new(LogIndex(0), 0));
+            let ids = Vec::from_iter(part.terms.iter().map(TermId::of).chain(part.known.iter().copied()));
+            write.add(&part.terms, &ids, &part.deletes, &part.inserts)
+        };
+
+        let mut pages = self.remaining();
+        while let Some(page) = pages.try_next().await? {
+            let facts = |inserted| Vec::from_iter(page.iter().filter(|c| c.inserted == inserted).map(|c| c.fact));
+            let mut deletes = PartBuilder::new();
+            facts(true).iter().for_each(|fact| deletes.add(false, fact, |_| None));
+            add(deletes)?;
+
+            let mut batches = self.past.batches(self.undone.span.at, facts(false));
+            while let Some(Batch { facts, terms }) = batches.try_next().await? {
+                let mut inserts = PartBuilder::new();
+                facts.iter().for_each(|fact| inserts.add(true, fact, |id| terms.get(id)));
+                add(inserts)?;
+            }
+        }
+        Ok(write)
+    }
+
     /// Counts the changes, and passes them on.
     async fn find(&self, to: Option<mpsc::Sender<Vec<Changed>>>) -> Result<Counts, CallError> {
         let (mut pages, mut counts) = (self.remaining(), Counts::default());
@@ -92,6 +126,10 @@ impl Inverse<'_> {
             let deleted = page.iter().filter(|change| change.inserted).count() as u64;
             counts.deleted += deleted;
             counts.inserted += page.len() as u64 - deleted;
+            let restored = page.iter().filter(|change| !change.inserted);
+            let writes = restored.map(|change| SettingsWrite::of_insert(&change.fact));
+            counts.settings = writes.fold(counts.settings, Ord::max);
+            counts.changes_shapes |= page.iter().any(|change| change.fact.graph == RESERVED.shapes);
             if let Some(to) = &to {
                 let _ = to.send(page).await;
             }
@@ -103,14 +141,13 @@ impl Inverse<'_> {
     /// The changes that are to be undone. A later change of the same fact has undone it already.
     fn remaining(&self) -> BoxStream<'_, Result<Vec<Changed>, CallError>> {
         let fanout = &self.past.sources.fanout;
-        let mut pages = fanout.difference(self.undone.clone(), None, IDLE_MAX);
+        let mut pages = self.undone.changes_in(self.past, self.undone.span.clone());
         let mut later = Ascending::of(fanout.difference(self.later.clone(), None, IDLE_MAX));
         Box::pin(try_fn_stream(move |out| async move {
             while let Some(page) = pages.try_next().await? {
                 let mut remaining = Vec::with_capacity(page.len());
                 for change in page {
-                    let is_data = change.fact.graph != beam_wire::settings::RESERVED.shapes;
-                    if is_data && !self.conflicts.skips(&change.fact) && !later.has(&change.fact).await? {
+                    if !self.conflicts.skips(&change.fact) && !later.has(&change.fact).await? {
                         remaining.push(change);
                     }
                 }

@@ -1,7 +1,8 @@
 //! The past of the database.
 //!
 //! [`times`] finds the version of a time, [`list`] the transactions that have changed some facts, and [`difference`] what two versions
-//! differ in. [`revert`] commits the [`inverse`] of a difference, unless it has [`conflicts`] with later work.
+//! differ in. [`revert`] commits the [`inverse`] of what is to be [`undone`], unless it has [`conflicts`] with later
+//! work.
 //!
 //! Views know what has changed, and the time to a second. Only the log has writers and milliseconds. So everything works without the log
 //! nodes, or after a truncation, and is then less exact.
@@ -12,6 +13,7 @@ mod inverse;
 mod list;
 mod revert;
 mod times;
+mod undone;
 
 use crate::admit::Limit;
 use crate::source::Sources;
@@ -96,7 +98,7 @@ fn check_order(after: LogIndex, at: Version) -> Result<(), CallError> {
 }
 
 fn span_of(subset: &Subset, after: LogIndex, at: Version) -> Span {
-    let graphs = match subset.graph.as_ref().map(TermId::of) {
+    let graphs = match subset.only_graph().map(TermId::of) {
         None => GraphChoice::Except(RESERVED.settings),
         Some(graph) if graph == RESERVED.default => GraphChoice::Only(TermId::DEFAULT_GRAPH),
         Some(graph) => GraphChoice::Only(graph),

@@ -8,17 +8,17 @@
 //! read set holds no more than [`Size::ReadPaths`] of those, and a wider one would conflict with every write of a busy cluster. So a large revert
 //! commits without reads, and afterwards reports the conflicts of those few milliseconds.
 
+use super::Past;
 use super::conflicts::{Conflicts, subjects};
 use super::inverse::{Counts, Inverse};
-use super::{IDLE_MAX, Past};
+use super::undone::Undone;
 use crate::bulk::Parts;
-use crate::transact::{Preconditions, judge, too_large};
+use crate::transact::{Preconditions, Sender, judge, too_large};
 use beam_wire::command::{AccessPath, Builder, Bulk, Command, Verdict, Writer};
 use beam_wire::env::Size;
-use beam_wire::message::history::{ApiRevert, CONFLICTS_LISTED_MAX, OnConflict, Revert, RevertReply, Reverted};
-use beam_wire::message::view::{Changed, GraphChoice, KEYS_MAX, Span};
+use beam_wire::message::history::{ApiRevert, CONFLICTS_LISTED_MAX, OnConflict, RevertReply, Reverted};
+use beam_wire::message::view::{Changed, KEYS_MAX, Span};
 use beam_wire::quic::Handle;
-use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Code, LogIndex, TransactionId, Version};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::collections::BTreeSet;
@@ -37,7 +37,7 @@ const LISTED_BYTES_MAX: usize = 1 << 20;
 /// A revert under way.
 struct Reverting<'a> {
     past: &'a Past,
-    undone: Span,
+    undone: Undone,
     /// All changes of `undone`, if they are few.
     small: Option<Vec<Changed>>,
     on_conflict: OnConflict,
@@ -51,28 +51,20 @@ impl Past {
     pub(crate) async fn revert(
         &self,
         mut call: Handle<ApiRevert>,
-        writer: &Writer,
+        sender: &Sender,
         deadline: Instant,
     ) -> Result<(), CallError> {
         let _admitted = self.limit.enter()?;
-        let ApiRevert { revert: Revert { after, until, subset, on_conflict }, id, .. } = call.request.clone();
-        let undone = self.span(after, until, &subset, deadline).await?;
-        if undone.graphs == GraphChoice::Only(RESERVED.settings) {
-            return Err(CallError::never(Code::Invalid, "settings are not reverted: change them with `beam config`"));
-        }
-        if undone.graphs == GraphChoice::Only(RESERVED.shapes) {
-            return Err(CallError::never(
-                Code::Invalid,
-                "shapes are not reverted: export the earlier ones with --at, and load them",
-            ));
-        }
+        let ApiRevert { revert, id, .. } = call.request.clone();
+        let undone = Undone::of(self, &revert, sender, deadline).await?;
+        let on_conflict = revert.on_conflict;
         self.transactions.format.check_takes_bulks().await?;
         let progress = AtomicU64::new(0);
         let mut working = pin!(async {
             let small = self.if_small(&undone).await?;
             let reverting = Reverting { past: self, undone, small, on_conflict, progress: &progress, deadline };
             match id {
-                Some(id) => reverting.commit(id, writer).await,
+                Some(id) => reverting.commit(id, &sender.writer).await,
                 None => reverting.plan().await,
             }
         });
@@ -84,9 +76,9 @@ impl Past {
         }
     }
 
-    /// All changes of a span, if a read set and a list of subjects have room for them.
-    async fn if_small(&self, span: &Span) -> Result<Option<Vec<Changed>>, CallError> {
-        let (mut pages, mut changes) = (self.sources.fanout.difference(span.clone(), None, IDLE_MAX), Vec::new());
+    /// All changes to undo, if a read set and a list of subjects have room for them.
+    async fn if_small(&self, undone: &Undone) -> Result<Option<Vec<Changed>>, CallError> {
+        let (mut pages, mut changes) = (undone.changes_in(self, undone.span.clone()), Vec::new());
         while let Some(page) = pages.try_next().await? {
             changes.extend(page);
             if changes.len() > KEYS_MAX || self.env.sizes().is_exceeded(Size::ReadPaths, changes.len()) {
@@ -100,7 +92,14 @@ impl Past {
 impl Reverting<'_> {
     async fn plan(&self) -> Result<Reverted, CallError> {
         let (now, conflicts) = self.check().await?;
-        let counts = self.inverse(now, &conflicts).count().await?;
+        let inverse = self.inverse(now, &conflicts);
+        let counts = inverse.count().await?;
+
+        let transactions = &self.past.transactions;
+        let would_commit = counts != Counts::default() && !self.is_refused(&conflicts);
+        if would_commit && (counts.changes_shapes || transactions.has_shapes(now, self.deadline).await?) {
+            Box::pin(transactions.check_conforms(&inverse.as_write().await?, now, self.deadline)).await?;
+        }
         self.report(now, counts, conflicts).await
     }
 
@@ -126,6 +125,8 @@ impl Reverting<'_> {
         if counts == Counts::default() {
             return self.report(planned, counts, conflicts).await.map(Some);
         }
+        // `Undone` has checked the rights of the sender.
+        transactions.settings.check(counts.settings, true).await?;
         let parts = parts.finish().await?;
 
         let (checked, skipped) = (self.now().await?, conflicts.skipped_count());
@@ -140,7 +141,7 @@ impl Reverting<'_> {
 
         let transact = Builder::new().build(checked.epoch, id, checked.index, self.reads(&conflicts));
         let bulk = Bulk { transact, clears: Vec::new(), parts };
-        let preconditions = Preconditions::of_bulk(&bulk);
+        let preconditions = Preconditions { changes_shapes: counts.changes_shapes, ..Preconditions::of_bulk(&bulk) };
         bulk.check_size().map_err(too_large)?;
         let version =
             match transactions.commit(preconditions, Command::Bulk(bulk).encode(), writer, true, deadline).await? {
@@ -160,13 +161,13 @@ impl Reverting<'_> {
         let now = self.now().await?;
         let skipped = (self.on_conflict == OnConflict::Skip).then(Default::default);
         let mut conflicts = Conflicts { skipped, ..Conflicts::default() };
-        self.past.find_conflicts(&self.undone, self.later(self.undone.at.index, now), &mut conflicts).await?;
+        self.past.find_conflicts(&self.undone, self.later(self.undone.span.at.index, now), &mut conflicts).await?;
         Ok((now, conflicts))
     }
 
     async fn now(&self) -> Result<Version, CallError> {
         let now = self.past.versions.tail(self.deadline).await?;
-        if now.epoch == self.undone.at.epoch {
+        if now.epoch == self.undone.span.at.epoch {
             return Ok(now);
         }
         Err(CallError::never(
@@ -181,8 +182,8 @@ impl Reverting<'_> {
 
     /// Those later changes that may matter.
     fn later(&self, after: LogIndex, at: Version) -> Span {
-        let subjects = self.small.as_deref().map(subjects).or_else(|| self.undone.subjects.clone());
-        Span { after, at, subjects, ..self.undone.clone() }
+        let subjects = self.small.as_deref().map(subjects).or_else(|| self.undone.span.subjects.clone());
+        Span { after, at, subjects, ..self.undone.span.clone() }
     }
 
     /// The read set: empty for a large revert, and for one that is forced.
@@ -196,7 +197,7 @@ impl Reverting<'_> {
 
     /// What is left to undo at the version `now`.
     fn inverse<'a>(&'a self, now: Version, conflicts: &'a Conflicts) -> Inverse<'a> {
-        let later = self.later(self.undone.at.index, now);
+        let later = self.later(self.undone.span.at.index, now);
         Inverse { past: self.past, undone: &self.undone, later, conflicts, progress: self.progress }
     }
 
@@ -228,7 +229,7 @@ impl Reverting<'_> {
             room = left.unwrap_or(room);
             std::future::ready(left.is_some())
         });
-        let Counts { inserted, deleted } = counts;
+        let Counts { inserted, deleted, .. } = counts;
         let listed = fitting.try_collect().await?;
         Ok(Reverted { version: None, inserted, deleted, conflicts: conflicts.count, late_conflicts: 0, listed })
     }

@@ -9,7 +9,7 @@
 mod validated;
 
 use crate::transact::{Preconditions, Transactions, wrong_epoch};
-use beam_engine::{Limits, QueryError, Shapes, Write};
+use beam_engine::{Affected, Limits, QueryError, Shapes, Write};
 use beam_wire::command::{Fence, Rejection, Stamp, Verdict, Writer};
 use beam_wire::message::log::LogIdentity;
 use beam_wire::{CallError, Code, Epoch, Fact, LogIndex, Position, Version};
@@ -131,6 +131,22 @@ impl Transactions {
             }
             known = Box::pin(self.after_fence(&known, at, deadline)).await?;
         }
+    }
+
+    /// Whether writes are validated at a version.
+    pub(crate) async fn has_shapes(&self, at: Version, deadline: Instant) -> Result<bool, CallError> {
+        let nothing = Write::clearing(&[], &self.settings.sources.limits);
+        Ok(!self.shapes_after(&nothing, at, deadline).await?.allows_all())
+    }
+
+    /// Fails as the commit of a write would at a version, if the shapes refuse it. It appends nothing.
+    pub(crate) async fn check_conforms(&self, write: &Write, at: Version, deadline: Instant) -> Result<(), CallError> {
+        let _admitted = self.versions.admit_for(at, None, deadline).await?;
+        let shapes = self.shapes_after(write, at, deadline).await?.shapes?;
+        let affected = if write.has_shape_facts() { Affected::All } else { write.affected() };
+        let source = &self.settings.sources.at(at, deadline);
+        write.validate(&shapes, &affected, source, self.limits(deadline), &self.env).await?;
+        Ok(())
     }
 
     /// Fails if the transaction may need a fence, and cannot have one.

@@ -1,20 +1,20 @@
 //! Who has changed what, the difference of two versions, and reverts.
 //!
-//! All of them read one graph, or all but that of the settings. So a token with rights on some graphs must name one.
+//! All of them read one graph, or all of them. So a token with rights on some graphs must name one.
 
 use crate::body::{Incoming, Response, json};
 use crate::exchange::Exchange;
 use crate::problem::Problem;
 use crate::rights::Right;
 use crate::version::parse_when;
-use beam_client::{Client, DEFAULT_GRAPH, OnConflict, Revert, Subset, UNION_GRAPH, When};
+use beam_client::{Client, DEFAULT_GRAPH, OnConflict, Revert, Reverted, Subset, UNION_GRAPH, When};
 use beam_rdf::history::{self as documents, parse_node};
 use beam_wire::command::Builder;
 use beam_wire::message::history::HISTORY_MAX;
 use beam_wire::term::TermError;
 use beam_wire::{Code, Term, Version};
 use http_body_util::{BodyExt, Limited};
-use serde_json::json;
+use serde_json::{Value, json};
 
 /// The default number of transactions, and of facts.
 const LIMIT: u32 = 100;
@@ -75,15 +75,44 @@ pub(super) async fn revert(exchange: &Exchange<'_>, body: Incoming) -> Result<Re
     };
     let is_plan = exchange.parameters.switch("plan")?.unwrap_or(false);
     let (after, until) = versions(exchange, &exchange.client()?).await?;
-    let (client, revert) =
-        (exchange.client_within(caller.limits.transfer_timeout), Revert { after, until, subset, on_conflict });
-    let reverted = if is_plan { client.plan_revert(&revert).await? } else { client.revert(&revert, drop).await? };
+    let client = exchange.client_within(caller.limits.transfer_timeout);
+    let plain = Revert { after, until, subset, on_conflict };
+    let mut revert = plain.clone();
+    if caller.has(Right::ChangeSettings) && caller.has(Right::ChangeShapes) {
+        revert.subset = revert.subset.with_settings();
+    }
+
+    let mut reverted = send(&client, &revert, is_plan).await?;
+    // An api node of an earlier release finds nothing in a subset with the settings.
+    let found_nothing = matches!(reverted, Reverted { version: None, inserted: 0, deleted: 0, conflicts: 0, .. });
+    if found_nothing && revert != plain {
+        revert = plain;
+        reverted = send(&client, &revert, is_plan).await?;
+    }
     if !is_plan && reverted.version.is_none() && reverted.conflicts > 0 && on_conflict == OnConflict::Refuse {
         let detail = "nothing was changed, because later transactions have changed the same values: see them with plan=true, and \
                       choose conflicts=skip or conflicts=force";
         return Err(Problem::of_code(Code::Conflict, detail));
     }
-    Ok(json(&documents::reverted(&reverted).map_err(not_rdf)?))
+    let mut document = documents::reverted(&reverted).map_err(not_rdf)?;
+    let will_undo_all = is_plan && client.reverts_settings(&revert);
+    document["not_undone"] = if will_undo_all { json!([]) } else { not_undone(&client, &revert).await };
+    Ok(json(&document))
+}
+
+async fn send(client: &Client, revert: &Revert, is_plan: bool) -> Result<Reverted, Problem> {
+    Ok(if is_plan { client.plan_revert(revert).await? } else { client.revert(revert, drop).await? })
+}
+
+/// Null if that is unknown. The revert may be committed, so the request must not fail.
+async fn not_undone(client: &Client, revert: &Revert) -> Value {
+    match client.not_undone(revert).await {
+        Ok(all) => all.iter().map(|left| documents::not_undone(left.graph, left.changes)).collect(),
+        Err(error) => {
+            tracing::warn!("it is unknown whether a revert has left changes of shapes or settings: {error}");
+            Value::Null
+        }
+    }
 }
 
 /// The facts that `graph` and `subject` name, if the caller may read them.

@@ -16,6 +16,7 @@ import { askForToken, token } from "./token.js";
  * @property {string | null} committed its version; null for a plan, and if there was nothing to undo
  * @property {number} inserted
  * @property {number} deleted
+ * @property {{graph: string, changes: number}[] | null} not_undone the changes of shapes and settings that stay
  * @property {number} conflicts
  * @property {number} late_conflicts those of the conflicts that came after the last check, and count as forced
  * @property {import("./difference.js").Change[]} listed_conflicts the first ones, with the late ones before the others

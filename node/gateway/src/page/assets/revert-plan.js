@@ -16,10 +16,11 @@ import { DEFAULT_GRAPH, isFiltered } from "./history-filter.js";
  * @type {(plan: Plan, filter: import("./history-filter.js").Filter) => any[]}
  */
 export function planView({ whole, skipping }, filter) {
-  const scope = isFiltered(filter) && scopeView(filter);
+  const notUndone = (whole.not_undone ?? []).map(notUndoneView);
+  const scope = [isFiltered(filter) && scopeView(filter), ...notUndone];
   if (isEmpty(whole)) {
     const text = "There is nothing to revert: later transactions have already undone these changes.";
-    return [scope, html("p", {}, text), buttonsView("Close")];
+    return [scope, notUndone.length === 0 && html("p", {}, text), buttonsView("Close")];
   }
   if (whole.conflicts > 0) return [scope, conflictChoiceView(whole, skipping)];
   const size = (text, facts) => html("li", {}, html("span", {}, text), html("strong", {}, count(facts, "fact")));
@@ -29,6 +30,11 @@ export function planView({ whole, skipping }, filter) {
     html("p", { class: "muted" }, "The revert is a new transaction. It keeps later changes, and can be reverted, too."),
     buttonsView("Cancel", html("button", { value: "refuse", class: "primary" }, "Revert")),
   ];
+}
+
+function notUndoneView({ graph, changes }) {
+  const text = `The revert leaves out ${count(changes, "change")} in ${graph}, which only an admin can undo.`;
+  return html("p", { class: "notice" }, text);
 }
 
 function scopeView({ graph, subject }) {

@@ -1,0 +1,97 @@
+//! Which changes between two versions a revert undoes.
+//!
+//! Only an admin's revert undoes shapes and settings. Two kinds of facts in the graph of the settings stay even then:
+//! - Receipts. Without its receipt, a repeated request would be applied again.
+//! - New prefixes, if several transactions are undone together with data. A load stores its prefixes after its facts,
+//!   so going back to the version of a load would otherwise keep the facts, and lose their prefixes.
+
+use super::{IDLE_MAX, Past};
+use crate::transact::Sender;
+use beam_engine::QueryError;
+use beam_fanout::past::ChangePages;
+use beam_wire::message::api::FactChange;
+use beam_wire::message::condition::Receipt;
+use beam_wire::message::history::Revert;
+use beam_wire::message::view::{GraphChoice, Span};
+use beam_wire::settings::{PREFIX, RESERVED};
+use beam_wire::{CallError, Fact, Term, TermId};
+use foldhash::HashSet;
+use futures::{StreamExt, TryStreamExt};
+use tokio::time::Instant;
+
+/// The changes that a revert undoes.
+pub(super) struct Undone {
+    /// It has all of them, and perhaps others.
+    pub span: Span,
+    includes_system: bool,
+    /// The predicates whose facts stay in the graph of the settings.
+    spared: HashSet<TermId>,
+}
+
+impl Undone {
+    pub async fn of(past: &Past, revert: &Revert, sender: &Sender, deadline: Instant) -> Result<Undone, CallError> {
+        let mut span = past.span(revert.after, revert.until, &revert.subset, deadline).await?;
+        let includes_system = sender.is_admin && revert.subset.reverts_settings(sender.writer.user.as_ref());
+        let mut spared = HashSet::from_iter((0..=u8::MAX).map(|shelf| TermId::of(&Receipt::predicate(shelf))));
+
+        match (span.graphs, includes_system) {
+            (GraphChoice::Only(graph), false) if graph == RESERVED.settings => {
+                return Err(QueryError::writes_settings().into());
+            }
+            (GraphChoice::Only(graph), false) if graph == RESERVED.shapes => {
+                return Err(QueryError::writes_shapes().into());
+            }
+            (GraphChoice::Except(_), true) => {
+                spared.extend(past.prefixes_beside_data(&span).await?);
+                span.graphs = GraphChoice::All;
+            }
+            _ => {}
+        }
+        Ok(Undone { span, includes_system, spared })
+    }
+
+    /// The changes of a span, without those of facts that the revert leaves alone.
+    pub fn changes_in<'a>(&'a self, past: &'a Past, span: Span) -> ChangePages<'a> {
+        let pages = past.sources.fanout.difference(span, None, IDLE_MAX);
+        pages.map_ok(|page| page.into_iter().filter(|change| self.covers(&change.fact)).collect()).boxed()
+    }
+
+    fn covers(&self, fact: &Fact) -> bool {
+        let is_spared = fact.graph == RESERVED.settings && self.spared.contains(&fact.predicate);
+        !is_spared && (self.includes_system || !RESERVED.is_system(&fact.graph))
+    }
+}
+
+impl Past {
+    /// The predicates of the prefixes that were added during a span of data, if it has changes and several entries.
+    async fn prefixes_beside_data(&self, data: &Span) -> Result<Vec<TermId>, CallError> {
+        if data.after.next() >= data.at.index {
+            return Ok(Vec::new());
+        }
+        let difference = |span| self.sources.fanout.difference(span, None, IDLE_MAX);
+        let graphs = GraphChoice::Only(RESERVED.settings);
+        let settings = Span { graphs, subjects: Some(vec![RESERVED.settings]), ..data.clone() };
+
+        let mut added = Vec::new();
+        let mut replaced = HashSet::default();
+        let mut changes = self.with_terms(data.at, difference(settings));
+        while let Some((_, FactChange { inserted, fact: [_, predicate, _], .. })) = changes.try_next().await? {
+            if !inserted {
+                replaced.insert(TermId::of(&predicate));
+            } else if matches!(&predicate, Term::Iri(iri) if iri.starts_with(PREFIX)) {
+                added.push(TermId::of(&predicate));
+            }
+        }
+        added.retain(|predicate| !replaced.contains(predicate));
+
+        let mut pages = difference(data.clone());
+        while !added.is_empty()
+            && let Some(page) = pages.try_next().await?
+        {
+            if !page.is_empty() {
+                return Ok(added);
+            }
+        }
+        Ok(Vec::new())
+    }
+}
