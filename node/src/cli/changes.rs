@@ -1,8 +1,8 @@
 //! What `beam history` and `beam revert` share: which transactions and facts are meant, and how a change is printed.
 
-use anyhow::{Context, Result, anyhow, bail};
-use beam_client::{Client, DEFAULT_GRAPH, FactChange, LogIndex, Subset, Term, UNION_GRAPH, Version, When};
-use beam_rdf::history::parse_node;
+use super::iri::{GraphUse, IriOption};
+use anyhow::{Context, Result, bail};
+use beam_client::{Client, DEFAULT_GRAPH, FactChange, LogIndex, Position, Subset, Term, UNION_GRAPH, Version, When};
 use beam_rdf::prefixes::Prefixes;
 use beam_rdf::readable::readable;
 use std::str::FromStr;
@@ -62,21 +62,20 @@ pub struct Facts {
 }
 
 impl Facts {
-    /// Names without angle brackets may have one of these prefixes.
-    pub fn subset(&self, prefixes: &Prefixes) -> Result<Subset> {
-        let node = |option: &str, text: &str| {
-            let namespace = |(name, namespace): (&str, &str)| {
-                text.strip_prefix(name)?.strip_prefix(':').map(|local| format!("{namespace}{local}"))
-            };
-            let text = prefixes.iter().find_map(namespace).unwrap_or_else(|| text.to_owned());
-            parse_node(&text).map_err(|why| anyhow!("{option}: {why}"))
+    /// `positions` are those at which a graph of that name is looked for.
+    pub async fn subset(&self, client: &Client, prefixes: &Prefixes, positions: &[Position]) -> Result<Subset> {
+        let graph = match self.graph.as_deref().or(self.default_graph.then_some(DEFAULT_GRAPH)) {
+            Some(text) => {
+                let graph = IriOption::parse_graph(text).context("--graph")?;
+                Some(graph.graph(client, positions, GraphUse::Ordinary).await.context("--graph")?)
+            }
+            None => None,
         };
-        let graph = self.graph.as_deref().or(self.default_graph.then_some(DEFAULT_GRAPH));
-        let graph = graph.map(|graph| node("--graph", graph)).transpose()?;
         if matches!(&graph, Some(Term::Iri(iri)) if iri == UNION_GRAPH) {
             bail!("the union of graphs is not stored: leave out --graph for the changes of all graphs");
         }
-        Ok(Subset { graph, subject: self.subject.as_deref().map(|subject| node("--subject", subject)).transpose()? })
+        let subject = self.subject.as_deref().map(|text| IriOption::parse(text)?.term(prefixes));
+        Ok(Subset { graph, subject: subject.transpose().context("--subject")? })
     }
 }
 
@@ -101,16 +100,5 @@ mod tests {
         for wrong in ["", "7..", "..7", "latest", "-10m", "7...9", "2026-12-26T14:05Z"] {
             assert!(wrong.parse::<Transactions>().is_err(), "{wrong}");
         }
-    }
-
-    #[test]
-    fn a_name_in_angle_brackets_has_no_prefix() {
-        let subject = |text: &str| {
-            let facts = Facts { graph: None, default_graph: false, subject: Some(text.to_owned()) };
-            facts.subset(&Prefixes::common()).unwrap().subject.unwrap()
-        };
-        assert_eq!(subject("foaf:Person"), Term::Iri("http://xmlns.com/foaf/0.1/Person".into()));
-        assert_eq!(subject("<foaf:Person>"), Term::Iri("foaf:Person".into()));
-        assert_eq!(subject("_:b1"), Term::Blank("b1".into()));
     }
 }

@@ -71,6 +71,11 @@ impl Connection {
         Connection { topology: topology.to_owned(), certs: Some(certs), client, datacenter: Some(datacenter), timeout }
     }
 
+    /// For a command whose `--timeout` has another meaning, so that it cannot take these options as they are.
+    pub fn new(topology: PathBuf, certs: Option<PathBuf>, client: String, timeout: f64) -> Connection {
+        Connection { topology, certs, client, datacenter: None, timeout }
+    }
+
     /// The directory of the certificates.
     pub fn certs(&self) -> PathBuf {
         self.certs.clone().unwrap_or_else(|| config::default_certs(&self.topology))

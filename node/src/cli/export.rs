@@ -1,9 +1,11 @@
 //! `beam export`: writes the database, or one graph, as an RDF file.
 
 use super::connect::{Connection, topology_at};
+use super::iri::{GraphUse, IriOption};
 use super::plural::count;
 use super::query::position_of;
 use super::signals::stop_signal;
+use super::sparql::prefixes_of;
 use super::{Exit, runtime};
 use anyhow::{Context, Result, bail};
 use beam_backup::export::output::Output;
@@ -11,7 +13,6 @@ use beam_backup::export::stopped::{StoppedError, StoppedViews};
 use beam_backup::export::{ExportError, export};
 use beam_client::{DEFAULT_GRAPH, Settings, UNION_GRAPH, When};
 use beam_fanout::snapshot::{Progress, Wanted};
-use beam_rdf::history::parse_node;
 use beam_rdf::quads::{QuadFormat, Quads, QuadsError};
 use beam_rdf::write::text;
 use beam_remote::view::{RemoteViews, Views};
@@ -19,6 +20,7 @@ use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::fact::GraphPattern;
 use beam_wire::{CallError, Code, Epoch, LogIndex, Position, Term, TermId, Version};
+use futures::FutureExt;
 use indicatif::{HumanCount, ProgressBar, ProgressStyle};
 use std::io::IsTerminal;
 use std::path::{Path, PathBuf};
@@ -34,9 +36,9 @@ pub struct Args {
     /// The format, if the file name does not show it; nq by default for stdout
     #[arg(long, value_enum)]
     format: Option<QuadFormat>,
-    /// Export one named graph
+    /// Export one named graph: an IRI or a prefixed name
     #[arg(long, value_name = "IRI", value_parser = graph)]
-    graph: Option<Term>,
+    graph: Option<IriOption>,
     /// Export the default graph only
     #[arg(long, conflicts_with = "graph")]
     default_graph: bool,
@@ -51,23 +53,28 @@ pub struct Args {
 }
 
 impl Args {
-    fn graphs(&self) -> GraphPattern {
-        match &self.graph {
-            Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH => GraphPattern::Default,
-            Some(graph) => GraphPattern::Named(TermId::of(graph)),
-            None if self.default_graph => GraphPattern::Default,
-            None => GraphPattern::Any,
-        }
+    /// The only graph to export; none for all.
+    fn graph(&self) -> Option<IriOption> {
+        self.graph.clone().or_else(|| self.default_graph.then(|| IriOption::Whole(Term::Iri(DEFAULT_GRAPH.into()))))
     }
 }
 
 /// A graph, from its IRI or the label of a blank node.
-fn graph(text: &str) -> Result<Term, String> {
-    match parse_node(text)? {
-        Term::Iri(iri) if iri == UNION_GRAPH => Err(format!(
-            "the union of graphs is not stored: write it with `beam query 'CONSTRUCT {{ ?s ?p ?o }} FROM <{iri}> {{ ?s ?p ?o }}'`"
-        )),
+fn graph(text: &str) -> Result<IriOption> {
+    match IriOption::parse_graph(text)? {
+        IriOption::Whole(Term::Iri(iri)) if iri == UNION_GRAPH => bail!(
+            "the union of graphs is not stored: write it with \
+             `beam query 'CONSTRUCT {{ ?s ?p ?o }} FROM <{iri}> {{ ?s ?p ?o }}'`"
+        ),
         graph => Ok(graph),
+    }
+}
+
+fn pattern_of(graph: Option<&Term>) -> GraphPattern {
+    match graph {
+        Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH => GraphPattern::Default,
+        Some(graph) => GraphPattern::Named(TermId::of(graph)),
+        None => GraphPattern::Any,
     }
 }
 
@@ -81,18 +88,18 @@ pub fn run(args: Args) -> Result<()> {
             args.file.display()
         ),
     };
-    let graphs = args.graphs();
     let name = if to_stdout { "stdout".to_owned() } else { args.file.display().to_string() };
     let written = |error: std::io::Error| anyhow::Error::new(error).context(format!("cannot write {name}"));
     runtime()?.block_on(async {
         let output = if to_stdout { Output::stdout() } else { Output::create(&args.file).map_err(written)? };
-        let quads = Quads::new(format, graphs != GraphPattern::Any, output);
+        let quads = Quads::new(format, args.graph().is_some(), output);
         let new_bar =
             || if to_stdout && std::io::stdout().is_terminal() { ProgressBar::hidden() } else { progress_bar() };
         if !args.data.is_empty() {
             return export_stopped(&args, format, quads, &name, new_bar()).await;
         }
-        let (at, settings) = version_and_settings(&args).await?;
+        let (at, settings, graph) = ask_cluster(&args).await?;
+        let graphs = pattern_of(graph.as_ref());
         let quads = quads.with_prefixes(settings.prefixes);
         let (peers, directory, _, env) = args.connection.open_nodes().await?;
         let near = args.connection.near(&topology_at(&args.connection.topology)?)?;
@@ -120,7 +127,7 @@ pub fn run(args: Args) -> Result<()> {
             ExportError::Write(QuadsError::Output(error)) => written(error),
             ExportError::Write(error) => error.into(),
         })?;
-        report(&args, &name, facts, at, env.now() - began);
+        report(graph.as_ref(), &name, facts, at, env.now() - began);
         Ok(())
     })
 }
@@ -135,23 +142,31 @@ async fn export_stopped(
 ) -> Result<()> {
     let env = Env::real(Arc::new(Resolver::new(&[])?));
     let (wanted, directories) = (past_version(&args.at)?, args.data.clone());
-    let graphs = args.graphs();
+    let graph = args.graph();
     let is_interrupted = Arc::new(AtomicBool::new(false));
     let (began, shown, interruption) = (env.now(), bar.clone(), is_interrupted.clone());
     let mut exporting = std::pin::pin!(env.blocking(move || {
         let views = StoppedViews::open(&directories)?;
         let at = views.version(wanted)?;
-        if format.has_prefixes() {
-            let settings = views.settings(at, || !interruption.load(Ordering::Relaxed))?;
-            quads = quads.with_prefixes(Settings::from_facts(settings).prefixes);
+        let is_wanted = || !interruption.load(Ordering::Relaxed);
+        let mut settings = Settings::default();
+        if format.has_prefixes() || graph.as_ref().is_some_and(IriOption::is_prefixed) {
+            settings = Settings::from_facts(views.settings(at, is_wanted)?);
+            quads = quads.with_prefixes(settings.prefixes.clone());
         }
+
+        let prefixes = prefixes_of(settings);
+        let exists = async |iri: &str| Ok(views.has_graph(at, TermId::of(&Term::Iri(iri.into())), is_wanted)?);
+        let graph = graph.as_ref().map(|graph| graph.graph_by(&prefixes, GraphUse::Ordinary, exists));
+        let graph = graph.map(|found| found.now_or_never().expect("it waits for nothing")).transpose()?;
+
         let goes_on = |read| {
             show(&shown, Progress { read, all: None });
             !interruption.load(Ordering::Relaxed)
         };
-        let facts = views.export(at, graphs, &mut quads, goes_on)?;
-        quads.finish()?.finish().map_err(QuadsError::Output)?;
-        Ok::<_, StoppedError>((facts, at))
+        let facts = views.export(at, pattern_of(graph.as_ref()), &mut quads, goes_on)?;
+        quads.finish().and_then(|output| output.finish().map_err(QuadsError::Output)).map_err(StoppedError::Write)?;
+        anyhow::Ok((facts, at, graph))
     }));
     let ended = tokio::select! { biased;
         ended = &mut exporting => ended,
@@ -163,14 +178,15 @@ async fn export_stopped(
         }
     };
     bar.finish_and_clear();
-    let (facts, at) = ended.map_err(|error| match error {
-        StoppedError::Interrupted => interrupted(name),
-        StoppedError::Write(QuadsError::Output(error)) => {
+    let (facts, at, graph) = ended.map_err(|error| match error.downcast() {
+        Ok(StoppedError::Interrupted) => interrupted(name),
+        Ok(StoppedError::Write(QuadsError::Output(error))) => {
             anyhow::Error::new(error).context(format!("cannot write {name}"))
         }
-        error => error.into(),
+        Ok(error) => error.into(),
+        Err(other) => other,
     })?;
-    report(args, name, facts, at, env.now() - began);
+    report(graph.as_ref(), name, facts, at, env.now() - began);
     Ok(())
 }
 
@@ -183,7 +199,7 @@ fn past_version(at: &str) -> Result<Option<(Option<Epoch>, LogIndex)>> {
     }
 }
 
-fn report(args: &Args, name: &str, facts: u64, at: Version, took: Duration) {
+fn report(graph: Option<&Term>, name: &str, facts: u64, at: Version, took: Duration) {
     let took = took.as_secs_f64();
     let rate = HumanCount((facts as f64 / took.max(0.001)) as u64);
     eprintln!("{name}: {} of version {at} in {took:.1} s ({rate} facts/s)", count(facts, "fact"));
@@ -191,10 +207,10 @@ fn report(args: &Args, name: &str, facts: u64, at: Version, took: Duration) {
         return;
     }
     let graphs = "`beam query 'SELECT DISTINCT ?g { GRAPH ?g { ?s ?p ?o } }'` lists the named graphs";
-    match (&args.graph, args.default_graph) {
-        (Some(graph), _) => eprintln!("warning: the graph {} has no facts; {graphs}", text(graph).unwrap_or_default()),
-        (None, true) => eprintln!("warning: the default graph has no facts; {graphs}"),
-        (None, false) => eprintln!("warning: the database has no facts"),
+    match graph {
+        Some(Term::Iri(iri)) if iri == DEFAULT_GRAPH => eprintln!("warning: the default graph has no facts; {graphs}"),
+        Some(graph) => eprintln!("warning: the graph {} has no facts; {graphs}", text(graph).unwrap_or_default()),
+        None => eprintln!("warning: the database has no facts"),
     }
 }
 
@@ -205,13 +221,18 @@ fn interrupted(name: &str) -> anyhow::Error {
 /// What shells report for a program that Ctrl-C has ended.
 const INTERRUPTED: u8 = 130;
 
-async fn version_and_settings(args: &Args) -> Result<(Version, Settings)> {
+/// The version to export, its settings, and the graph that the arguments name.
+async fn ask_cluster(args: &Args) -> Result<(Version, Settings, Option<Term>)> {
     let (client, _) = args.connection.open().await?;
     let position = position_of(&args.at, &client).await?;
     let version = client.query_all("ASK {}", position).await?.version;
     let settings = client.settings(Position::Exact(version)).await?;
+    let graph = match args.graph() {
+        Some(graph) => Some(graph.graph(&client, &[position], GraphUse::Ordinary).await.context("--graph")?),
+        None => None,
+    };
     client.close().await;
-    Ok((version, settings))
+    Ok((version, settings, graph))
 }
 
 /// Returns when a view refuses this client: an export would wait for views that it never sees.

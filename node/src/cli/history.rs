@@ -47,12 +47,15 @@ pub struct Args {
 pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(args.connection.with_client(async |client| {
         let prefixes = known_prefixes(client, Position::Recent).await?;
-        let subset = args.facts.subset(&prefixes)?;
         let (after, until) = match (args.transactions, &args.diff[..]) {
             (Some(transactions), _) => transactions.versions(client).await?,
             (None, &[after, until]) => (client.named_version(after).await?, client.named_version(until).await?),
-            (None, _) => return print_list(&list(client, &args, &subset).await?, args.output),
+            (None, _) => {
+                let subset = args.facts.subset(client, &prefixes, &[client.position_of(args.until).await?]).await?;
+                return print_list(&list(client, &args, &subset).await?, args.output);
+            }
         };
+        let subset = args.facts.subset(client, &prefixes, &[after, until].map(Position::Exact)).await?;
         print_difference(&client.within(TIMEOUT), after, until, &subset, &prefixes, args.output).await
     }))
 }

@@ -1,11 +1,11 @@
 //! `beam index`: adds, lists and drops text indexes while the database runs.
 
 use super::connect::Connection;
+use super::iri::{IriOption, iri_of};
+use super::sparql::prefixes_of;
 use super::{Output, runtime};
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Context, Result, ensure};
 use beam_client::{Analyzer, Client, IndexProgress, Indexes, Settings};
-use beam_rdf::convert::check_iri;
-use beam_rdf::prefixes::COMMON;
 use beam_wire::{Position, Term, TermId};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use comfy_table::{Table, presets};
@@ -149,22 +149,13 @@ async fn list(client: &Client, output: Output) -> Result<()> {
 
 /// The IRIs of names, by the prefixes of the database and the usual ones.
 fn predicates(names: &[String], settings: &Settings) -> Result<Vec<String>> {
+    let prefixes = prefixes_of(settings.clone());
     let iri = |name: &String| {
-        let (prefix, local) = name.split_once(':').unwrap_or((name, ""));
-        let usual = || COMMON.iter().find(|(known, _)| *known == prefix).map(|(_, namespace)| *namespace);
-        let iri = match (name.strip_prefix('<'), settings.prefixes.get(prefix).map(String::as_str).or_else(usual)) {
-            (Some(rest), _) => rest.trim_end_matches('>').to_owned(),
-            _ if local.starts_with("//") || prefix == "urn" => name.clone(),
-            (_, Some(namespace)) if !local.is_empty() => format!("{namespace}{local}"),
-            _ => {
-                return Err(anyhow!(
-                    "{name} has no known prefix: write the whole IRI, in angle brackets if it has no `//`"
-                ));
-            }
-        };
-        check_iri(&iri).map(|_| iri).map_err(anyhow::Error::msg)
+        let predicate = IriOption::parse(name)?;
+        predicate.check_prefix(&prefixes)?;
+        iri_of(predicate.term(&prefixes)?)
     };
-    names.iter().map(iri).collect()
+    names.iter().map(|name| iri(name).context("--predicate")).collect()
 }
 
 fn progress_of<'i>(indexes: &'i Indexes, predicate: &str) -> impl Iterator<Item = &'i IndexProgress> + use<'i> {

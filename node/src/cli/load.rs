@@ -6,6 +6,7 @@ mod journal;
 mod whole;
 
 use super::connect::Connection;
+use super::iri::{GraphUse, IriOption, iri_of};
 use super::plural::count;
 use super::signals::stop_signal;
 use super::{Exit, runtime};
@@ -43,7 +44,7 @@ pub struct Args {
     /// What relative IRIs are relative to; by default the URL of the file
     #[arg(long, value_name = "IRI")]
     base: Option<String>,
-    /// The graph for facts that the file puts in none
+    /// The graph for facts that the file puts in none: an IRI or a prefixed name
     #[arg(long, value_name = "IRI")]
     graph: Option<String>,
     /// The encoding, if it is not UTF-8 and the file does not declare it, such as windows-1252
@@ -102,6 +103,7 @@ pub fn run(args: Args) -> Result<()> {
     let runtime = runtime()?;
     let result = runtime.block_on(async {
         let (client, _) = args.connection.open().await?;
+        read_iris(&args, &client, &mut options).await?;
         let _downloads = tokio::select! { biased;
             signal = stop_signal() => {
                 return signal.and(Err(Exit { code: INTERRUPTED, why: "interrupted".into() }.into()));
@@ -159,6 +161,7 @@ pub fn check_files(paths: &[PathBuf]) -> Result<()> {
 
 async fn count_loaded(args: &Args, client: &Client) -> Result<u64> {
     let mut options = options(args)?;
+    read_iris(args, client, &mut options).await?;
     let _downloads = download::all(client.env(), args, &mut options).await?;
     let files = files(&args.files, &options)?;
     let mut load = Load::new(args, options, &files, client);
@@ -187,19 +190,32 @@ fn options(args: &Args) -> Result<Options> {
     let encoding = args.encoding.as_ref().map(|name| {
         Encoding::from_name(name).with_context(|| format!("unknown encoding {name:?}: try windows-1252 or utf-16le"))
     });
-    let graph = args.graph.clone().filter(|graph| graph != DEFAULT_GRAPH).map(Term::Iri);
-    if let Some(graph) = &graph {
-        graph.check().context("--graph")?;
-    }
+    // A mistake is reported before the cluster is needed.
+    iri_options(args)?;
     let contexts = args.context.iter().cloned().collect();
-    Ok(Options {
-        format,
-        encoding: encoding.transpose()?,
-        base: args.base.clone(),
-        graph,
-        contexts,
-        ..Options::default()
-    })
+    Ok(Options { format, encoding: encoding.transpose()?, contexts, ..Options::default() })
+}
+
+/// The values of `--graph` and `--base`.
+fn iri_options(args: &Args) -> Result<(Option<IriOption>, Option<IriOption>)> {
+    let graph = args.graph.as_deref().map(IriOption::parse_graph).transpose().context("--graph")?;
+    let base = args.base.as_deref().map(IriOption::parse).transpose().context("--base")?;
+    Ok((graph, base))
+}
+
+/// Adds the graph and the base, which may have prefixes of the database.
+async fn read_iris(args: &Args, client: &Client, options: &mut Options) -> Result<()> {
+    let (graph, base) = iri_options(args)?;
+    if let Some(graph) = graph {
+        let usage = if args.replace { GraphUse::Replace } else { GraphUse::Ordinary };
+        let iri = graph.graph(client, &[Position::Latest], usage).await.and_then(iri_of).context("--graph")?;
+        options.graph = (iri != DEFAULT_GRAPH).then_some(Term::Iri(iri));
+    }
+    if let Some(base) = base {
+        let prefixes = base.prefixes(client, Position::Latest).await?;
+        options.base = Some(base.term(&prefixes).and_then(iri_of).context("--base")?);
+    }
+    Ok(())
 }
 
 /// Names files in directories that are no RDF.
@@ -255,7 +271,7 @@ impl<'a> Load<'a> {
 
     /// Returns the number of facts.
     async fn all(&mut self) -> Result<u64> {
-        if whole::is_needed(self.args, self.client).await {
+        if whole::is_needed(self.args, &self.options, self.client).await {
             return whole::run(self.args, self.client, &self.options, self.files, &self.skipped).await;
         }
         let env = self.client.env().clone();

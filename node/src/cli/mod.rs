@@ -24,6 +24,7 @@ mod history;
 mod http;
 mod index;
 mod inference;
+mod iri;
 mod json;
 mod load;
 mod local;

@@ -89,7 +89,6 @@ pub fn run(args: Args) -> Result<()> {
 }
 
 async fn revert_of(args: &Args, client: &Client, prefixes: &Prefixes) -> Result<Revert> {
-    let subset = args.facts.subset(prefixes)?;
     let (after, until) = match (args.transactions, args.to) {
         (Some(transactions), _) => transactions.versions(client).await?,
         (None, to) => {
@@ -101,6 +100,7 @@ async fn revert_of(args: &Args, client: &Client, prefixes: &Prefixes) -> Result<
             (after, client.named_version(When::Latest).await?)
         }
     };
+    let subset = args.facts.subset(client, prefixes, &[after, until].map(Position::Exact)).await?;
     let on_conflict = match (args.skip, args.force) {
         (true, _) => OnConflict::Skip,
         (_, true) => OnConflict::Force,

@@ -3,7 +3,7 @@
 pub mod hint;
 
 use anyhow::{Context, Result, bail};
-use beam_client::{Client, ClientError, Position, Statement};
+use beam_client::{Client, ClientError, Position, Settings, Statement};
 use beam_engine::{Written, decode};
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::Code;
@@ -59,14 +59,18 @@ fn is_file_name(argument: &str) -> bool {
 
 /// The prefixes that need no declaration: those of the database, and the common ones whose names it does not use.
 pub async fn known_prefixes(client: &Client, position: Position) -> Result<Prefixes> {
+    Ok(prefixes_of(client.settings(position).await?))
+}
+
+/// The same for settings that have been read.
+pub fn prefixes_of(settings: Settings) -> Prefixes {
     let mut prefixes = Prefixes::common();
     // The last declaration wins when several names have one namespace, and the empty name says least.
-    let (unnamed, named): (Vec<_>, Vec<_>) =
-        client.settings(position).await?.prefixes.into_iter().partition(|(name, _)| name.is_empty());
+    let (unnamed, named): (Vec<_>, Vec<_>) = settings.prefixes.into_iter().partition(|(name, _)| name.is_empty());
     for (name, namespace) in unnamed.iter().chain(named.iter().rev()) {
         prefixes.declare(name, namespace);
     }
-    Ok(prefixes)
+    prefixes
 }
 
 /// Why a text was refused, with places as its author sees them.

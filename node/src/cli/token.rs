@@ -1,15 +1,16 @@
 //! `beam token`: creates, lists and revokes the tokens of gateways.
 
+mod graphs;
+
 use super::http::LimitArgs;
 use super::{Output, runtime};
 use anyhow::{Context, Result, bail, ensure};
 use beam_gateway::tls::certificates;
 use beam_gateway::tokens;
 use beam_gateway::tokens::{Credential, Token, TokenLimits};
-use beam_rdf::convert::check_iri;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
-use beam_wire::message::scope::{GRAPHS_MAX, GraphSet};
+use beam_wire::message::scope::GraphSet;
 use beam_wire::{ClientRole, Name};
 use comfy_table::{Table, presets};
 use indicatif::HumanBytes;
@@ -29,7 +30,7 @@ pub struct Args {
 #[derive(clap::Subcommand)]
 enum Command {
     /// Create a token, and print its secret, which is not stored
-    Create(Create),
+    Create(Box<Create>),
     /// List all tokens with their rights and limits
     List {
         /// Output format
@@ -50,7 +51,8 @@ struct Create {
     /// What it may do
     #[arg(long, value_enum, default_value_t = Role::Reader)]
     role: Role,
-    /// Only this graph can be read: an IRI, `default` or `none`; may be repeated. Graphs of --write can be read, too
+    /// Only this graph can be read: an IRI, a prefixed name, `default` or `none`; may be repeated.
+    /// Graphs of --write can be read, too
     #[arg(long, value_name = "GRAPH")]
     read: Vec<String>,
     /// Only this graph can be written, instead of all that can be read; may be repeated
@@ -70,6 +72,8 @@ struct Create {
     /// Time limit for reading or writing a whole graph
     #[arg(long = "transfer-timeout", value_name = "SECONDS", value_parser = milliseconds)]
     transfer_timeout_ms: Option<NonZero<u32>>,
+    #[command(flatten, next_help_heading = "The database (only for prefixed names)")]
+    database: graphs::Database,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -86,7 +90,7 @@ enum Role {
 
 pub fn run(Args { tokens: file, command }: Args) -> Result<()> {
     match command {
-        Command::Create(args) => create(&file, args),
+        Command::Create(args) => create(&file, *args),
         Command::List { output } => list(&tokens::read(&file)?, output),
         Command::Revoke { name } => {
             tokens::change(&file, |tokens| {
@@ -105,7 +109,18 @@ pub fn run(Args { tokens: file, command }: Args) -> Result<()> {
 }
 
 fn create(file: &Path, args: Create) -> Result<()> {
-    let Create { name, role, mut read, write, federate, certificate, limits, timeout_ms, transfer_timeout_ms } = args;
+    let Create {
+        name,
+        role,
+        mut read,
+        write,
+        federate,
+        certificate,
+        limits,
+        timeout_ms,
+        transfer_timeout_ms,
+        database,
+    } = args;
     let monitor = role == Role::Monitor;
     if monitor {
         let has_rights = !read.is_empty() || !write.is_empty() || federate;
@@ -118,9 +133,7 @@ fn create(file: &Path, args: Create) -> Result<()> {
         Role::Admin => ClientRole::Admin,
     };
     ensure!(write.is_empty() || role >= ClientRole::Writer, "a reader writes no graph: add --role writer");
-    if !read.is_empty() {
-        read.extend(write.clone());
-    }
+    let (read, write) = database.rights(&read, &write)?;
     let (credential, secret) = match certificate {
         Some(file) => (Credential::of_certificate(&certificates(&file)?[0]), None),
         None => {
@@ -131,16 +144,7 @@ fn create(file: &Path, args: Create) -> Result<()> {
     };
     let LimitArgs { queries, memory_bytes, body_bytes } = limits;
     let limits = TokenLimits { queries, timeout_ms, transfer_timeout_ms, memory_bytes, body_bytes };
-    let token = Token {
-        name: name.clone(),
-        credential,
-        role,
-        read: graphs(read)?,
-        write: graphs(write)?,
-        federate,
-        monitor,
-        limits,
-    };
+    let token = Token { name: name.clone(), credential, role, read, write, federate, monitor, limits };
     tokens::change(file, |tokens| {
         if let Some(Token { name, .. }) =
             tokens.iter().find(|other| other.name == name || other.credential == token.credential)
@@ -156,20 +160,6 @@ fn create(file: &Path, args: Create) -> Result<()> {
         println!("{secret}");
     }
     Ok(())
-}
-
-/// None, for all graphs, if none is named.
-fn graphs(names: Vec<String>) -> Result<Option<GraphSet>> {
-    let mut graphs = GraphSet::default();
-    for name in &names {
-        match name.as_str() {
-            "none" => {}
-            "default" => graphs.default = true,
-            iri => _ = graphs.named.insert(check_iri(iri).map_err(anyhow::Error::msg)?.into_string()),
-        }
-    }
-    ensure!(graphs.named.len() <= GRAPHS_MAX, "a token names at most {GRAPHS_MAX} graphs");
-    Ok((!names.is_empty()).then_some(graphs))
 }
 
 fn milliseconds(seconds: &str) -> Result<NonZero<u32>> {

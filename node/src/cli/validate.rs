@@ -1,13 +1,15 @@
 //! `beam validate`: checks a version against SHACL shapes, and prints the report.
 
 use super::connect::Connection;
+use super::iri::{GraphUse, IriOption, iri_of};
 use super::query::position_of;
 use super::{runtime, sparql, table};
-use anyhow::{Result, bail, ensure};
-use beam_client::{Client, DEFAULT_GRAPH, Position, SHAPES_GRAPH, Statement, Term, ValidationReport, ValidationResult};
+use anyhow::{Context, Result, bail, ensure};
+use beam_client::{Client, Position, SHAPES_GRAPH, Statement, Term, ValidationReport, ValidationResult};
 use beam_rdf::format::Format as RdfFormat;
 use beam_rdf::prefixes::Prefixes;
 use beam_rdf::write::Triples;
+use beam_wire::own::own_statement;
 use beam_wire::shacl::{RESULTS_MAX, SH};
 use std::io::Write;
 use std::path::PathBuf;
@@ -17,7 +19,7 @@ pub struct Args {
     /// An RDF file with shapes; may be repeated. By default, the shapes of the database
     #[arg(long, value_name = "FILE")]
     shapes: Vec<PathBuf>,
-    /// Check only this graph: an IRI, or `default`. By default, all graphs together
+    /// Check only this graph: an IRI, a prefixed name or `default`. By default, all graphs together
     #[arg(long, value_name = "GRAPH")]
     graph: Option<String>,
     /// The version to check, as in `beam query`
@@ -52,12 +54,14 @@ pub fn run(args: Args) -> Result<()> {
         }
         declared.extend(quads.progress().prefixes());
     }
-    let graph = args
-        .graph
-        .as_deref()
-        .map(|graph| if graph == "default" { DEFAULT_GRAPH } else { graph.trim_matches(['<', '>']) });
+    let graph = args.graph.as_deref().map(IriOption::parse_graph).transpose().context("--graph")?;
     runtime()?.block_on(args.connection.with_client(async |client| {
         let position = position_of(&args.at, client).await?;
+        let graph = match &graph {
+            Some(graph) => Some(graph.graph(client, &[position], GraphUse::Ordinary).await.and_then(iri_of)?),
+            None => None,
+        };
+        let graph = graph.as_deref();
         if args.shapes.is_empty() {
             shapes = client.graph(Some(&Term::Iri(SHAPES_GRAPH.into())), position).await?.all().await?.triples;
             ensure!(!shapes.is_empty(), "the database has no shapes: name a file with --shapes");
@@ -76,10 +80,11 @@ pub fn run(args: Args) -> Result<()> {
     }))
 }
 
-/// A misspelt graph conforms to most shapes.
+/// An empty database or default graph conforms to most shapes.
 async fn say_that_it_conforms(client: &Client, graph: Option<&str>, position: Position) -> Result<()> {
     let from = graph.map(|iri| format!("FROM <{iri}>")).unwrap_or_default();
-    let any_fact = Statement::new(format!("ASK {from} {{ ?s ?p ?o }}")).union_default_graph(true).infer(false);
+    let sparql = own_statement(&format!("ASK {from} {{ ?s ?p ?o }}"));
+    let any_fact = Statement::new(sparql).union_default_graph(true).infer(false);
     let is_empty = client.query_statement(&any_fact, position).await?.boolean() == Some(false);
     eprintln!("The data conforms{}.", if is_empty { ", but it has no facts" } else { "" });
     Ok(())

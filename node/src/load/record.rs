@@ -9,6 +9,7 @@ use beam_client::{Client, ClientError};
 use beam_rdf::batch::Mark;
 use beam_rdf::write::text;
 use beam_wire::message::api::Shape;
+use beam_wire::own::own_statement;
 use beam_wire::{Code, Epoch, LogIndex, Position, Term, Version};
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -64,7 +65,7 @@ impl Record {
     pub async fn is_in(&self, client: &Client) -> Result<bool, ClientError> {
         let (Some((epoch, index)), Some(ask)) = (self.version, &self.ask) else { return Ok(false) };
         let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
-        match client.query_all(ask, Position::AtLeast(version)).await {
+        match client.query_all(&own_statement(ask), Position::AtLeast(version)).await {
             Ok(answer) => Ok(answer.shape == Shape::Boolean(true)),
             Err(error) if matches!(error.code(), Some(Code::Ahead | Code::WrongEpoch)) => Ok(false),
             Err(error) => Err(error),

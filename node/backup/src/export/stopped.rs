@@ -183,6 +183,16 @@ impl StoppedViews {
         Ok(batch.facts.iter().map(triple).collect())
     }
 
+    /// Whether a graph has a fact. It reads the ids of all facts. `goes_on` may end that.
+    pub fn has_graph(&self, at: Version, graph: TermId, goes_on: impl Fn() -> bool) -> Result<bool, StoppedError> {
+        let mut is_found = false;
+        self.for_each_fact(at, |fact, is_pause| {
+            is_found |= fact.graph == graph;
+            if is_pause && !goes_on() { Err(StoppedError::Interrupted) } else { Ok(()) }
+        })?;
+        Ok(is_found)
+    }
+
     fn batch(&self, at: Version) -> Result<Batch<'_>, StoppedError> {
         let dictionaries = self.whole_space(Space::Term, at)?;
         Ok(Batch { dictionaries, facts: Vec::new(), terms: HashMap::new(), bytes: 0 })

@@ -34,11 +34,11 @@ impl Bulk for BulkTransaction {
 }
 
 /// Whether a load is one transaction. One that begins while no view answers goes in batches, which can wait for the cluster.
-pub async fn is_needed(args: &Args, client: &Client) -> bool {
+pub async fn is_needed(args: &Args, options: &Options, client: &Client) -> bool {
     if args.replace || args.batch.is_some() {
         return args.replace;
     }
-    if args.graph.as_deref() == Some(SHAPES_GRAPH) {
+    if options.graph == Some(Term::Iri(SHAPES_GRAPH.into())) {
         return true;
     }
     let any_shape = format!("SELECT ?p {{ GRAPH <{SHAPES_GRAPH}> {{ ?s ?p ?o }} }} LIMIT 1");
