@@ -65,6 +65,12 @@ fn quoted(text: &str) -> String {
     format!("\"{}\"", escaped(&text.replace('\\', "\\\\").replace('"', "\\\"")))
 }
 
+/// A message that a terminal shows as it is, whatever it quotes. Line breaks and tabs stay.
+pub fn printable(message: &str) -> String {
+    let line = |line: &str| Vec::from_iter(line.split('\t').map(escaped)).join("\t");
+    Vec::from_iter(message.split('\n').map(line)).join("\n")
+}
+
 /// The text with escapes for what is invisible, as Turtle has them.
 fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());

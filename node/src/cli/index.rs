@@ -2,6 +2,7 @@
 
 use super::connect::Connection;
 use super::iri::{IriOption, iri_of};
+use super::logging::note;
 use super::sparql::prefixes_of;
 use super::{Output, runtime};
 use anyhow::{Context, Result, ensure};
@@ -179,7 +180,7 @@ fn state(percent: Option<u64>) -> String {
 fn warn_of_silent(indexes: &Indexes) {
     for (node, answer) in &indexes.nodes {
         if let Err(why) = answer {
-            eprintln!("warning: the indexes of {node} are not known: {why}");
+            note(format_args!("warning: the indexes of {node} are not known: {why}"));
         }
     }
 }

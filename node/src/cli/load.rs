@@ -7,6 +7,7 @@ mod whole;
 
 use super::connect::Connection;
 use super::iri::{GraphUse, IriOption, iri_of};
+use super::logging::note;
 use super::plural::count;
 use super::signals::stop_signal;
 use super::{Exit, runtime};
@@ -222,7 +223,7 @@ async fn read_iris(args: &Args, client: &Client, options: &mut Options) -> Resul
 fn name_others(others: &[PathBuf]) {
     const NAMED: usize = 10;
     for path in others.iter().take(NAMED) {
-        eprintln!("{}: not loaded, its name shows no RDF format", path.display());
+        note(format_args!("{}: not loaded, its name shows no RDF format", path.display()));
     }
     if others.len() > NAMED {
         eprintln!("and {} other files are not loaded", others.len() - NAMED);
@@ -326,7 +327,7 @@ impl<'a> Load<'a> {
             Event::Waiting(error) if !waits => {
                 waits = true;
                 let limit = patience.as_secs_f64();
-                bar.suspend(|| eprintln!("the cluster can't commit now: {error}. Waiting, at most {limit} s"));
+                bar.suspend(|| note(format_args!("the cluster can't commit now: {error}. Waiting, at most {limit} s")));
             }
             Event::Waiting(_) => {}
         };
@@ -348,9 +349,9 @@ impl<'a> Load<'a> {
             self.shapes.insert(fact, graph)?;
             facts += 1;
         }
-        eprintln!("{name}: {}, {}", count(facts, "fact"), HumanBytes(progress.bytes()));
+        note(format_args!("{name}: {}, {}", count(facts, "fact"), HumanBytes(progress.bytes())));
         if facts + before == 0 && !progress.is_only_context() {
-            eprintln!("warning: {name} has no facts");
+            note(format_args!("warning: {name} has no facts"));
         }
         self.found.report(self.client, &name, &progress).await;
         Ok(facts)
@@ -369,7 +370,7 @@ impl<'a> Load<'a> {
             return Ok(Open { batches, bar, ..open });
         }
         bar.finish_and_clear();
-        eprintln!("{}: has changed since the interruption, and is loaded from its beginning", open.name);
+        note(format_args!("{}: has changed since the interruption, and is loaded from its beginning", open.name));
         self.journal.restart_file();
         self.open_at(path, None)
     }

@@ -1,5 +1,9 @@
 //! What a process writes to stderr: as text, or as one JSON object a line.
+//!
+//! An error may quote data, a file or another server. So errors and warnings are printed here, which escapes what a
+//! terminal would take for a command.
 
+use beam_rdf::readable::printable;
 use std::collections::BTreeSet;
 use std::io::{IsTerminal, Write};
 use std::sync::OnceLock;
@@ -84,9 +88,10 @@ fn moved_targets(target: &str) -> Vec<String> {
 
 /// Writes a line, whatever the log level. A node goes on without a reader.
 pub fn note(line: impl std::fmt::Display) {
+    let line = printable(&line.to_string());
     match FORMAT.get() {
         Some(LogFormat::Json) => {
-            tracing::info!(target: "beam::process", "{}", line.to_string().trim().trim_start_matches("beam: "))
+            tracing::info!(target: "beam::process", "{}", line.trim().trim_start_matches("beam: "))
         }
         _ => drop(writeln!(std::io::stderr(), "{line}")),
     }
@@ -94,6 +99,7 @@ pub fn note(line: impl std::fmt::Display) {
 
 /// Writes why the process ends.
 pub fn fatal(why: &str) {
+    let why = printable(why);
     match FORMAT.get() {
         Some(LogFormat::Json) => tracing::error!(target: "beam::process", "{why}"),
         _ => eprintln!("beam: {why}"),

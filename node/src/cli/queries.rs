@@ -1,6 +1,7 @@
 //! `beam status --queries` and `beam cancel`.
 
 use super::connect::Connection;
+use super::logging::note;
 use super::{Output, runtime};
 use anyhow::{Context, Result, ensure};
 use beam_control::health::excerpt;
@@ -76,7 +77,7 @@ async fn ask(connection: &Connection, cancel: Option<u64>) -> Result<Vec<(Name, 
     for (api, answer) in apis.iter().zip(asked) {
         match answer.context("it does not answer").flatten() {
             Ok(queries) => answers.push(queries),
-            Err(error) => eprintln!("warning: the queries of {} are unknown: {error}", api.node),
+            Err(error) => note(format_args!("warning: the queries of {} are unknown: {error}", api.node)),
         }
     }
     ensure!(!answers.is_empty(), "no api node has answered: see `beam status`");

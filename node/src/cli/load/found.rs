@@ -1,5 +1,6 @@
 //! What a file has apart from its facts: prefixes to keep, and things that its user should know.
 
+use crate::cli::logging::note;
 use beam_client::Client;
 use beam_rdf::read::Progress;
 use std::collections::HashSet;
@@ -15,19 +16,21 @@ impl Found {
     /// Keeps the prefixes of a file that is loaded, and prints its warnings.
     pub async fn report(&mut self, client: &Client, name: &str, file: &Progress) {
         if file.has_relative_iris() {
-            eprintln!("{name}: relative IRIs are relative to the URL of the file; `beam load --base IRI` changes that");
+            note(format_args!(
+                "{name}: relative IRIs are relative to the URL of the file; `beam load --base IRI` changes that"
+            ));
         }
         let keys: Vec<String> = file.ignored_keys().iter().map(|key| format!("{key:?}")).collect();
         if !keys.is_empty() {
-            eprintln!(
+            note(format_args!(
                 "warning: {name}: keys and names that have no meaning in this JSON-LD were skipped with their values: {}",
                 keys.join(", ")
-            );
+            ));
         }
         let mut prefixes = file.prefixes();
         prefixes.retain(|(prefix, _)| self.offered.insert(prefix.clone()));
         if let Err(error) = client.add_prefixes(prefixes).await {
-            eprintln!("warning: the facts of {name} are loaded, but its prefixes were not kept: {error}");
+            note(format_args!("warning: the facts of {name} are loaded, but its prefixes were not kept: {error}"));
         }
     }
 }

@@ -1,6 +1,7 @@
 //! How far this command is: kept on disk, so that it goes on there when it is run again.
 
 use crate::cli::connect::Connection;
+use crate::cli::logging::note;
 use crate::cli::plural::count;
 use crate::load::record::{Record, RecordFile, directory};
 use anyhow::Result;
@@ -47,7 +48,9 @@ impl Journal {
             None | Some(Ok(None)) => return Ok(()),
             Some(Ok(Some(found))) => found,
             Some(Err(error)) => {
-                eprintln!("warning: the record of an interrupted load can't be read ({error}): loading everything");
+                note(format_args!(
+                    "warning: the record of an interrupted load can't be read ({error}): loading everything"
+                ));
                 return Ok(());
             }
         };
@@ -125,7 +128,7 @@ impl Journal {
     /// The load doesn't need the record, so an error is only a warning.
     fn check(&mut self, done: io::Result<()>) {
         if let Err(error) = done {
-            eprintln!("warning: after an interruption, this load will not go on where it was: {error}");
+            note(format_args!("warning: after an interruption, this load will not go on where it was: {error}"));
             self.file = None;
         }
     }

@@ -16,6 +16,7 @@ use super::connect::Connection;
 use super::query::Format;
 use super::sparql::Visible;
 use super::{Exit, causes, runtime};
+use crate::cli::logging::note;
 use anyhow::{Context, Result};
 use input::{Input, Splitter, What};
 use prompt::{Prompt, Read};
@@ -86,7 +87,7 @@ fn at_prompt(runtime: &Runtime, session: &mut Session) -> Result<()> {
                     break;
                 }
                 Err(error) => {
-                    eprintln!("{}", causes(&error));
+                    note(causes(&error));
                     break;
                 }
             }
@@ -125,7 +126,7 @@ fn from_pipe(runtime: &Runtime, session: &mut Session, keep_going: bool) -> Resu
                     if !keep_going {
                         return Err(error);
                     }
-                    eprintln!("{}", causes(&error));
+                    note(causes(&error));
                     failed += 1;
                 }
             }

@@ -4,6 +4,7 @@ use super::input::Enter;
 use super::names::{self, Wanted};
 use super::session::{Declared, is_valid};
 use super::words;
+use crate::cli::logging::note;
 use crate::cli::sparql::known_prefixes;
 use anyhow::{Context as _, Result};
 use beam_client::{Client, Position};
@@ -66,14 +67,14 @@ impl Prompt {
         let history = state_directory().and_then(|directory| match private_file(&directory, "history") {
             Ok(history) => Some(history),
             Err(error) => {
-                eprintln!("no history is kept: {}: {error}", directory.display());
+                note(format_args!("no history is kept: {}: {error}", directory.display()));
                 None
             }
         });
         if let Some(history) = &history
             && let Err(error) = editor.load_history(history)
         {
-            eprintln!("cannot read {}: {error}", history.display());
+            note(format_args!("cannot read {}: {error}", history.display()));
         }
         Ok(Prompt { editor, history })
     }
@@ -102,7 +103,7 @@ impl Prompt {
         if let Some(history) = self.history.as_ref().filter(|_| is_new)
             && let Err(error) = self.editor.append_history(history)
         {
-            eprintln!("cannot write {}: {error}", history.display());
+            note(format_args!("cannot write {}: {error}", history.display()));
             self.history = None;
         }
         Ok(Read::Text(text))
