@@ -195,7 +195,7 @@ mod tests {
             let Action::Filter(condition) = join.steps.pop().unwrap().action else { panic!("the filter is last") };
             join.steps[0].action = Action::Provider(Box::new(Ranks { needs, rank, condition }));
             let batches: Vec<Batch> = plan.root.run(cx, Batch::of(1), &Bits::default()).try_collect().await?;
-            let lines = explain(cx, &plan, 0, cx.options.env.now()).await?;
+            let lines = explain(cx, &plan).await?;
             Ok((batches.iter().map(|batch| batch.len).sum(), lines[2].label.clone()))
         }))
     }

@@ -2,6 +2,7 @@
 
 use crate::BEAM;
 use crate::serve::serve;
+use beam_client::SHAPES_GRAPH;
 use beam_testbed::Home;
 use beam_testbed::output::{fails, succeeds, text};
 use serde_json::Value;
@@ -48,4 +49,35 @@ fn a_dropped_graph_is_found_read_and_brought_back() {
     assert_eq!(json("verify --checksum")["checksum"], checksum);
     assert_ne!(json(&format!("verify --checksum --at {dropped}"))["checksum"], checksum);
     assert!(succeeds(&run(&format!("revert {dropped}..latest"))).contains("nothing to undo"));
+
+    shapes_and_settings_come_back_for_an_admin(&home);
+}
+
+fn shapes_and_settings_come_back_for_an_admin(home: &Home) {
+    let run = |line: &str| home.run(&Vec::from_iter(line.split(' ')));
+    let commit = |update: &str| {
+        let output = succeeds(&home.run(&["update", update]));
+        output.split([' ', ':']).find(|word| word.starts_with("1.")).unwrap().to_owned()
+    };
+    let second_age = "INSERT DATA { ex:ann ex:age 50 }";
+    let shape = "ex:S sh:targetNode ex:ann ; sh:property [ sh:path ex:age ; sh:maxCount 1 ]";
+    commit(&format!("INSERT DATA {{ GRAPH <{SHAPES_GRAPH}> {{ {shape} }} }}"));
+    let dropped = commit(&format!("DROP GRAPH <{SHAPES_GRAPH}>"));
+    fails(&run(&format!("revert {dropped} --yes --client writer")), 5, &["4 changes of the shapes", SHAPES_GRAPH]);
+    fails(&run(&format!("revert {dropped} --yes --client writer --graph {SHAPES_GRAPH}")), 5, &["only admins"]);
+
+    commit(second_age);
+    fails(&run(&format!("revert {dropped} --plan")), 1, &["would be refused", "conform"]);
+    fails(&run(&format!("revert {dropped} --yes")), 1, &["conform"]);
+    let deleted = commit(&second_age.replace("INSERT", "DELETE"));
+    assert!(succeeds(&run(&format!("revert {dropped} --plan"))).contains("inserts 4 facts"));
+    assert!(succeeds(&run(&format!("revert {dropped} --yes"))).contains("4 facts inserted"));
+    fails(&home.run(&["update", second_age]), 1, &["conform"]);
+    fails(&run(&format!("revert {deleted} --plan --client writer")), 1, &["would be refused"]);
+
+    let settings = succeeds(&run("config list"));
+    let dropped = commit("DROP GRAPH <urn:beam:config>");
+    assert_ne!(succeeds(&run("config list")), settings);
+    succeeds(&run(&format!("revert {dropped} --yes")));
+    assert_eq!(succeeds(&run("config list")), settings);
 }

@@ -6,6 +6,7 @@ mod demo;
 mod files;
 mod growing;
 mod history;
+mod iris;
 mod queries;
 mod serve;
 

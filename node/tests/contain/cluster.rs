@@ -74,6 +74,12 @@ impl Cluster {
         self.processes.kill(&name(node)).unwrap();
     }
 
+    /// Whether the file in which a node keeps suspected queries has a text.
+    pub fn has_stored(&self, node: &str, text: &str) -> bool {
+        let bytes = std::fs::read(self.processes.home.data_of(node).join("quarantine")).unwrap();
+        String::from_utf8_lossy(&bytes).contains(text)
+    }
+
     pub fn delete_data(&self, node: &str) {
         std::fs::remove_dir_all(self.processes.home.data_of(node)).unwrap();
     }

@@ -1,4 +1,5 @@
-//! Queries that meet a bug, in clusters of real processes. The bugs are functions that only tests have: they abort, spin or allocate.
+//! Queries that meet a bug, in clusters of real processes. The bugs are functions that only tests have: they abort, panic,
+//! spin or allocate.
 
 mod cluster;
 
@@ -58,6 +59,18 @@ fn a_query_that_aborts_ends_two_views_and_is_refused_until_it_is_allowed() {
     cluster.run("api-1");
     fails(&cluster.beam(&["query", &query]), 1, &[&format!("api-1: {QUARANTINED}")]);
 
+    // With other options, the same text is another query. Its plan calls no function.
+    succeeds(&cluster.beam(&["query", "--explain", "--infer", &query]));
+
+    // Erasing removes the text, also from a node that is down meanwhile, and keeps the quarantine.
+    let is_listed =
+        || succeeds(&cluster.beam(&["status", "--queries", "--json", "--timeout", "3"])).contains("fault:abort");
+    assert!(is_listed() && cluster.has_stored("log", &query) && cluster.has_stored("api-2", &query));
+    cluster.await_views();
+    assert!(succeeds(&cluster.beam(&["erase", "--yes"])).contains("the texts of requests on api-2"));
+    assert!(!is_listed() && !["log", "view-1", "api-1"].iter().any(|node| cluster.has_stored(node, &query)));
+    fails(&cluster.beam(&["query", &query]), 1, &[QUARANTINED]);
+
     // Without facts the query is harmless. A node that was down when it was allowed does not bring the quarantine back.
     succeeds(&cluster.beam(&["update", "CLEAR ALL"]));
     fails(&cluster.beam(&["allow", &id, "--client", "reader"]), 5, &["admin"]);
@@ -65,6 +78,7 @@ fn a_query_that_aborts_ends_two_views_and_is_refused_until_it_is_allowed() {
     cluster.kill("api-1");
     cluster.run("api-2");
     succeeds(&cluster.beam(&["query", &query]));
+    eventually("api-2 forgets the text").sees_blocking(|| cluster.has_stored("api-2", &query), |has| !has).unwrap();
     assert_eq!((cluster.quarantined().len(), cluster.ended().len()), (0, 0));
 }
 
@@ -115,17 +129,21 @@ fn views_on_which_a_query_spins_end_themselves() {
 }
 
 #[test]
-fn a_slow_query_is_not_a_failed_cluster() {
+fn a_slow_or_panicking_query_is_not_a_failed_cluster() {
     let mut cluster = Cluster::start(&[("view", VIEW, None), ("api", API, None)]);
     let (query, update) = (format!("ASK {{ {ENDLESS} }}"), format!("INSERT {{ ?a ?b 1 }} WHERE {{ {ENDLESS} }}"));
     fails(&cluster.beam(&["query", "--timeout", "2", &query]), 4, &["the query exceeded its time limit of 2 s"]);
-    // If the api node notices the deadline before the client does, it is known that nothing was committed.
-    let output = cluster.beam(&["update", "--timeout", "2", &update]);
-    let code = if output.status.code() == Some(4) { 4 } else { 1 };
-    fails(&output, code, &["the update exceeded its time limit of 2 s"]);
-    for (operation, text, expected) in [("query", &query, &[503][..]), ("update", &update, &[503, 504])] {
+    fails(&cluster.beam(&["update", "--timeout", "2", &update]), 4, &["the update exceeded its time limit of 2 s"]);
+    for (operation, text) in [("query", &query), ("update", &update)] {
         let (status, problem) = cluster.http(operation, text, 2);
-        assert!(expected.contains(&status) && problem.contains("time limit"), "{status} {problem}");
+        assert!(status == 503 && problem.contains("time limit"), "{status} {problem}");
+    }
+
+    let panicking_update = format!("DELETE {{ ?s <urn:p> ?o }} WHERE {{ {} }}", calling("panic"));
+    for (operation, text) in [("query", select("panic")), ("update", panicking_update)] {
+        fails(&cluster.beam(&[operation, &text]), 1, &["panicked twice"]);
+        let (status, problem) = cluster.http(operation, &text, 30);
+        assert!(status == 500 && problem.contains("panicked twice"), "{status} {problem}");
     }
     assert_eq!((cluster.quarantined().len(), cluster.ended().len()), (0, 0));
 

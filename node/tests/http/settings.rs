@@ -1,9 +1,11 @@
 //! The settings of the database over HTTP: the union of all graphs, and prefixes.
 
-use crate::cluster::{Expect, Home, becomes};
+use crate::cluster::{Expect, Home, Server, becomes};
 use reqwest::Method;
+use serde_json::json;
 
 const VALUES: &str = "SELECT ?o { ?s <urn:p> ?o }";
+const TURN_UNION_OFF: &str = "/api/settings?union-default-graph=false";
 const SETTINGS: &str = "graph=urn:beam:config";
 
 #[test]
@@ -11,6 +13,8 @@ fn the_union_follows_parameter_and_setting_and_only_admins_change_that() {
     let home = Home::small();
     let (admin, writer) = (home.token("root --role admin"), home.token("bob --role writer"));
     let confined = home.token("shop --role writer --read urn:g");
+    let confined_admin = home.token("lead --role admin --read urn:g");
+    let monitors = [home.token("watch --role monitor"), home.token("scrape --role admin --read none")];
     let (all, beam) = (home.dev(), home.gateway("--tokens tokens.json --client admin"));
     let quads = "<urn:a> <urn:p> 0 . <urn:g> { <urn:a> <urn:p> 1 } <urn:h> { <urn:a> <urn:p> 2 }";
     all.post("/store", "application/trig", quads).expect(204);
@@ -48,5 +52,44 @@ fn the_union_follows_parameter_and_setting_and_only_admins_change_that() {
     for request in [all.get("/store?graph=urn:g"), all.query("CONSTRUCT WHERE { ?s ?p ?o }")] {
         let turtle = request.expect(200).text();
         assert!(turtle.contains("kept:a kept:p kept:b") && turtle.contains("<http://private.test/a>"), "{turtle}");
+    }
+    for path in ["/api/settings", "/store?graph=urn:g"] {
+        let has_prefix = |token: &str| {
+            let text = beam.get(path).bearer_auth(token).expect(200).text();
+            text.contains("kept:") || text.contains("\"kept\"")
+        };
+        assert!(has_prefix(&writer) && !has_prefix(&confined), "{path}");
+    }
+    monitors.iter().for_each(|token| a_monitor_changes_nothing(&beam, token));
+    let refusal = beam.update(&update).bearer_auth(&confined_admin).refused(403, "urn:beam:config");
+    assert!(!refusal.text().contains("only admins"));
+    beam.request(Method::POST, TURN_UNION_OFF).bearer_auth(&confined_admin).refused(403, "urn:beam:config");
+
+    let version = || values("").expect(200).header("beam-version").to_owned();
+    let revert = format!("/api/revert?after={}", version());
+    beam.request(Method::POST, TURN_UNION_OFF).bearer_auth(&admin).expect(200);
+    let keyed = || beam.update("INSERT DATA { <urn:a> <urn:p> 3 }").header("idempotency-key", "b").bearer_auth(&admin);
+    keyed().expect(204);
+    let revert_by = |token: &str| beam.request(Method::POST, &revert).bearer_auth(token).expect(200).json();
+    assert_eq!(revert_by(&writer)["not_undone"], json!([{ "graph": "<urn:beam:config>", "changes": 2 }]));
+    assert_eq!(values("").rows(), "0");
+    assert_eq!(revert_by(&admin)["not_undone"], json!([]));
+    assert_eq!(keyed().expect(204).header("idempotent-replayed"), "true");
+    assert_eq!(values("").rows(), "0 1 2");
+}
+
+fn a_monitor_changes_nothing(beam: &Server, token: &str) {
+    for path in ["/metrics", "/api/status", "/api/activity"] {
+        beam.get(path).bearer_auth(token).expect(200);
+    }
+    assert_eq!(beam.query(VALUES).bearer_auth(token).rows(), "");
+    for change in [
+        beam.request(Method::POST, TURN_UNION_OFF),
+        beam.request(Method::POST, "/api/datacenters/va/stop"),
+        beam.request(Method::POST, "/api/revert?after=1"),
+        beam.put(SETTINGS, ""),
+        beam.update("CLEAR ALL").header("idempotency-key", "a"),
+    ] {
+        change.bearer_auth(token).refused(403, "permission denied");
     }
 }

@@ -35,6 +35,7 @@ fn a_report_has_no_value_of_a_hidden_graph() {
         assert_eq!(validation.bearer_auth(token).expect(200).text().contains("secret"), sees_all);
     }
     beam.post("/shacl?graph=urn:hidden", "text/turtle", SHAPES).bearer_auth(&own).refused(403, "urn:hidden");
+    beam.post("/shacl?graph=urn:own", "text/turtle", SHAPES).bearer_auth(&own).refused(404, "urn:own");
     std::fs::write(home.path("car.ttl"), car).unwrap();
     assert!(home.run("load car.ttl").unwrap_err().contains("must be at most 9"));
     assert_eq!(open.query("SELECT ?g { GRAPH ?g { ?s ?p ?o } }").rows(), "urn:hidden");

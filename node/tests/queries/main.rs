@@ -1,8 +1,10 @@
 //! Queries on clusters in this process, with tiny sizes.
 
 mod cluster;
+mod confined;
 mod differential;
 mod inference;
+mod panics;
 mod search;
 mod shapes;
 mod union;

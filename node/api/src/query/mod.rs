@@ -228,7 +228,9 @@ impl Queries {
             exposure.set_evaluating(true);
             // The result of a transaction's query is checked by the hashes of what it has read, so it need not be repeatable.
             let repeatable = matches!(position, Position::Exact(_)) && !reads;
-            let tally = if wanted == Wanted::Analysis { Tally::detailed() } else { Tally::default() };
+            // The size of a reply may depend on facts that the caller may not read.
+            let shows_traffic = wanted == Wanted::Analysis && scope.read.is_none();
+            let tally = if shows_traffic { Tally::detailed() } else { Tally::default() };
             let memory_bytes_max = limits.memory_bytes_max;
             let source = Lookups { tally, memory_bytes_max, exposure: Some(exposure), ..self.sources.at(at, deadline) };
             let data = Remote { source: &source, facts_max: limits.facts_max, sizes: source.fanout.sizes().clone() };
