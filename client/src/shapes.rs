@@ -33,7 +33,7 @@ impl Client {
     /// Runs a [`Statement::validation`], and returns its whole report.
     ///
     /// # Errors
-    /// As [`Client::query_all`]; [`beam_wire::Code::Invalid`] if a shape is ill-formed, or the named graph has no facts.
+    /// As [`Client::query_all`]; [`beam_wire::Code::Invalid`] if a shape is ill-formed, or the graph is missing.
     pub async fn validate(&self, validation: &Statement, position: Position) -> Result<ValidationReport, ClientError> {
         let query = |client: Client| async move { client.query_statement(validation, position).await?.all().await };
         Ok(ValidationReport { triples: self.for_one_call().until_complete(query).await?.triples })

@@ -104,6 +104,8 @@ pub struct Context<'a> {
     /// All that the query reads is one whole named graph, from other nodes. The graph is then looked up before its size is known.
     pub reads_one_graph: bool,
     pub statistics: Statistics,
+    /// It runs a fragment for a caller who may read only some graphs.
+    pub is_confined_fragment: bool,
     /// None without inference.
     pub schema: Option<Arc<Schema>>,
     pub reads: Option<Mutex<Reads>>,
@@ -144,6 +146,7 @@ impl<'a> Context<'a> {
             reads: options.reads.take().map(Mutex::new),
             now: options.env.unix_time(),
             base: None,
+            is_confined_fragment: false,
             effort: Effort::default(),
             batch_rows: options.env.sizes().get(Size::BatchRows),
             batches: Mutex::new((0, memory.hold("the rows between its steps"))),

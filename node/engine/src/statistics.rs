@@ -33,6 +33,9 @@ const FREQUENT_OBJECTS: u64 = 16;
 const COUNTED_PATTERNS_MAX: usize = 64;
 const COUNTED_FACTS_MAX: usize = 4096;
 
+/// A fragment carries no rights. So that of a confined caller ends with this comment, which older views ignore.
+pub const CONFINED: &str = " # confined";
+
 /// A triple pattern that needs statistics.
 pub struct Estimated {
     slots: [Slot; 3],
@@ -177,7 +180,7 @@ impl Statistics {
     async fn narrow(&mut self, cx: &Context<'_>, estimated: &[Estimated], patterns: &[Pattern]) -> Result<()> {
         let narrowed = || estimated.iter().enumerate().filter_map(|(i, triple)| Some((i, triple.objects.as_ref()?)));
         // Estimates would show the values in graphs that the caller may not read.
-        let sampled_max = if cx.options.limits.rights.may_read(GraphPattern::Any) { SAMPLED_MAX } else { 0 };
+        let sampled_max = if is_confined(cx) { 0 } else { SAMPLED_MAX };
         let predicates = Vec::from_iter(narrowed().filter_map(|(i, _)| patterns[i].predicate).take(sampled_max));
         let samples = if predicates.is_empty() { Vec::new() } else { cx.data.samples(predicates).await? };
         let mut samples = samples.into_iter();
@@ -216,13 +219,24 @@ fn share(sample: &[TermId], ranges: &IdRanges) -> f64 {
     hits.max(SELECTIVITY) / sample.len().max(1) as f64
 }
 
+/// What follows the text of each fragment of a query.
+pub fn fragment_suffix(cx: &Context<'_>) -> &'static str {
+    if is_confined(cx) { CONFINED } else { "" }
+}
+
+fn is_confined(cx: &Context<'_>) -> bool {
+    cx.is_confined_fragment || !cx.options.limits.rights.may_read(GraphPattern::Any)
+}
+
 async fn ask(cx: &Context<'_>, asked: BTreeSet<Pattern>) -> Result<HashMap<Pattern, Estimate>> {
     let asked = Vec::from_iter(asked);
     let found = match cx.options.limits.rights.confinement() {
         _ if asked.is_empty() => Vec::new(),
-        None => cx.data.estimates(asked.clone()).await?,
-        Some(_) if cx.options.wanted == Wanted::Result => for_any_object(cx, &asked).await?,
-        Some(readable) => return Box::pin(in_graphs(cx, asked, &readable)).await,
+        Some(readable) if cx.options.wanted != Wanted::Result => {
+            return Box::pin(in_graphs(cx, asked, &readable)).await;
+        }
+        _ if is_confined(cx) => for_any_object(cx, &asked).await?,
+        _ => cx.data.estimates(asked.clone()).await?,
     };
     Ok(asked.into_iter().zip(found).collect())
 }

@@ -1,5 +1,5 @@
-//! Queries that meet a bug, in clusters of real processes. The bugs are functions that only tests have: they abort, panic,
-//! spin or allocate.
+//! Queries that meet a bug, in clusters of real processes. The bugs are functions that only tests have: they
+//! abort, panic, spin or allocate.
 
 mod cluster;
 

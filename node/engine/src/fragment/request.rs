@@ -246,7 +246,7 @@ impl<'a> Star<'a> {
         let ids: Vec<_> = (0..keys.len).flat_map(|row| terms.iter().map(move |terms| terms[row].0)).collect();
         let named = &cx.dataset.named;
         let fragment = Piece {
-            sparql: self.text.sparql(),
+            sparql: self.text.sparql() + crate::statistics::fragment_suffix(cx),
             default_graphs: self.default_graphs.map(Graphs::ids).unwrap_or_default(),
             named_graphs: (self.has_graph_variable || named.listed().is_some()).then(|| named.ids()),
             share: [ALL_ID_PREFIXES.start, ALL_ID_PREFIXES.end],

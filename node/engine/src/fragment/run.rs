@@ -35,6 +35,7 @@ pub fn execute_fragment<'a>(
         let query = Text::new(&fragment.sparql).fragment(&options.limits, &options.env).await?;
         let mut cx = Context::new(data, options, Dataset::of_fragment(fragment));
         cx.site = Site::Fragment;
+        cx.is_confined_fragment = fragment.sparql.ends_with(crate::statistics::CONFINED);
         let compiled = compile(&mut cx, &query.algebra).await?;
         cx.reads_all = wanted.limit.is_none();
         let var = |name: &String| compiled.names.iter().position(|own| own == name).ok_or_else(invalid);
