@@ -37,7 +37,13 @@ impl IriOption {
             check_prefix_name(prefix).is_ok() && !prefix.eq_ignore_ascii_case("urn") && !local.starts_with("//")
         };
         match text.split_once(':').filter(is_prefixed) {
-            Some((prefix, local)) => Ok(IriOption::Prefixed { prefix: prefix.into(), local: local.into() }),
+            Some((prefix, local)) => {
+                // As in SPARQL, a backslash may stand before punctuation.
+                let local = local.replace('\\', "");
+                let fits_any_namespace = parse_node(&format!("urn:{local}")).is_ok();
+                ensure!(fits_any_namespace, "invalid IRI {text:?}: it must have no spaces, nor any of <>\"{{}}|^`");
+                Ok(IriOption::Prefixed { prefix: prefix.into(), local })
+            }
             None => parse_node(text).map(IriOption::Whole).map_err(|why| anyhow!(why)),
         }
     }
@@ -76,8 +82,7 @@ impl IriOption {
     pub fn term(&self, prefixes: &Prefixes) -> Result<Term> {
         let IriOption::Prefixed { prefix, local } = self else { return self.as_written() };
         if let Some((_, namespace)) = prefixes.iter().find(|(name, _)| name == prefix) {
-            // As in SPARQL, a backslash may stand before punctuation.
-            return parse_node(&format!("{namespace}{}", local.replace('\\', ""))).map_err(|why| anyhow!(why));
+            return parse_node(&format!("{namespace}{local}")).map_err(|why| anyhow!(why));
         }
         let term = self.as_written()?;
         if let Err(why) = self.check_prefix(prefixes) {

@@ -35,6 +35,7 @@ fn a_prefixed_name_is_the_same_graph_in_all_commands() {
         succeeds(&run("token revoke t"));
     }
     fails(&run("validate --shapes s.ttl --graph ex:staff"), 1, &["<http://example.org/staff> does not exist"]);
+    fails(&run("export --graph ex:a|b"), 2, &["IRI"]);
     fails(&run("index add --no-wait --predicate ex:name"), 0, &["<http://example.org/name>"]);
     fails(&run("index add --predicate exx:name"), 1, &["no known prefix"]);
 
@@ -45,10 +46,8 @@ fn a_prefixed_name_is_the_same_graph_in_all_commands() {
 
     an_error_does_not_control_the_terminal(&home);
     server.stop().unwrap();
-    let entries = std::fs::read_dir(home.path().join("beam-data")).unwrap();
-    let node = entries.map(|entry| entry.unwrap().path()).find(|path| path.join("view").exists()).unwrap();
     for (name, iri) in names {
-        prints(&format!("export --data {} --graph {name}", node.display()), &format!("<{iri}> ."));
+        prints(&format!("export --data beam-data/nodes/dc1-1 --graph {name}"), &format!("<{iri}> ."));
     }
 }
 
