@@ -181,7 +181,8 @@ fn unavailable(after: &Duration, last: &Option<Box<(Name, CallError)>>) -> Strin
 
 /// The error of a request that an api node was still evaluating when its time was up.
 pub(crate) fn time_limit(what: &str, limit: Duration) -> CallError {
-    let limit = limit.as_secs_f64();
+    // A caller may pass on what is left of its own limit, to the nanosecond.
+    let limit = (limit.as_secs_f64() * 1e3).round() / 1e3;
     let advice = "make it cheaper, or allow it a longer timeout";
     CallError::never(Code::Deadline, format!("the {what} exceeded its time limit of {limit} s: {advice}"))
 }

@@ -7,9 +7,18 @@ use beam_wire::{CallError, Code};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use std::panic::AssertUnwindSafe;
+use std::time::Duration;
 use tokio::time::Instant;
 
-/// Runs a step of an update of which the log has nothing that can commit. `until` must leave time for the reply.
+/// The time that a step leaves for the reply: a round trip around the world, and a busy node's pause.
+const REPLY_WITHIN: Duration = Duration::from_millis(500);
+
+/// When a step that begins now is given up. It gets at least nine tenths of the time that is left.
+pub(crate) fn end_of_step(env: &Env, deadline: Instant) -> Instant {
+    deadline - REPLY_WITHIN.min(deadline.saturating_duration_since(env.now()) / 10)
+}
+
+/// Runs a step of an update of which the log has nothing that can commit. `until` is from [`end_of_step`].
 pub(crate) async fn before_writing<T>(
     env: &Env,
     until: Instant,

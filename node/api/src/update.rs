@@ -13,7 +13,7 @@
 use crate::settings::{Settings, SettingsWrite};
 use crate::source::Sources;
 use crate::transact::{Preconditions, Sender, Transactions, judge, too_large};
-use crate::unwritten::before_writing;
+use crate::unwritten::{before_writing, end_of_step};
 use crate::version::Versions;
 use crate::version::resolve::reason_by;
 use beam_engine::{ChangedFacts, Large, Limits, QueryError, Text, Update, Web, plan_update};
@@ -113,7 +113,7 @@ impl Updates {
         exposure.set_evaluating(true);
         let text = Text { sparql: &request.sparql, base: request.base_iri.as_deref(), dataset: scope.dataset.as_ref() };
         let limits = self.sources.limits_of(scope, exposure, deadline)?;
-        let parsed_by = reason_by(self.env.now(), deadline);
+        let parsed_by = end_of_step(&self.env, deadline);
         let limits = Limits { deadline: Some(parsed_by), ..limits };
         let update = before_writing(&self.env, parsed_by, text.update(&limits, &self.env).err_into().boxed()).await?;
         exposure.set_evaluating(false);
@@ -284,7 +284,7 @@ impl Updates {
         exposure.set_evaluating(true);
         let mut limits =
             Limits { entry_facts_max, web: asked.web.cloned(), ..self.sources.limits_of(scope, exposure, deadline)? };
-        let planned_by = reason_by(self.env.now(), deadline);
+        let planned_by = end_of_step(&self.env, deadline);
         limits.deadline = Some(planned_by);
         if !may_write_settings {
             limits.rights = limits.rights.protecting_settings();
