@@ -230,7 +230,9 @@ impl Client {
                 wake = env.now();
             }
         }
-        failures.unknown |= !running.is_empty() && !is_planted(Bug::UnknownTakenForFailed);
+        if !is_planted(Bug::UnknownTakenForFailed) {
+            failures.unknown |= !running.is_empty();
+        }
         match ending.map(|ending| *ending) {
             Some((node, error)) if error.is_panic() => return Err(self.refused(&failures, true, node, error)),
             Some((node, error)) if !error.is_retryable() => {

@@ -176,7 +176,10 @@ impl Session {
     }
 
     fn position(&self) -> Position {
-        self.seen().filter(|_| !is_planted(Bug::SessionForgets)).map_or(Position::Recent, Position::AtLeast)
+        if is_planted(Bug::SessionForgets) {
+            return Position::Recent;
+        }
+        self.seen().map_or(Position::Recent, Position::AtLeast)
     }
 
     /// As [`Client::query`], at a version that is at least as new as all that the session has read or written.

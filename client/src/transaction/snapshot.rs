@@ -43,10 +43,12 @@ impl Snapshot {
 
     /// Whether it is known by now that the attempt has missed no write.
     pub fn is_confirmed(&self) -> bool {
+        if is_planted(Bug::SnapshotUnconfirmed) {
+            return true;
+        }
         let (Some(read), Some((_, answer))) = (self.version, &self.latest) else { return true };
         let latest = answer.clone().now_or_never().and_then(Result::ok);
         latest.is_some_and(|latest| latest.epoch == read.epoch && latest <= read)
-            || is_planted(Bug::SnapshotUnconfirmed)
     }
 
     /// Waits for the latest version, and returns the snapshot for an attempt that misses no write.

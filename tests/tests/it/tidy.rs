@@ -189,6 +189,19 @@ fn only_the_simulator_turns_probes_on() {
     }
 }
 
+/// A reader can then skip the bug, and what remains is the product.
+#[test]
+fn every_planted_bug_is_the_condition_of_an_if() {
+    let mut uses = violations(&product(), &["is_planted(Bug::"], &[]);
+    for bug in beam_wire::probe::Bug::ALL {
+        let call = format!("is_planted(Bug::{bug:?})");
+        assert!(uses.iter().any(|line| line.contains(&call)), "no code has the bug {bug:?}");
+    }
+
+    uses.retain(|line| !line.split_once("is_planted").is_some_and(|(before, _)| before.contains(" if ")));
+    assert_none("write a planted bug as `if is_planted(…) { … }`", uses);
+}
+
 #[test]
 fn only_rdf_and_the_engine_use_oxigraph_crates() {
     let words = ["oxrdf", "oxttl", "oxrdfio", "spargebra", "spareval", "sparesults"];

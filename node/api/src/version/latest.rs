@@ -88,7 +88,9 @@ impl Latest {
             {
                 // From here on, readers join the next question.
                 let mut state = lock(&shared);
-                state.next.take_if(|_| !is_planted(Bug::ReadIndexReused));
+                if !is_planted(Bug::ReadIndexReused) {
+                    state.next = None;
+                }
                 state.last_sent = Some(env.now());
             }
             let answer = ask().await;

@@ -141,14 +141,14 @@ impl LogOptions {
 
     pub(crate) fn openraft(&self) -> Result<Config, ConfigError> {
         let ms = |d: Duration| d.as_millis() as u64;
-        let config = Config {
+        let mut config = Config {
             cluster_name: self.cluster.to_string(),
             heartbeat_interval: ms(self.heartbeat),
             election_timeout_min: ms(self.election_min),
             election_timeout_max: ms(self.election_max),
             // A restarted leader that lost its unflushed tail would write other entries at the indexes of acknowledged
             // ones.
-            enable_leader_restore: Some(is_planted(Bug::LeaderRestored)),
+            enable_leader_restore: Some(false),
             // A node that comes back does not disturb a healthy leader.
             enable_pre_vote: Some(true),
             // A snapshot takes a round trip, and a flush at the member.
@@ -166,6 +166,9 @@ impl LogOptions {
             api_batch_linger_ms: 0,
             ..Config::default()
         };
+        if is_planted(Bug::LeaderRestored) {
+            config.enable_leader_restore = Some(true);
+        }
         config.validate()
     }
 }

@@ -217,7 +217,7 @@ async fn compare(network: &Network, node: &Name) -> Result<(), CallError> {
         answer => answer?,
     };
     // Taken after the answer, so that it includes all that the answer can know of.
-    let forgotten = witness.holding_for(node).lacks(&known).filter(|_| !is_planted(Bug::OlderDiskUnnoticed));
+    let forgotten = if is_planted(Bug::OlderDiskUnnoticed) { None } else { witness.holding_for(node).lacks(&known) };
     let mut state = witness.state();
     if let Some(forgotten) = forgotten.filter(|_| state.loss.is_none()) {
         let loss = Loss { witness: node.clone(), forgotten };

@@ -80,9 +80,11 @@ impl TermWriter {
         let mut pins = vec![false; transaction.ids.len()];
         for fact in &transaction.inserts {
             let placing = [fact.subject, fact.object].map(|term| (term, false));
-            let others =
-                fact.graph.into_iter().chain([fact.predicate]).map(|term| (term, !is_planted(Bug::PinForgotten)));
+            let others = fact.graph.into_iter().chain([fact.predicate]).map(|term| (term, true));
             for (term, is_predicate_or_graph) in placing.into_iter().chain(others) {
+                if is_planted(Bug::PinForgotten) && is_predicate_or_graph {
+                    continue;
+                }
                 pins[term as usize] |= self.held.must_pin(transaction.points[term as usize], is_predicate_or_graph);
             }
         }

@@ -90,8 +90,10 @@ impl Slice {
             let begin = self.records.partition_point(|record| record.key.as_ref() < &interval.from[..]);
             for record in self.records[begin..].iter().take_while(|record| contains(&interval, record.key.as_ref())) {
                 let key = record.key.as_ref();
-                let is_skipped = is_planted(Bug::CopyOffByOne) && record.inserted == wanted.at;
-                if record.inserted > wanted.at || is_skipped || !points.contain(key) {
+                if is_planted(Bug::CopyOffByOne) && record.inserted == wanted.at {
+                    continue;
+                }
+                if record.inserted > wanted.at || !points.contain(key) {
                     continue;
                 }
                 if sizes.is_reached(Size::CopyChunkBytes, bytes) {

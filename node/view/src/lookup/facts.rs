@@ -215,8 +215,11 @@ impl Lookup {
     /// The cached result for a prefix, if nothing that the pattern matches was written between its index and this version.
     fn cached(&self, plan: &Plan) -> Option<Arc<CachedFacts>> {
         let (history, cached) = (self.history.as_ref()?, self.row_cache.get(&plan.prefix)?);
+        if is_planted(Bug::RowCacheStale) {
+            return Some(cached);
+        }
         let is_current = !plan.may_be_written_after(history, self.index.min(cached.at));
-        (is_current || is_planted(Bug::RowCacheStale)).then_some(cached)
+        is_current.then_some(cached)
     }
 
     fn in_range(&mut self, fact: &Fact) -> bool {

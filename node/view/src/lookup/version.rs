@@ -28,7 +28,9 @@ pub enum At {
 /// The versions of facts that are in the database at an index.
 pub fn facts_at(index: LogIndex) -> Lifetimes {
     let mut lifetimes = Lifetimes::at(index);
-    lifetimes.deleted[0] -= u64::from(is_planted(Bug::PastOffByOne));
+    if is_planted(Bug::PastOffByOne) {
+        lifetimes.deleted[0] -= 1;
+    }
     lifetimes
 }
 

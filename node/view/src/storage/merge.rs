@@ -85,8 +85,10 @@ impl Surroundings for Around<'_> {
         for segment in self.others.iter().map(|other| other.segment()) {
             if let Some(local) = segment.local_id(id)?
                 && !segment.is_stored(local)?
-                && !is_planted(Bug::LentTermDropped)
             {
+                if is_planted(Bug::LentTermDropped) {
+                    continue;
+                }
                 self.lends.set(true);
                 return Ok(true);
             }

@@ -406,8 +406,11 @@ impl VerdictState {
         if index.0 - id.born.0 > rules.window || id.born < self.known_from {
             return Some(Verdict::Expired);
         }
-        let is_forgotten = |of: &&LogIndex| is_planted(Bug::IdForgotten) && of.0 + 3 < index.0;
-        self.ids.get(id).filter(|of| !is_forgotten(of)).map(|of| Verdict::Duplicate { of: *of })
+        let first = *self.ids.get(id)?;
+        if is_planted(Bug::IdForgotten) && first.0 + 3 < index.0 {
+            return None;
+        }
+        Some(Verdict::Duplicate { of: first })
     }
 
     fn commit(&mut self, index: LogIndex, transact: Transact, ids: Vec<TermId>) -> WrittenFacts {
