@@ -24,7 +24,7 @@ macro_rules! listed {
 }
 
 listed! {
-    /// A mistake that the simulator must find. docs/testing.md has the seeds that do.
+    /// A mistake that the simulator must find. `beam-sim --find` searches a seed for each.
     Bug {
         /// A recovery does not look at the views, and they cannot go back to an earlier version.
         RecoveryIgnoresViews,
@@ -94,6 +94,14 @@ listed! {
         UnknownTakenForFailed,
         /// The SDK goes on trying after the deadline of a call.
         DeadlineIgnored,
+        /// Pruning a backup spares only the files of pins, and deletes those of the bases that it keeps.
+        PruneIgnoresBases,
+        /// A write does not conflict with changes of the facts that its validation against shapes has read.
+        ValidationReadsLost,
+        /// A revert does not bring deleted facts back.
+        RevertOnlyDeletes,
+        /// A text index finds facts that were deleted after their segment was written.
+        SearchFindsDeleted,
     }
 }
 

@@ -16,6 +16,7 @@ use beam_engine::Write;
 use beam_fanout::snapshot::Batch;
 use beam_wire::command::PartBuilder;
 use beam_wire::message::view::{Changed, Span};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::settings::RESERVED;
 use beam_wire::{CallError, Fact, LogIndex, TermId, TransactionId};
 use futures::stream::{BoxStream, TryStreamExt};
@@ -66,6 +67,9 @@ impl Inverse<'_> {
             while let Some(page) = pages.recv().await {
                 let facts = |inserted| page.iter().filter(|c| c.inserted == inserted).map(|c| c.fact).collect();
                 let _ = to_parts.send(Step::Delete(facts(true))).await;
+                if is_planted(Bug::RevertOnlyDeletes) {
+                    continue;
+                }
                 let mut batches = self.past.batches(self.undone.span.at, facts(false));
                 while let Some(batch) = batches.try_next().await? {
                     let _ = to_parts.send(Step::Insert(batch)).await;

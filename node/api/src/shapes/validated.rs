@@ -14,6 +14,7 @@ use beam_engine::{Affected, QueryError, Write};
 use beam_wire::command::{AccessPath, Builder, Bulk, Command, Fence, READS_MAX, Stamp, Transact, Verdict, Writer};
 use beam_wire::message::log::BODY_BYTES_MAX;
 use beam_wire::message::view::{GraphChoice, Span};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::resilience::Backoff;
 use beam_wire::{CallError, Code, LogIndex, Range, TermId, TransactionId, Version};
 use bytes::Bytes;
@@ -178,6 +179,9 @@ impl Validated<'_> {
             write.validate(&shapes, &affected, source, transactions.limits(deadline), &transactions.env).await?;
         let reads = if earlier.is_some() { everything() } else { reads };
         self.conformed = self.is_large().then_some(after);
+        if is_planted(Bug::ValidationReadsLost) {
+            return Ok(Vec::new());
+        }
         Ok(reads)
     }
 

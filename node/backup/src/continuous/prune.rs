@@ -13,6 +13,7 @@ use super::{ContinuousError, Result, chunks};
 use crate::bucket::{Bucket, BucketError};
 use beam_wire::env::Env;
 use beam_wire::message::log::shared_up_to;
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{LogIndex, Timestamp};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,6 +53,9 @@ pub async fn prune(env: &Env, bucket: &Bucket, keep: Duration, is_plan: bool) ->
         }
     };
     for root in &roots {
+        if is_planted(Bug::PruneIgnoresBases) && root.0 == BASES {
+            continue;
+        }
         // A root that another run has just deleted may have lent parts to one that is not in the list.
         let manifest = pins::manifest_of(env, bucket, root).await?;
         let manifest = manifest.ok_or_else(|| ContinuousError::Interrupted("another run prunes this backup".into()))?;

@@ -9,6 +9,7 @@ use crate::storage::{Deletions, Result};
 use beam_engine::Graphs;
 use beam_segments::{Block, Lifetimes, NEVER, Order, Table};
 use beam_text::{FactCounts, InvertedIndex};
+use beam_wire::probe::{Bug, is_planted};
 use beam_wire::{Fact, LogIndex, Range};
 use std::sync::Arc;
 
@@ -106,6 +107,9 @@ impl TextPart<'_> {
         let mut deleted = block.deleted.clone();
         if deleted.is_empty() {
             deletions.read(block, &mut deleted)?;
+        }
+        if is_planted(Bug::SearchFindsDeleted) {
+            deleted.clone_from(&block.deleted);
         }
         let mut rows = Vec::new();
         for i in 0..block.len() {
