@@ -23,7 +23,6 @@ mod values;
 pub use budget::{Budget, Context, Error, Stopped, TERM_BYTES_MAX, TRIPLE_DEPTH_MAX, Unlimited};
 pub use function::{Arguments, Call, Function, Kernel, Name, Volatility};
 pub use library::texts::language_matches;
-#[cfg(feature = "fuzzing")]
 pub use regex::compare_matchers;
 pub use table::{all, by_iri, by_keyword, manual};
 pub use values::{

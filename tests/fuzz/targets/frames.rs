@@ -31,7 +31,7 @@ fn call_of_kind(kind: Kind, bytes: &[u8]) {
     let call = match kind {
         Kind::Hello => call::<hello::Greeting>,
         Kind::LogAppendMarked => call::<log::LogAppendMarked>,
-Kind::LogAppend => call::<log::LogAppend>,
+        Kind::LogAppend => call::<log::LogAppend>,
         Kind::LogRead => call::<log::LogRead>,
         Kind::LogTail => call::<log::LogTail>,
         Kind::LogInfo => call::<log::LogInfo>,

@@ -2,8 +2,8 @@
 
 #![no_main]
 
-use beam_fuzz::Limits;
 use beam_engine::STACK_BYTES;
+use beam_fuzz::Limits;
 use beam_rdf::read::{Allowance, Format, Options};
 use std::io::Cursor;
 use std::time::Duration;

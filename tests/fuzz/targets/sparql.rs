@@ -5,9 +5,9 @@
 
 #![no_main]
 
-use beam_fuzz::Limits;
-use beam_engine::{Options, Remote, execute};
 use beam_engine::{Found, QueryError, Reads, STACK_BYTES, Source, Text, plan_update};
+use beam_engine::{Options, Remote, execute};
+use beam_fuzz::Limits;
 use beam_wire::env::{Dns, DnsError, Env, SrvAnswer};
 use beam_wire::fact::{Fact, Pattern};
 use beam_wire::message::query::Wanted;
@@ -73,8 +73,11 @@ fn repeated(text: &str, times: usize) -> Option<String> {
 }
 
 async fn run(sparql: &str, way: u8, env: &Env, source: &Database) -> Result<(), QueryError> {
-    let limits =
-        beam_engine::Limits { memory_bytes_max: QUERY_BYTES, deadline: Some(env.now() + QUERY_TIME), ..Default::default() };
+    let limits = beam_engine::Limits {
+        memory_bytes_max: QUERY_BYTES,
+        deadline: Some(env.now() + QUERY_TIME),
+        ..Default::default()
+    };
     let text = Text { base: Some("http://example.org/a/b"), ..Text::new(sparql) };
     let query = match text.query(&limits, env).await {
         Err(QueryError::Syntax { .. }) => {
@@ -92,7 +95,9 @@ async fn run(sparql: &str, way: u8, env: &Env, source: &Database) -> Result<(), 
         4 => options.join_steps_max = 2,
         _ => {}
     }
-    execute(&query, &Remote { source, facts_max: 1000, sizes: Default::default() }, options).try_for_each(async |_| Ok(())).await
+    execute(&query, &Remote { source, facts_max: 1000, sizes: Default::default() }, options)
+        .try_for_each(async |_| Ok(()))
+        .await
 }
 
 #[derive(Default)]

@@ -23,7 +23,7 @@ pub mod directory;
 mod duplication;
 pub mod endpoint;
 mod frame;
-#[cfg(feature = "fuzzing")]
+#[doc(hidden)]
 pub mod fuzzing;
 pub mod peer;
 pub mod peers;

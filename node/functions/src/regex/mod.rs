@@ -140,7 +140,6 @@ impl<'m> Matches<'m> {
 }
 
 /// Runs a pattern with each matcher that can, and panics if they disagree. For tests and fuzzing.
-#[cfg(any(test, feature = "fuzzing"))]
 pub fn compare_matchers(pattern: &str, flags: &str, text: &str, budget: &dyn Budget) -> Result<(), Error> {
     let regex = Regex::new(pattern, Flags::parse(flags)?, budget)?.with_dfa(budget)?;
     let bytes = text.as_bytes();
