@@ -57,19 +57,26 @@ const PATTERNS: [&str; 11] = [
     "?x :p% [] FILTER NOT EXISTS { ?x a :C% }",
     "SELECT (COUNT(*) AS ?n) { [] a :C% }",
 ];
+/// So many of the first patterns lose no row when facts are added.
+const MONOTONIC_PATTERNS: usize = 8;
 
 /// Replaces each `%` by a digit below a limit.
 pub fn numbered(template: &str, limit: u8, random: &mut StdRng) -> String {
     template.chars().map(|c| if c == '%' { char::from(b'0' + random.random_range(0..limit)) } else { c }).collect()
 }
 
-/// By Oxigraph's engine.
-fn closure(mut facts: Dataset) -> Memory {
+/// Whether an axiom or a rule is of a kind that inference may follow only in part.
+fn has_limits(text: &str) -> bool {
+    ["propertyChainAxiom", "someValuesFrom", "hasValue"].iter().any(|word| text.contains(word))
+}
+
+/// Applies rules with Oxigraph's engine until nothing more follows.
+fn closure(mut facts: Dataset, rules: &[(&str, &str)]) -> Memory {
     let evaluator = QueryEvaluator::new();
     let parse = |(then, given)| {
         spargebra::SparqlParser::new().parse_query(&format!("{PREFIXES} {RDF} CONSTRUCT {{ {then} }} {{ {given} }}"))
     };
-    let rules = RULES.map(|rule| parse(rule).unwrap());
+    let rules = Vec::from_iter(rules.iter().map(|rule| parse(*rule).unwrap()));
     let mut before = 0;
     while std::mem::replace(&mut before, facts.len()) < facts.len() {
         for rule in &rules {
@@ -89,34 +96,52 @@ fn ignored(cluster: &Cluster) -> Vec<beam_client::Row> {
     cluster.runtime.block_on(listing).unwrap().rows
 }
 
-/// Where an axiom is reported as ignored, answers may be missing, but none is wrong.
+/// A schema loses axioms until none is reported as ignored. So each schema ends with a comparison of exact answers.
 #[test]
 fn random_schemas_agree_with_their_closure() {
     for partitions in [1, 2] {
         let mut cluster = Cluster::start(partitions);
         cluster.infer = Some(true);
         let random = &mut StdRng::seed_from_u64(partitions as u64);
-        let mut complete = 0;
+        let mut exact_with_limits = 0;
         for _ in 0..20 {
-            let axioms = Vec::from_iter((0..7).map(|_| *AXIOMS.choose(random).unwrap())).join(" . ");
-            let facts =
-                numbered(&format!("{axioms} . {}", ":n% a :C% . :n% :p% :n% . :n% :p% :n% . ".repeat(5)), 5, random);
-            let stored =
-                closure(cluster.update(&format!("{PREFIXES} CLEAR ALL; INSERT DATA {{ {facts} }}"), None).unwrap());
-            let is_complete = ignored(&cluster).is_empty();
-            complete += usize::from(is_complete);
-            for pattern in
-                PATTERNS[..if is_complete { PATTERNS.len() } else { 8 }].iter().map(|own| numbered(own, 5, random))
-            {
-                let (found, mut expected) = (rows(&cluster, &pattern), rows(&stored, &pattern));
-                // Paths do not follow the values of `owl:hasValue`.
-                let is_exact = is_complete && !(pattern.contains('+') && facts.contains("hasValue"));
-                expected.retain(|row| is_exact || found.contains(row));
-                assert_eq!(found, expected, "{pattern} on {partitions} in {facts}");
+            let mut axioms = Vec::from_iter((0..7).map(|_| numbered(AXIOMS.choose(random).unwrap(), 5, random)));
+            let data = numbered(&":n% a :C% . :n% :p% :n% . :n% :p% :n% . ".repeat(5), 5, random);
+            while !compare_with_closure(&mut cluster, &format!("{data} {}", axioms.join(" . ")), random) {
+                let limited = axioms.iter().position(|axiom| has_limits(axiom));
+                axioms.remove(limited.unwrap_or_else(|| panic!("an axiom without limits is ignored: {axioms:?}")));
             }
+            exact_with_limits += usize::from(axioms.iter().any(|axiom| has_limits(axiom)));
         }
-        assert!(complete >= 5, "{complete}");
+        assert!(exact_with_limits >= 5, "only {exact_with_limits} schemas have kept an axiom with limits");
     }
+}
+
+/// Stores facts and checks the answers to the patterns. Returns whether inference follows all of their axioms.
+///
+/// If it does not, no row may be wrong, and none may be missing that follows from the rules without limits.
+fn compare_with_closure(cluster: &mut Cluster, facts: &str, random: &mut StdRng) -> bool {
+    let stated = cluster.update(&format!("{PREFIXES} CLEAR ALL; INSERT DATA {{ {facts} }}"), None).unwrap();
+    let without_limits = Vec::from_iter(RULES.into_iter().filter(|(_, premises)| !has_limits(premises)));
+    let at_least = closure(stated.clone(), &without_limits);
+    let at_most = closure(stated, &RULES);
+
+    let is_complete = ignored(cluster).is_empty();
+    let patterns = if is_complete { &PATTERNS[..] } else { &PATTERNS[..MONOTONIC_PATTERNS] };
+    for pattern in patterns {
+        let pattern = numbered(pattern, 5, random);
+        let found = rows(&*cluster, &pattern);
+        let mut expected = rows(&at_most, &pattern);
+
+        // Paths do not follow the values of `owl:hasValue`.
+        let path_may_end_early = pattern.contains('+') && facts.contains("hasValue");
+        if !is_complete || path_may_end_early {
+            let required = rows(&at_least, &pattern);
+            expected.retain(|row| required.contains(row) || found.contains(row));
+        }
+        assert_eq!(found, expected, "{pattern} in {facts}");
+    }
+    is_complete
 }
 
 #[test]
