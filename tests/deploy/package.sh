@@ -20,5 +20,7 @@ for unit in root/usr/lib/systemd/system/beam-{node@,http}.service; do
     # The program accepts the arguments of the unit, and gets as far as its topology.
     command=$(sed -n 's/%i/a/g; s/^ExecStart=//p' "$unit")
     refuses missing.toml env -i BEAM_TOPOLOGY=missing.toml sh -c "$command"
-    if command -v systemd-analyze >/dev/null; then systemd-analyze verify --man=no "$unit"; fi
 done
+
+needs systemd-analyze
+systemd-analyze verify --man=no root/usr/lib/systemd/system/beam-{node@,http}.service

@@ -6,12 +6,11 @@ use beam_control::telemetry::traces::plain_http;
 use beam_node::local::certify;
 use beam_node::local::ports::free_address;
 use beam_testbed::output::{fails, succeeds};
-use beam_testbed::{Home, Process, TopologyBuilder, eventually};
+use beam_testbed::{Home, Process, TopologyBuilder, eventually, skip};
 use beam_wire::Role;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use serde_json::Value;
-use std::io::Write;
 use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::Arc;
@@ -195,7 +194,7 @@ fn the_sample_of_the_format_is_restored() {
 /// A new URL in the S3 server, and the variables that lead there.
 fn s3(test: &str) -> Option<(String, Vec<(&'static str, String)>)> {
     let Ok(endpoint) = std::env::var("BEAM_TEST_S3") else {
-        std::io::stderr().write_all(format!("SKIPPED S3 ({test}): BEAM_TEST_S3 names no server\n").as_bytes()).unwrap();
+        skip(&format!("S3 ({test})"), "BEAM_TEST_S3 names no server");
         return None;
     };
     assert!(endpoint.starts_with("http://127.0.0.1:"), "BEAM_TEST_S3 must be a server on loopback");

@@ -110,8 +110,7 @@ fn the_shell_loads_lists_and_explains(cluster: &Cluster) {
 fn the_prompt_continues_statements_and_completes_names(cluster: &Cluster) {
     let version = Command::new("script").arg("--version").output();
     if !version.is_ok_and(|version| text(&version).contains("util-linux")) {
-        println!("SKIPPED: a terminal for the shell needs `script` of util-linux");
-        return;
+        return beam_testbed::skip("the shell in a terminal", "it needs `script` of util-linux");
     }
     let mut command =
         cluster.home.script(r#"BEAM="$0" TERM=xterm exec timeout 60 script -qec '"$BEAM" shell' /dev/null"#);

@@ -1,6 +1,7 @@
 //! Who may do what: sites, tokens, graphs, limits, TLS.
 
-use crate::cluster::{ENDLESS, Expect, Home, becomes, is_installed, numbers, skip, source};
+use crate::cluster::{ENDLESS, Expect, Home, becomes, is_installed, numbers, source};
+use beam_testbed::skip;
 use reqwest::Method;
 use std::process::Command;
 

@@ -30,11 +30,6 @@ pub fn source(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
 
-/// Says so even when the output of tests is captured.
-pub fn skip(what: &str, why: &str) {
-    std::io::stderr().write_all(format!("SKIPPED {what}: {}\n", why.trim()).as_bytes()).unwrap();
-}
-
 pub fn is_installed(program: &str) -> bool {
     Command::new(program).arg("--version").output().is_ok()
 }

@@ -1,19 +1,22 @@
-//! Other programs against the gateway: RDF clients, a browser, Prometheus. Each is skipped if it is not installed.
+//! Other programs against the gateway: RDF clients, a browser, Prometheus. `.ci/install` installs them.
 
-use crate::cluster::{BEAM, Expect, Home, Server, is_installed, skip, source};
+use crate::cluster::{BEAM, Expect, Home, Server, is_installed, source};
 use beam_node::local::ports::free_address;
+use beam_testbed::skip;
 use std::process::Command;
 
 /// The exit code of a script that lacks what it tests.
 const SKIPPED: i32 = 77;
 
-fn run(what: &str, command: &mut Command) {
+/// Returns what the command has printed.
+fn run(what: &str, command: &mut Command) -> String {
     let output = command.output().unwrap();
     let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     match output.status.code() {
         Some(SKIPPED) => skip(what, &text),
         code => assert_eq!(code, Some(0), "{what}:\n{text}"),
     }
+    text
 }
 
 fn with_sample(home: &Home) -> Server {
@@ -86,5 +89,7 @@ fn web_page() {
     let tests: Vec<_> = files.filter(|file| file.to_string_lossy().ends_with(".test.mjs")).collect();
     assert!(!tests.is_empty());
     let settings = [("BEAM_URL", &beam.url), ("BEAM_GUARDED_URL", &guarded.url), ("BEAM_TOKEN", &token)];
-    run("the web page", Command::new("node").args(["--test", "--test-concurrency=1"]).args(tests).envs(settings));
+    let options = ["--test", "--test-concurrency=1", "--test-reporter=tap"];
+    let report = run("the web page", Command::new("node").args(options).args(tests).envs(settings));
+    assert!(!report.contains("# SKIP"), "a test of the web page was skipped:\n{report}");
 }

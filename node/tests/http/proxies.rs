@@ -1,9 +1,9 @@
 //! Behind Debian's nginx and HAProxy with their defaults, and what they rely on: health checks, draining, and HTTP/1.0.
 
-use crate::cluster::{Expect, Home, Server, becomes, numbers, skip};
+use crate::cluster::{Expect, Home, Server, becomes, numbers};
 use beam_control::telemetry::traces::plain_http;
 use beam_node::local::ports::free_address;
-use beam_testbed::Process;
+use beam_testbed::{Process, skip};
 use rustix::process::Signal;
 use std::io::Write;
 use std::net::{SocketAddr, TcpStream};

@@ -16,6 +16,7 @@ pub mod output;
 mod process;
 mod processes;
 mod sizes;
+mod skip;
 mod topology;
 
 pub use beam_eventually::{Eventually, eventually};
@@ -23,4 +24,5 @@ pub use home::Home;
 pub use process::Process;
 pub use processes::Processes;
 pub use sizes::SIZES_OF_REQUESTS;
+pub use skip::skip;
 pub use topology::{TopologyBuilder, name, partition, to_toml};
