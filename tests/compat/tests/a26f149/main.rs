@@ -2,6 +2,7 @@
 //! did, and its data and backups open with the same content.
 
 mod cluster;
+mod released_40c6d41e;
 mod stopped;
 mod stored;
 
@@ -153,12 +154,8 @@ fn views_of_layout_3_open_with_the_same_content() {
 /// The conversion begins with the start, and writes go on meanwhile.
 #[test]
 fn data_of_99f5686_has_both_versions_before_and_after_it_is_converted() {
-    let (sample, topology) = (RELEASED_99F5686, RELEASED_99F5686.file("topology.toml"));
-    if !topology.exists() {
-        assert!(std::env::var_os("CI").is_none(), "{} is missing", topology.display());
-        return println!("SKIPPED: {} is missing", topology.display());
-    }
-    let home = Home::of_topology(&topology);
+    let Some(sample) = RELEASED_99F5686.or_skip() else { return };
+    let home = Home::of_topology(&sample.file("topology.toml"));
     sample.unpack("beam-data.tar.zst", home.path());
     let assert_both = || {
         sample.assert_rows(&home, "1.70", "all.tsv.zst");
@@ -192,6 +189,14 @@ fn assert_is_sound(sample: Sample, facts: &str) {
 }
 
 fn assert_restores(sample: Sample) {
+    let home = restore(sample);
+    let mut cluster = home.start();
+    sample.assert_complete(&home, "latest");
+    cluster.stop().unwrap();
+}
+
+/// Restores the backup `bk` of a sample into the directories of a new cluster.
+fn restore(sample: Sample) -> Home {
     let home = Home::new(Nodes::with_logs(&["log-va"]));
     sample.unpack("backup.tar.zst", home.path());
     let backup = home.path().join("bk");
@@ -199,9 +204,7 @@ fn assert_restores(sample: Sample) {
         let data = home.data_of(node);
         home.succeeds(&["restore", backup.to_str().unwrap(), "--node", node, "--data", data.to_str().unwrap()]);
     }
-    let mut cluster = home.start();
-    sample.assert_complete(&home, "latest");
-    cluster.stop().unwrap();
+    home
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! What earlier versions have stored, and whether all of it is still there.
 
-use crate::cluster::Home;
+use beam_testbed::Home;
+use beam_testbed::output::succeeds;
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
@@ -39,7 +40,20 @@ pub const LAYOUT_3: Sample = Sample("layout3");
 /// What commit 99f5686 has stored. It is beside the repository.
 pub const RELEASED_99F5686: Sample = Sample("../../../shared/compat/99f5686");
 
+/// What commit 40c6d41e has stored. It is beside the repository, too.
+pub const RELEASED_40C6D41E: Sample = Sample("../../../shared/compat/40c6d41e");
+
 impl Sample {
+    /// Returns the sample if its folder exists, and otherwise reports the test as skipped.
+    pub fn or_skip(self) -> Option<Sample> {
+        let folder = self.file("");
+        if !folder.exists() {
+            beam_testbed::skip("the data of a release", &format!("{} is missing", folder.display()));
+            return None;
+        }
+        Some(self)
+    }
+
     pub fn file(self, name: &str) -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join(self.0).join(name)
     }
@@ -88,7 +102,7 @@ impl Sample {
     /// The facts at a version are those of a file.
     pub fn assert_rows(self, home: &Home, at: &str, rows: &str) {
         let query = std::fs::read_to_string(A26F149.file("all.rq")).unwrap();
-        let answer = home.succeeds(&["query", &query, "--format", "tsv", "--at", at]);
+        let answer = succeeds(&home.run(&["query", &query, "--format", "tsv", "--at", at]));
         let expected = zstd::decode_all(File::open(self.file(rows)).unwrap()).unwrap();
         let sorted = |text: &str| {
             let mut rows: Vec<String> = text.lines().map(str::to_owned).collect();

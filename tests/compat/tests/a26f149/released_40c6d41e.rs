@@ -1,0 +1,90 @@
+//! The data directory and both backups of commit 40c6d41e open with their facts, their text index and their shape.
+
+use crate::cluster::Home;
+use crate::restore;
+use crate::stored::RELEASED_40C6D41E;
+use beam_node::local::ports::free_address;
+use beam_testbed::output::{fails, succeeds};
+use beam_testbed::{Process, Processes, TopologyBuilder, name};
+use beam_wire::Role;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+
+/// The version whose facts are in `past.tsv.zst`.
+const PAST: &str = "1.35";
+
+#[test]
+fn the_data_opens_with_its_past_and_its_token() {
+    let Some(sample) = RELEASED_40C6D41E.or_skip() else { return };
+    let home = Home::of_topology(&sample.file("topology.toml"));
+    sample.unpack("beam-data.tar.zst", home.path());
+    let mut cluster = home.start();
+
+    // The past comes first: a write advances the time of the log, and the history ends by that time.
+    sample.assert_rows(&home, PAST, "past.tsv.zst");
+    sample.assert_complete(&home, "1.37");
+    assert_token_is_accepted(&home);
+    assert_index_and_shape_work(&home);
+    home.run_until_success(&["verify"]).unwrap();
+    cluster.stop().unwrap();
+}
+
+#[test]
+fn the_backup_in_a_directory_is_restored() {
+    let Some(sample) = RELEASED_40C6D41E.or_skip() else { return };
+    let home = restore(sample);
+    let mut cluster = home.start();
+
+    sample.assert_complete(&home, "latest");
+    assert_index_and_shape_work(&home);
+    cluster.stop().unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_encrypted_continuous_backup_is_restored_to_two_versions() {
+    let Some(sample) = RELEASED_40C6D41E.or_skip() else { return };
+    for (version, rows) in [("latest", "all.tsv.zst"), (PAST, "past.tsv.zst")] {
+        let builder = TopologyBuilder::new(&["va"]).node("db", "va", &Role::ALL).partition(1, 1);
+        let mut topology = builder.build_on_loopback().unwrap();
+        topology.cluster = name("beam");
+        let mut cluster = Processes::prepare(env!("CARGO_BIN_EXE_beam-today"), topology).await.unwrap();
+        sample.unpack("backup.tar.zst", cluster.home.path());
+
+        let node = name("db");
+        let mut command = cluster.home.command(&[]);
+        command.args(cluster.node_arguments(&node));
+        command.args(["--restore-from", "bucket", "--key", "bucket.key", "--to", version]);
+        cluster.spawn(&node, &mut command).unwrap();
+        cluster.home.run_until_success(&["status"]).unwrap();
+
+        sample.assert_rows(&cluster.home, "latest", rows);
+        assert_index_and_shape_work(&cluster.home);
+    }
+}
+
+/// The label is "Running dogs", so only an index with stems finds it. The prefixes are stored ones.
+fn assert_index_and_shape_work(home: &beam_testbed::Home) {
+    let search = "SELECT ?s { ?s <http://jena.apache.org/text#query> (rdfs:label 'dog') }";
+    let found = succeeds(&home.run(&["query", search, "--format", "tsv"]));
+    assert!(found.lines().any(|row| row == "<http://example.org/rex>"), "{found}");
+
+    fails(&home.run(&["update", "INSERT DATA { ex:rex rdfs:label 'Rex' }"]), 1, &["must be at most 1"]);
+    succeeds(&home.run(&["update", "INSERT DATA { ex:fido a ex:Dog ; rdfs:label 'Fido' }"]));
+}
+
+fn assert_token_is_accepted(home: &Home) {
+    let address = free_address().unwrap().to_string();
+    let mut command = home.command(&["http", "--listen", &address, "--tokens", "tokens.json"]);
+    let mut gateway = Process::spawn(&mut command).unwrap();
+    gateway.wait_until("it listens", |output| output.contains(&address)).unwrap();
+
+    let stored = std::fs::read_to_string(home.path().join("secret.txt")).unwrap();
+    for (secret, status) in [(stored.trim(), "200"), ("wrong", "401")] {
+        let mut socket = TcpStream::connect(&address).unwrap();
+        let headers = format!("Host: {address}\r\nAuthorization: Bearer {secret}\r\n");
+        write!(socket, "GET /sparql?query=ASK%7B%7D HTTP/1.0\r\n{headers}\r\n").unwrap();
+        let mut response = String::new();
+        socket.read_to_string(&mut response).unwrap();
+        assert_eq!(response.split(' ').nth(1), Some(status), "{response}");
+    }
+}
