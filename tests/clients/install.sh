@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the clients into a directory outside the checkout, and prints the exports with which the tests find them.
+# Installs the clients into a directory, and prints the exports with which the tests find them.
 set -euo pipefail
 [[ $# -eq 1 ]] || { echo "usage: eval \"\$($0 DIR)\"" >&2; exit 2; }
 mkdir -p "$1/bin"
@@ -16,7 +16,9 @@ fi
 if command -v npm >/dev/null; then
     # Comunica 5 needs Node.js 22.19.
     if printf '%s\n' v22.19 "$(node --version)" | sort -CV; then comunica=5; else comunica=4; fi
-    npm install --prefix . --no-audit --no-fund --ignore-scripts @comunica/query-sparql@$comunica @zazuko/yasgui@4 >&2
+    # The date pins the versions of all packages.
+    npm install --prefix . --before 2026-12-22 --no-audit --no-fund --ignore-scripts \
+        @comunica/query-sparql@$comunica @zazuko/yasgui@4 >&2
     printf 'export BEAM_NODE_MODULES=%q\n' "$PWD/node_modules"
 else
     echo "Comunica and YASGUI are not installed: they need npm" >&2
