@@ -138,7 +138,7 @@ suite("history", () => {
 
   historyStory("offers a reader no revert", async (tab) => {
     const info = await (await fetch(`${BEAM}/api/info`)).json();
-    await tab.intercept("*/api/info", () => ({ ...info, role: "reader" }));
+    await tab.intercept("*/api/info", () => ({ ...info, role: "reader", writes: false }));
     await insert("<urn:test:a> <urn:test:p> 1");
     await tab.load(`${BEAM}/#/history`);
     await tab.click(`${nth(1)} summary`);

@@ -156,10 +156,10 @@ fn a_range_is_undone_for_one_graph_or_subject() {
             assert_eq!(summary(&revert(Some("urn:g"), None).await?), (true, 1, 0, 0));
             assert_eq!(summary(&revert(None, Some("urn:a")).await?), (true, 1, 1, 0));
             assert_eq!(values(&client).await?, "a=1 b=2");
-            assert_eq!(summary(&revert(None, None).await?), (true, 1, 1, 0));
+            assert_eq!(summary(&revert(None, None).await?), (true, 1, 2, 0), "the setting goes, too");
             assert_eq!(facts(&client, Position::Latest).await?, original);
 
-            assert_eq!(revert(Some("urn:beam:config"), None).await.unwrap_err().code(), Some(Code::Invalid));
+            assert_eq!(summary(&revert(Some("urn:beam:config"), None).await?), (false, 0, 0, 0));
             let backwards = client.revert(&of(last, start, OnConflict::Refuse), drop).await;
             assert_eq!(backwards.unwrap_err().code(), Some(Code::Invalid));
             Ok(())
