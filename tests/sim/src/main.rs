@@ -11,6 +11,7 @@ mod backups;
 mod batch;
 mod chance;
 mod check;
+mod counters;
 mod faults;
 mod operator;
 mod recorder;
@@ -21,7 +22,7 @@ mod work;
 
 use beam_wire::probe::Bug;
 use clap::Parser;
-use scenario::Kind;
+use scenario::{Kind, Story};
 use std::fmt::Debug;
 use std::num::NonZero;
 use std::ops::Range;
@@ -32,13 +33,25 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Simulates clusters of Beam under random faults, and checks everything that they answer.
 ///
-/// Exits with 1 after a violation, and with 3 if a batch of several seeds has never reached some fault or branch.
+/// Exits with 1 after a violation, or if a bug of --find survives. Exits with 3 if a batch of several seeds has never
+/// reached some fault or branch.
 #[derive(Parser)]
 #[command(name = "beam-sim")]
 struct Args {
     /// The seeds, separated by commas: each a number, or FROM..TO without TO
     #[arg(long, required = true, value_delimiter = ',', value_parser = parse_seeds, value_name = "SEEDS")]
     seeds: Vec<Range<u64>>,
+    /// Take the events and the work from this file, such as tests/sim/stories/disks.toml
+    #[arg(long, value_parser = read_story, value_name = "FILE")]
+    story: Option<Story>,
+    /// Start no more seeds once all counters are reached; with --story, those of the story
+    #[arg(long)]
+    until_reached: bool,
+    /// Search the seeds for one that finds each of these planted bugs; without a value, each of all
+    #[arg(long, value_delimiter = ',', num_args = 0.., value_name = "BUGS")]
+    #[arg(value_parser = |text: &str| by_name(text, Bug::ALL))]
+    #[arg(conflicts_with_all = ["until_reached", "only", "plant", "twice", "timeline", "keep_going"])]
+    find: Option<Vec<Bug>>,
     /// How many seeds run at once; by default one for each core
     #[arg(long, value_name = "N")]
     jobs: Option<NonZero<usize>>,
@@ -84,6 +97,10 @@ fn parse_seeds(text: &str) -> Result<Range<u64>, String> {
         None => number(text)?..number(text)?.saturating_add(1),
     };
     if seeds.is_empty() { Err("the range has no seed: its end is not included".into()) } else { Ok(seeds) }
+}
+
+fn read_story(file: &str) -> Result<Story, String> {
+    Story::read(file.as_ref()).map_err(|error| format!("{error:#}"))
 }
 
 fn by_name<T: Copy + Debug>(text: &str, all: &[T]) -> Result<T, String> {

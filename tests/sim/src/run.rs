@@ -46,7 +46,7 @@ pub fn run(scenario: Scenario, planted: Vec<Bug>, logged: Targets) -> anyhow::Re
         tokio::select! {
             biased;
             () = recorder.violated() => {}
-            () = tasks.run_until(Box::pin(story(&site, &mut healed_in))) => {}
+            () = tasks.run_until(Box::pin(play(&site, &mut healed_in))) => {}
         }
         // A wrong answer says more than what has followed from it.
         let in_history = check::history::check(&site.history.borrow(), &recorder).err();
@@ -65,13 +65,12 @@ pub fn run(scenario: Scenario, planted: Vec<Bug>, logged: Targets) -> anyhow::Re
     })
 }
 
-async fn story(site: &Rc<Site>, healed_in: &mut Duration) {
+async fn play(site: &Rc<Site>, healed_in: &mut Duration) {
     site.spawn(check::cluster::watch_tasks(site.clone()));
     if let Err(why) = repair::until_healthy(site).await {
         return site.recorder.violate(Checker::Healing, format!("the new cluster {why}"));
     }
-    // With the other seeds, searches scan.
-    if site.scenario.seed.is_multiple_of(2)
+    if site.scenario.has_text_index
         && let Err(why) = site.operator.client.set_text_index("urn:says", beam_client::Analyzer::Words).await
     {
         site.recorder.note("operator", format!("the text index may be missing: {why}"));

@@ -54,10 +54,9 @@ struct Writer {
 }
 
 impl Backups {
-    /// `scenario` has all events of the seed, so that leaving one out changes nothing else.
     pub fn new(cluster: &mut SimCluster, scenario: &Scenario) -> Result<Backups> {
         let mut homes = Vec::new();
-        if scenario.has(Kind::Follow) {
+        if scenario.has_planned(Kind::Follow) {
             let datacenters = &cluster.topology.datacenters;
             homes.extend(
                 [datacenters.last(), datacenters.get(1).or(datacenters.first())].into_iter().flatten().cloned(),

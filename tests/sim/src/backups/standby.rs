@@ -2,7 +2,7 @@
 
 use crate::chance::Chance;
 use crate::check::Checker;
-use crate::scenario::{Event, Kind, Scenario};
+use crate::scenario::{Event, Kind};
 use crate::site::Site;
 use anyhow::{Result, ensure};
 use beam_backup::continuous::catalog::{Catalog, Goal};
@@ -40,7 +40,7 @@ pub async fn start(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()
     cluster.backup = Some(FromBackup { bucket: bucket(&site.backups.others), usage: BackupUse::Follow(limit) });
     cluster.start_node(&name(NODE)).await?;
     let client = cluster.client(&name("far"), &[name("far")], ClientRole::Reader).await?;
-    let has_times = !Scenario::draw(site.scenario.seed).has(Kind::Upgrade);
+    let has_times = !site.scenario.has_planned(Kind::Upgrade);
     if has_times || limit == Limit::Until(Goal::Latest) {
         let may_wait_for_time = matches!(limit, Limit::Delay(_)) && site.scenario.has(Kind::ClockJump);
         site.backups.standby.replace(Some(Rc::new(Standby { client, may_wait_for_time })));

@@ -3,7 +3,7 @@
 use crate::Args;
 use crate::check::{Checker, Violation};
 use crate::run::{self, Outcome};
-use crate::scenario::Scenario;
+use crate::scenario::{Kind, Scenario, Story};
 use anyhow::{Context, Result};
 use beam_wire::probe::Bug;
 use rustix::process::{Resource, Rlimit, setrlimit};
@@ -23,14 +23,34 @@ const MEMORY_KIB_MAX: u64 = 2 << 20;
 #[derive(Clone)]
 pub struct Order {
     pub seed: u64,
+    /// Without a story, the seed draws the whole scenario.
+    pub story: Option<Story>,
     /// The numbers of the events that happen; by default all.
     pub only: Option<Vec<usize>>,
     pub planted: Vec<Bug>,
 }
 
 impl Order {
+    pub fn new(args: &Args, seed: u64) -> Order {
+        Order { seed, story: args.story.clone(), only: args.only.clone(), planted: args.plant.clone() }
+    }
+
+    /// The scenario with all of its events.
+    pub fn whole_scenario(&self) -> Scenario {
+        match &self.story {
+            Some(story) => story.scenario(self.seed),
+            None => Scenario::draw(self.seed),
+        }
+    }
+
+    /// Whether the scenario has events of all these kinds.
+    pub fn has_all(&self, kinds: &[Kind]) -> bool {
+        let scenario = self.whole_scenario();
+        kinds.iter().all(|kind| scenario.has(*kind))
+    }
+
     pub fn scenario(&self) -> Scenario {
-        let mut scenario = Scenario::draw(self.seed);
+        let mut scenario = self.whole_scenario();
         scenario.events.retain(|event| self.only.as_ref().is_none_or(|only| only.contains(&event.number)));
         scenario
     }
@@ -38,6 +58,9 @@ impl Order {
     /// The arguments with which the simulator repeats this run.
     pub fn arguments(&self) -> Vec<String> {
         let mut arguments = vec!["--seeds".to_owned(), self.seed.to_string()];
+        if let Some(story) = &self.story {
+            arguments.extend(["--story".to_owned(), story.file.display().to_string()]);
+        }
         arguments.extend(self.planted.iter().flat_map(|bug| ["--plant".to_owned(), format!("{bug:?}")]));
         if let Some(only) = &self.only {
             arguments.push("--only".into());
@@ -78,7 +101,7 @@ impl Order {
 /// What that process does.
 pub fn serve(args: &Args) -> Result<ExitCode> {
     setrlimit(Resource::Cpu, Rlimit { current: Some(PROCESSOR_SECONDS_MAX), maximum: Some(PROCESSOR_SECONDS_MAX) })?;
-    let order = Order { seed: args.seeds[0].start, only: args.only.clone(), planted: args.plant.clone() };
+    let order = Order::new(args, args.seeds[0].start);
     let logged = logged()?;
     let run = move || run::run(order.scenario(), order.planted, logged);
     let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn(run)?;

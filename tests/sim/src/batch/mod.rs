@@ -8,17 +8,19 @@ macro_rules! say {
 }
 
 pub mod child;
+mod find;
 mod report;
 mod shrink;
 
-use crate::Args;
 use crate::check::{Checker, Violation};
 use crate::run::Outcome;
-use crate::scenario::Scenario;
+use crate::scenario::Story;
+use crate::{Args, counters};
 use anyhow::Result;
 use child::Order;
 use report::Totals;
 use std::num::NonZero;
+use std::ops::ControlFlow::{self, Break, Continue};
 use std::process::ExitCode;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -26,34 +28,34 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 pub fn run(args: &Args) -> Result<ExitCode> {
     // In a run, a wrong filter would look like a crash.
     child::logged()?;
-    let is_wanted = |seed: &u64| args.with.iter().all(|kind| Scenario::draw(*seed).has(*kind));
-    let seeds = Mutex::new(args.seeds.iter().cloned().flatten().filter(is_wanted));
-    let (totals, failures) = (Mutex::new(Totals::default()), Mutex::new(Vec::new()));
-    let is_over = AtomicBool::new(false);
-    let work = || -> Result<()> {
-        while let Some(seed) = next(&seeds).filter(|_| !is_over.load(Relaxed)) {
-            let order = Order { seed, only: args.only.clone(), planted: args.plant.clone() };
-            let (outcome, took) = run_seed(&order, args.twice).inspect_err(|_| is_over.store(true, Relaxed))?;
-            report::run(&order, &outcome, args.timeline);
-            totals.lock().expect("no holder panics").add(seed, &outcome, took);
-            if outcome.violation.is_some() {
-                is_over.fetch_or(!args.keep_going, Relaxed);
-                failures.lock().expect("no holder panics").push((order, outcome));
-            }
-        }
-        Ok(())
-    };
     let jobs = args.jobs.or(std::thread::available_parallelism().ok()).map_or(1, NonZero::get);
-    std::thread::scope(|scope| {
-        let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(work)).collect();
-        workers.into_iter().try_for_each(|worker| worker.join().expect("no worker panics"))
+    if let Some(bugs) = &args.find {
+        return find::run(args, bugs, jobs);
+    }
+
+    let required = args.story.as_ref().map_or_else(counters::all, Story::counters);
+    let totals = Mutex::new(Totals::default());
+    let failures = Mutex::new(Vec::new());
+    in_parallel(jobs, orders(args), |order| {
+        let (outcome, took) = run_seed(&order, args.twice)?;
+        report::run(&order, &outcome, args.timeline);
+        let mut totals = totals.lock().expect("no holder panics");
+        totals.add(&outcome, took);
+
+        let mut is_over = args.until_reached && totals.never_reached(&required).is_empty();
+        if outcome.violation.is_some() {
+            is_over |= !args.keep_going;
+            failures.lock().expect("no holder panics").push((order, outcome));
+        }
+        Ok(if is_over { Break(()) } else { Continue(()) })
     })?;
 
     let (totals, failures) = (totals.into_inner()?, failures.into_inner()?);
     anyhow::ensure!(totals.runs > 0, "none of these seeds has all of {:?}", args.with);
     let count = failures.len();
-    let is_batch = totals.runs > 1 && (count == 0 || args.keep_going);
+    let is_batch = (totals.runs > 1 || args.until_reached) && (count == 0 || args.keep_going);
     totals.print(is_batch);
+    let never_reached = totals.never_reached(&required);
     match failures.into_iter().min_by_key(|(order, _)| order.seed) {
         Some(_) if args.keep_going => say!("{count} of {} seeds have failed.", totals.runs),
         Some(failure) => {
@@ -62,18 +64,11 @@ pub fn run(args: &Args) -> Result<ExitCode> {
             let (order, outcome) = if is_final { failure } else { shrink::shrink(failure, jobs)? };
             report::failure(&order, &outcome);
         }
-        None if is_batch && !totals.never_reached().is_empty() => {
-            say!(
-                "No violation, but this batch has never reached {}. Run more seeds.",
-                totals.never_reached().join(", ")
-            );
+        None if is_batch && !never_reached.is_empty() => {
+            say!("No violation, but this batch has never reached {}. Run more seeds.", never_reached.join(", "));
             return Ok(ExitCode::from(3));
         }
         None => {
-            if is_batch {
-                let few = Vec::from_iter(totals.few_seeds().iter().map(u64::to_string));
-                say!("These seeds are enough to reach every counter: {}", few.join(","));
-            }
             say!("No violation.");
             return Ok(ExitCode::SUCCESS);
         }
@@ -81,12 +76,38 @@ pub fn run(args: &Args) -> Result<ExitCode> {
     Ok(ExitCode::FAILURE)
 }
 
-fn next(seeds: &Mutex<impl Iterator<Item = u64>>) -> Option<u64> {
-    seeds.lock().expect("no holder panics").next()
+/// The runs that the arguments ask for.
+fn orders(args: &Args) -> impl Iterator<Item = Order> + Send {
+    let seeds = args.seeds.iter().cloned().flatten();
+    seeds.map(|seed| Order::new(args, seed)).filter(|order| order.has_all(&args.with))
+}
+
+/// Works on several items at once. After an error or a `Break`, it finishes those that have begun, and begins no more.
+fn in_parallel<T>(
+    jobs: usize,
+    items: impl Iterator<Item = T> + Send,
+    work: impl Fn(T) -> Result<ControlFlow<()>> + Sync,
+) -> Result<()> {
+    let items = Mutex::new(items);
+    let next = || items.lock().expect("no holder panics").next();
+    let is_over = AtomicBool::new(false);
+    let worker = || -> Result<()> {
+        while !is_over.load(Relaxed)
+            && let Some(item) = next()
+        {
+            let flow = work(item).inspect_err(|_| is_over.store(true, Relaxed))?;
+            is_over.fetch_or(flow.is_break(), Relaxed);
+        }
+        Ok(())
+    };
+    std::thread::scope(|scope| {
+        let workers: Vec<_> = (0..jobs).map(|_| scope.spawn(worker)).collect();
+        workers.into_iter().try_for_each(|worker| worker.join().expect("no worker panics"))
+    })
 }
 
 fn run_seed(order: &Order, twice: bool) -> Result<(Outcome, std::time::Duration)> {
-    let (seed, events) = (order.seed, Scenario::draw(order.seed).events.len());
+    let (seed, events) = (order.seed, order.whole_scenario().events.len());
     if let Some(number) = order.only.iter().flatten().find(|number| **number >= events) {
         anyhow::bail!("seed {seed} has no event {number}: its {events} events are numbered from 0");
     }

@@ -1,15 +1,14 @@
 //! What the simulator prints.
 
 use super::child::Order;
-use crate::check::{Checker, Seen};
+use crate::check::Checker;
+use crate::counters;
 use crate::operator::repair::HEALTHY_WITHIN;
 use crate::recorder::Line;
 use crate::run::Outcome;
-use crate::scenario::{Kind, Scenario};
-use crate::work::Job;
-use beam_wire::probe::Branch;
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::{Arguments, Debug};
+use crate::scenario::Scenario;
+use std::collections::BTreeMap;
+use std::fmt::Arguments;
 use std::io::{ErrorKind, Write};
 use std::time::Duration;
 
@@ -34,13 +33,10 @@ pub struct Totals {
     took: Duration,
     slowest_healing: Duration,
     counters: BTreeMap<String, u64>,
-    /// For each seed, its packets and the counters that it has reached.
-    reached: BTreeMap<u64, (u64, BTreeSet<String>)>,
 }
 
 impl Totals {
-    pub fn add(&mut self, seed: u64, outcome: &Outcome, took: Duration) {
-        self.reached.insert(seed, (outcome.packets, outcome.counters.keys().cloned().collect()));
+    pub fn add(&mut self, outcome: &Outcome, took: Duration) {
         self.runs += 1;
         self.simulated += outcome.simulated;
         self.took += took;
@@ -48,27 +44,12 @@ impl Totals {
         outcome.counters.iter().for_each(|(name, count)| *self.counters.entry(name.clone()).or_default() += count);
     }
 
-    pub fn never_reached(&self) -> Vec<String> {
-        required().into_iter().flat_map(|(_, names)| names).filter(|name| !self.counters.contains_key(name)).collect()
-    }
-
-    /// A few short seeds that reach all that this batch has reached. The next one is always that with the fewest packets for each
-    /// counter that is still missing: packets stand for the time that a run takes, and are the same on every machine.
-    pub fn few_seeds(&self) -> BTreeSet<u64> {
-        let (mut seeds, mut missing) = (BTreeSet::new(), BTreeSet::from_iter(self.counters.keys().cloned()));
-        loop {
-            let priced = self.reached.iter().filter_map(|(seed, (packets, reached))| {
-                let price = packets.checked_div(reached.intersection(&missing).count() as u64)?;
-                Some((price, *seed, reached))
-            });
-            let Some((_, seed, reached)) = priced.min() else { return seeds };
-            seeds.insert(seed);
-            missing = &missing - reached;
-        }
+    pub fn never_reached(&self, required: &[String]) -> Vec<String> {
+        required.iter().filter(|name| !self.counters.contains_key(*name)).cloned().collect()
     }
 
     pub fn print(&self, with_counters: bool) {
-        for (title, names) in required().into_iter().filter(|_| with_counters) {
+        for (title, names) in counters::by_title().into_iter().filter(|_| with_counters) {
             say!("\n{title}");
             for row in names.chunks(4) {
                 let cell = |name: &String| format!("{:>8} {name:<22}", self.counters.get(name).unwrap_or(&0));
@@ -81,18 +62,6 @@ impl Totals {
             say!("Slowest healing: {} s, of at most {} s.", self.slowest_healing.as_secs(), HEALTHY_WITHIN.as_secs());
         }
     }
-}
-
-fn required() -> [(&'static str, Vec<String>); 4] {
-    fn names(all: &[impl Debug]) -> Vec<String> {
-        all.iter().map(|each| format!("{each:?}")).collect()
-    }
-    [
-        ("Events", names(Kind::ALL)),
-        ("Work that has succeeded", names(Job::ALL)),
-        ("Rare branches", names(Branch::ALL)),
-        ("Outcomes", names(Seen::ALL)),
-    ]
 }
 
 /// One line for a run, after its timeline if that is wanted.
@@ -110,7 +79,7 @@ pub fn run(order: &Order, outcome: &Outcome, with_timeline: bool) {
 pub fn failure(order: &Order, outcome: &Outcome) {
     let Some(violation) = &outcome.violation else { return };
     let scenario = order.scenario();
-    say!("\nSeed {}: {}", order.seed, Scenario::draw(order.seed));
+    say!("\nSeed {}: {}", order.seed, order.whole_scenario());
     say!("A node is named by its datacenter and its roles: l for log, v for view, a for api.\n\nEvents of this run");
     events(&scenario, &outcome.timeline).iter().for_each(|line| say!("{line}"));
     let before = outcome.timeline.partition_point(|line| line.at <= violation.at);

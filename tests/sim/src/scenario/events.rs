@@ -11,7 +11,7 @@ macro_rules! kinds {
     (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+; topology: $($change:ident),+;
      datacenters: $($move:ident),+;) => {
         /// What happens. [`crate::faults`], [`crate::operator::operations`] and [`crate::backups`] say what each kind does.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
         pub enum Kind {
             $($fault,)+
             $($operation,)+

@@ -2,13 +2,19 @@
 //!
 //! Each seed turns on only some kinds of work and of events (Groce et al.: Swarm Testing, 2012). With all of them in every run, the
 //! cluster would be down most of the time, and rare sequences of the same few faults would never happen.
+//!
+//! A [`Story`] has written events and work instead, and leaves only the details to the seed.
 
 mod events;
+mod programs;
 mod settings;
+mod story;
 mod topology;
 
 pub use events::{Event, Kind};
+pub use programs::Program;
 pub use settings::{FRAGILE_LOG_SCANS_EVERY, Settings};
+pub use story::Story;
 
 use crate::chance::Chance;
 use crate::work::Job;
@@ -25,8 +31,15 @@ pub struct Scenario {
     /// For how long events happen.
     pub length: Duration,
     pub events: Vec<Event>,
-    /// What each program does, the number of its datacenter, and its mean pause between two calls.
-    pub jobs: Vec<(Job, usize, Duration)>,
+    /// The kinds of all events, also of those that were taken out of `events`.
+    planned: Vec<Kind>,
+    pub programs: Vec<Program>,
+    /// The mean pause of the writers that race under shapes. Without it, the database has no shapes.
+    pub claim_pause: Option<Duration>,
+    /// Without an index, searches scan.
+    pub has_text_index: bool,
+    /// The number of past versions that all views keep. Without it, each node draws its own limit.
+    pub history: Option<u64>,
     /// The only log node and the only view whose stored data faults destroy. More would be a disaster, which is an event of its own.
     pub fragile_log: Name,
     pub fragile_view: Name,
@@ -35,7 +48,7 @@ pub struct Scenario {
 }
 
 /// When a datacenter is lost, to see whether HEALTHY is true.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, serde::Deserialize)]
 pub enum LastLoss {
     /// As soon as the status says so, while the clients still work.
     AtOnce,
@@ -49,23 +62,8 @@ impl Scenario {
         let chance = Chance::new(seed, "scenario");
         // Some timers of nodes take minutes: leases on images and entries of DNS expire, and views prune their past.
         let length = chance.ms(if chance.one_in(20) { 620_000..=960_000 } else { 20_000..=120_000 });
-        let any = |role| chance.pick(&topology.nodes_with(role).map(|node| node.name.clone()).collect::<Vec<_>>());
         // A long run does about as much work as a short one.
         let pause = length / chance.scaled(10..=50) as u32;
-        // Some applications write in one datacenter only. The others then have idle nodes, which may serve old data for longer.
-        let busy = Chance::new(seed, "the busy datacenter");
-        let busy = busy.one_in(4).then(|| busy.below(topology.datacenters.len()));
-        let mut jobs = Vec::new();
-        for job in Job::ALL {
-            let datacenters = topology.datacenters.len();
-            let homes = match job {
-                Job::Query => Vec::from_iter(0..datacenters),
-                Job::Write => vec![0, chance.below(datacenters)],
-                _ => (0..chance.pick(&[0, 1, 1, 2])).map(|_| chance.below(datacenters)).collect(),
-            };
-            let only_home = busy.filter(|_| !matches!(job, Job::Query | Job::Watch));
-            jobs.extend(homes.into_iter().map(|home| (*job, only_home.unwrap_or(home), pause.mul_f64(job.rarity()))));
-        }
         let events = events::draw(&Chance::new(seed, "events"), length);
         // No status knows of a rotten bit that nothing has read yet.
         let has_rot = events.iter().any(|event| event.kind == Kind::BitRot);
@@ -75,10 +73,14 @@ impl Scenario {
             seed,
             loss: chance.pick(&[0.0, 0.0, 0.0, 0.0, 0.001, 0.01]),
             length,
+            planned: events.iter().map(|event| event.kind).collect(),
             events,
-            jobs,
-            fragile_log: any(Role::Log),
-            fragile_view: any(Role::View),
+            programs: programs::draw(seed, Job::ALL, topology.datacenters.len(), pause),
+            claim_pause: (seed % 4 == 2).then_some(Duration::from_secs(2)),
+            has_text_index: seed.is_multiple_of(2),
+            history: None,
+            fragile_log: draw_fragile(seed, &topology, Role::Log),
+            fragile_view: draw_fragile(seed, &topology, Role::View),
             last_loss: Some(last_loss).filter(|_| topology.datacenters.len() >= 3),
             topology,
         }
@@ -87,6 +89,16 @@ impl Scenario {
     pub fn has(&self, kind: Kind) -> bool {
         self.events.iter().any(|event| event.kind == kind)
     }
+
+    /// As [`Scenario::has`], but events that were taken out count, so that taking one out changes nothing else.
+    pub fn has_planned(&self, kind: Kind) -> bool {
+        self.planned.contains(&kind)
+    }
+}
+
+fn draw_fragile(seed: u64, topology: &Topology, role: Role) -> Name {
+    let nodes = Vec::from_iter(topology.nodes_with(role));
+    Chance::new(seed, &format!("the fragile {role}")).pick(&nodes).name.clone()
 }
 
 impl fmt::Display for Scenario {

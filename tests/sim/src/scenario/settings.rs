@@ -34,16 +34,8 @@ pub struct Settings {
 impl Settings {
     pub fn draw(scenario: &Scenario, node: &Name) -> Settings {
         let chance = Chance::new(scenario.seed, node.as_str());
-        let (tiny, usual) = (Sizes::tiny(), Sizes::default());
-        let draw =
-            |size| chance.scaled(tiny.get(size) as u64..=usual.get(size).min(1000 * tiny.get(size)) as u64) as usize;
-        // Limits of files are no matter of speed: they refuse input.
-        let sizes = Size::ALL.iter().filter(|size| tiny.get(**size) < usual.get(**size));
         Settings {
-            sizes: sizes
-                .fold(Sizes::tiny(), |sizes, size| sizes.with(*size, draw(*size)))
-                .with(Size::DirectRows, chance.scaled(16..=300) as usize)
-                .with(Size::BulkFacts, chance.scaled(4..=100) as usize),
+            sizes: draw_sizes(scenario.seed, node, Size::ALL),
             work: Work { usual: chance.ms(1..=20), aside: chance.ms(20..=2000) },
             log_disk: SimDiskOptions {
                 sync: chance.ms(1..=8),
@@ -55,11 +47,11 @@ impl Settings {
             journal_bytes: chance.pick(&[32 << 10, 256 << 10, 256 << 10]),
             entry_cache_bytes: chance.scaled(1 << 10..=1 << 20) as usize,
             may_log_rot: scenario.has(Kind::BitRot) && *node == scenario.fragile_log,
-            history: chance.scaled(100..=10_000),
+            history: scenario.history.unwrap_or(chance.scaled(100..=10_000)),
             checkpoint: chance.scaled(8..=100),
             block_bytes: chance.scaled(1 << 10..=64 << 10) as u32,
             view_cache_bytes: chance.scaled(8 << 10..=1 << 20),
-            history_time: chance.one_in(3).then(|| chance.ms(10_000..=300_000)),
+            history_time: (scenario.history.is_none() && chance.one_in(3)).then(|| chance.ms(10_000..=300_000)),
         }
     }
 
@@ -80,5 +72,37 @@ impl Settings {
         view.sizes = self.sizes.clone();
         view.block_bytes = self.block_bytes;
         view.cache_bytes = self.view_cache_bytes;
+    }
+}
+
+/// Each size has a chance of its own, so that a new size changes no other draw.
+fn draw_sizes(seed: u64, node: &Name, drawn: &[Size]) -> Sizes {
+    let tiny = Sizes::tiny();
+    let usual = Sizes::default();
+    let mut sizes = Sizes::tiny();
+    for &size in drawn {
+        let least = tiny.get(size) as u64;
+        let range = match size {
+            Size::DirectRows => 16..=300,
+            Size::BulkFacts => 4..=100,
+            _ => least..=(usual.get(size) as u64).clamp(least, 1000 * least),
+        };
+        let chance = Chance::new(seed, &format!("{size:?} of {node}"));
+        sizes = sizes.with(size, chance.scaled(range) as usize);
+    }
+    sizes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_size_does_not_depend_on_the_list_of_sizes() {
+        let node = beam_testbed::name("va-v1");
+        let all = draw_sizes(1, &node, Size::ALL);
+        for &size in Size::ALL {
+            assert_eq!(draw_sizes(1, &node, &[size]).get(size), all.get(size), "{size:?}");
+        }
     }
 }

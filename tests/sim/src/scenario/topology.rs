@@ -7,17 +7,40 @@ use beam_wire::topology::Topology;
 
 const DATACENTERS: [&str; 5] = ["va", "or", "ie", "de", "jp"];
 
+/// The numbers of a cluster, from which its nodes follow.
+struct Layout {
+    datacenters: usize,
+    voters: usize,
+    partitions: u32,
+    /// So many datacenters have views and an api node.
+    with_views: usize,
+    /// Whether a node has several roles.
+    are_combined: bool,
+}
+
 /// Small clusters are more likely: they have the same bugs, and take less time.
 pub fn draw(chance: &Chance) -> Topology {
-    let datacenters = &DATACENTERS[..chance.pick(&[1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5])];
+    let datacenters = chance.pick(&[1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5]);
     let voters = match if chance.one_in(4) { chance.pick(&[4, 5, 5, 5, 6, 7]) } else { 3 } {
         // Two of the four would be in one datacenter.
-        4 if datacenters.len() == 3 => 3,
+        4 if datacenters == 3 => 3,
         voters => voters,
     };
     let partitions: u32 = if chance.one_in(12) { chance.pick(&[3, 3, 4, 5]) } else { chance.pick(&[1, 1, 2]) };
     let with_views = if partitions <= 2 && chance.one_in(4) { 3 } else { 2 };
     let are_combined = !chance.one_in(4);
+    build(Layout { datacenters, voters, partitions, with_views, are_combined }, chance)
+}
+
+/// The fewest nodes with these voters and partitions that survive the loss of a datacenter.
+pub fn smallest(voters: usize, partitions: u32, chance: &Chance) -> Topology {
+    build(Layout { datacenters: 3, voters, partitions, with_views: 2, are_combined: true }, chance)
+}
+
+/// Draws further api nodes, the distances and the settings.
+fn build(layout: Layout, chance: &Chance) -> Topology {
+    let Layout { voters, partitions, with_views, are_combined, .. } = layout;
+    let datacenters = &DATACENTERS[..layout.datacenters];
     let mut builder = TopologyBuilder::new(datacenters);
     for (number, datacenter) in datacenters.iter().enumerate() {
         let has_views = number < with_views;

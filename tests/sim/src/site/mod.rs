@@ -81,16 +81,14 @@ impl Site {
         for client in clients.iter().map(|(_, client)| client).chain([&reader, &operator.client]) {
             client.follow_topology(&live);
         }
-        let backups = Backups::new(&mut cluster, &Scenario::draw(scenario.seed))?;
+        let backups = Backups::new(&mut cluster, &scenario)?;
 
         let is_renewed = scenario.has(Kind::RenewCertificates);
         cluster.lifetime = if is_renewed { SHORT_CERTIFICATE_LIFETIME } else { CERTIFICATE_LIFETIME };
-        // These follow from all events of the seed, so that leaving one out changes nothing else.
-        let whole = Scenario::draw(scenario.seed);
-        if whole.has(Kind::RenewCertificates) {
+        if scenario.has_planned(Kind::RenewCertificates) {
             cluster.certs = Some("certs".into());
         }
-        if whole.has(Kind::Upgrade) {
+        if scenario.has_planned(Kind::Upgrade) {
             cluster.formats = topology.nodes.iter().map(|node| (node.name.clone(), FORMAT - 1)).collect();
         }
         let site = Rc::new(Site {

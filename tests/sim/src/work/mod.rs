@@ -12,6 +12,7 @@ pub use writes::write_once;
 use crate::chance::Chance;
 use crate::check::history::Call;
 use crate::check::{Checker, Seen};
+use crate::scenario::Program;
 use crate::site::Site;
 use beam_client::{Client, ClientError};
 use beam_wire::Code;
@@ -22,7 +23,7 @@ use std::time::Duration;
 const LATE_MAX: Duration = Duration::from_millis(50);
 
 /// What one program does, again and again. Faults excuse most errors, so a batch requires that each job has also succeeded.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
 pub enum Job {
     /// Writes without conditions.
     Write,
@@ -89,7 +90,7 @@ pub struct Worker<'a> {
 
 /// Runs the scenario's jobs until the work is over.
 pub async fn run(site: &Site) {
-    let working = site.scenario.jobs.iter().copied().enumerate().map(|(number, (job, home, pause))| async move {
+    let working = site.scenario.programs.iter().copied().map(|Program { job, number, home, pause }| async move {
         let (datacenter, client) = &site.clients[home];
         let joins_rushes = job.rarity() <= 1.0;
         let worker = Worker {

@@ -1,4 +1,4 @@
-//! In every fourth run, writers race to own a few things, while an admin changes how many owners the shapes allow.
+//! In some runs, writers race to own a few things, while an admin changes how many owners the shapes allow.
 
 use super::data::{Change, Facts, integer, iri, text};
 use super::{Worker, writes};
@@ -7,7 +7,6 @@ use beam_client::{ClientError, SHAPES_GRAPH, Term};
 use beam_wire::Code;
 use beam_wire::shacl::SH;
 use futures::future::join_all;
-use std::time::Duration;
 
 /// Only this call may break the shapes.
 pub const CLAIM: &str = "a claim";
@@ -15,14 +14,11 @@ const THINGS: usize = 2;
 const OWNERS: usize = 3;
 
 pub async fn run(site: &Site) {
-    if site.scenario.seed % 4 != 2 {
-        return;
-    }
-    let worker =
-        |name, client, seconds| Worker { pause: Duration::from_secs(seconds), ..Worker::new(site, name, client) };
+    let Some(pause) = site.scenario.claim_pause else { return };
+    let worker = |name, client, pause| Worker { pause, ..Worker::new(site, name, client) };
     let claims =
-        site.clients.iter().map(|(datacenter, client)| claim(worker(format!("claim@{datacenter}"), client, 2)));
-    tokio::join!(biased; join_all(claims), change_shapes(worker("shapes".into(), &site.operator.client, 6)));
+        site.clients.iter().map(|(datacenter, client)| claim(worker(format!("claim@{datacenter}"), client, pause)));
+    tokio::join!(biased; join_all(claims), change_shapes(worker("shapes".into(), &site.operator.client, 3 * pause)));
 }
 
 /// Blind writes, which are acknowledged before their verdicts while there are no shapes.

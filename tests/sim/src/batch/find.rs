@@ -1,0 +1,88 @@
+//! Tests the simulator itself: for each planted bug, it searches a seed that fails with the bug and passes without it.
+
+use super::child::Order;
+use super::{in_parallel, orders};
+use crate::Args;
+use crate::scenario::{Kind, Story};
+use anyhow::Result;
+use beam_wire::probe::Bug;
+use std::collections::BTreeSet;
+use std::ops::ControlFlow::Continue;
+use std::process::ExitCode;
+use std::sync::Mutex;
+
+/// Searches for these bugs, or for all if none is named. Prints one line for each.
+pub fn run(args: &Args, bugs: &[Bug], jobs: usize) -> Result<ExitCode> {
+    let bugs = if bugs.is_empty() { Bug::ALL } else { bugs };
+    let search = Search { args, stories: Story::all()?, passed: Mutex::default() };
+    let missed = Mutex::new(Vec::new());
+    in_parallel(jobs, bugs.iter().copied(), |bug| {
+        if !search.finds(bug)? {
+            missed.lock().expect("no holder panics").push(bug);
+        }
+        Ok(Continue(()))
+    })?;
+
+    let missed = missed.into_inner()?;
+    say!("\nFound {} of {} planted bugs.", bugs.len() - missed.len(), bugs.len());
+    if missed.is_empty() {
+        return Ok(ExitCode::SUCCESS);
+    }
+    say!("Not found: {missed:?}. Run more seeds, or write a story in which these bugs matter.");
+    Ok(ExitCode::FAILURE)
+}
+
+struct Search<'a> {
+    args: &'a Args,
+    stories: Vec<Story>,
+    /// The arguments of the runs that have passed without a bug. Several bugs are often found by one seed.
+    passed: Mutex<BTreeSet<Vec<String>>>,
+}
+
+impl Search<'_> {
+    fn finds(&self, bug: Bug) -> Result<bool> {
+        let story = self.args.story.as_ref().or_else(|| self.stories.iter().find(|story| story.finds(bug)));
+        let mut runs = 0;
+        for order in orders(self.args) {
+            let sound = Order { story: story.cloned(), ..order };
+            if story.is_none() && !sound.has_all(needed_events(bug)) {
+                continue;
+            }
+
+            runs += 1;
+            let planted = Order { planted: vec![bug], ..sound.clone() };
+            let Some(violation) = planted.run()?.0.violation else { continue };
+            if !self.passes(&sound)? {
+                say!("{bug:?}: VIOLATION also without the bug: {}", sound.arguments().join(" "));
+                return Ok(false);
+            }
+            say!("{bug:?}: found by {:?} in run {runs}: {}", violation.checker, planted.arguments().join(" "));
+            return Ok(true);
+        }
+        say!("{bug:?}: SURVIVED. Runs: {runs}");
+        Ok(false)
+    }
+
+    fn passes(&self, order: &Order) -> Result<bool> {
+        let passed = || self.passed.lock().expect("no holder panics");
+        if passed().contains(&order.arguments()) {
+            return Ok(true);
+        }
+        let has_passed = order.run()?.0.violation.is_none();
+        if has_passed {
+            passed().insert(order.arguments());
+        }
+        Ok(has_passed)
+    }
+}
+
+/// A drawn scenario without these events is not worth a run.
+fn needed_events(bug: Bug) -> &'static [Kind] {
+    match bug {
+        Bug::RecoveryIgnoresViews | Bug::RecoveryKeepsOtherReaders => &[Kind::LostMajority],
+        Bug::NewLogUnderOldViews => &[Kind::LostLogDisks],
+        Bug::OlderDiskUnnoticed => &[Kind::OlderDisk],
+        Bug::StatusIgnoresVoters => &[Kind::AddVoter],
+        _ => &[],
+    }
+}

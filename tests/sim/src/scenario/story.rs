@@ -1,0 +1,155 @@
+//! A written scenario: a file that names the events and the work, and what they must reach.
+//!
+//! What a seed does changes with every packet that the product sends differently. A story makes its aim so frequent
+//! that one of a few seeds reaches it, whatever those packets are.
+
+use super::{Event, Kind, LastLoss, Program, Scenario, draw_fragile, topology};
+use crate::chance::Chance;
+use crate::work::Job;
+use crate::{by_name, counters};
+use anyhow::{Context, Result, anyhow, ensure};
+use beam_wire::Role;
+use beam_wire::probe::Bug;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/stories");
+
+/// The content of such a file. docs/testing.md describes its keys.
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Story {
+    /// The path is absolute, because each run has a directory of its own.
+    #[serde(skip)]
+    pub file: PathBuf,
+    seconds: u32,
+    voters: Option<usize>,
+    partitions: Option<NonZero<u8>>,
+    history: Option<NonZero<u64>>,
+    read_lease: Option<bool>,
+    #[serde(default)]
+    text_index: bool,
+    claim_pause_ms: Option<NonZero<u32>>,
+    last_loss: Option<LastLoss>,
+    /// For each job, the mean pause of each of its programs.
+    pauses_ms: BTreeMap<Job, Vec<NonZero<u32>>>,
+    #[serde(default)]
+    events: Vec<WrittenEvent>,
+    #[serde(default)]
+    reaches: Vec<String>,
+    #[serde(default)]
+    finds: Vec<String>,
+}
+
+/// An event with its times in seconds.
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WrittenEvent {
+    at: u32,
+    kind: Kind,
+    #[serde(default)]
+    lasts: u32,
+}
+
+impl Story {
+    /// The stories of `tests/sim/stories/`, by name.
+    pub fn all() -> Result<Vec<Story>> {
+        let mut stories = Vec::new();
+        for entry in std::fs::read_dir(FOLDER).with_context(|| format!("cannot list the stories in {FOLDER}"))? {
+            let file = entry?.path();
+            stories.push(Story::read(&file).with_context(|| format!("in the story {}", file.display()))?);
+        }
+        stories.sort_by(|a, b| a.file.cmp(&b.file));
+        Ok(stories)
+    }
+
+    pub fn read(file: &Path) -> Result<Story> {
+        let mut story: Story = toml::from_str(&std::fs::read_to_string(file)?)?;
+        story.file = file.canonicalize()?;
+
+        ensure!(matches!(story.voters, None | Some(3 | 5..=7)), "`voters` must be 3, 5, 6 or 7");
+        let counters = counters::all();
+        for name in &story.reaches {
+            ensure!(counters.contains(name), "`reaches` has the unknown counter {name}: choose from {counters:?}");
+        }
+        for name in &story.finds {
+            by_name(name, Bug::ALL).map_err(|advice| anyhow!("`finds` has the unknown bug {name}: {advice}"))?;
+        }
+        for WrittenEvent { at, kind, .. } in &story.events {
+            ensure!(*at < story.seconds, "{kind:?} at {at} s is not before the end: raise `seconds`");
+        }
+        Ok(story)
+    }
+
+    /// The counters that its seeds must reach between them: its events, its jobs, and those of `reaches`.
+    pub fn counters(&self) -> Vec<String> {
+        let mut names = BTreeSet::from_iter(self.reaches.iter().cloned());
+        names.extend(self.events.iter().map(|event| format!("{:?}", event.kind)));
+        names.extend(self.pauses_ms.keys().map(|job| format!("{job:?}")));
+        Vec::from_iter(names)
+    }
+
+    pub fn finds(&self, bug: Bug) -> bool {
+        self.finds.iter().any(|name| by_name(name, Bug::ALL) == Ok(bug))
+    }
+
+    /// The seed draws the distances, the settings, the victims of faults, and the calls of the programs.
+    pub fn scenario(&self, seed: u64) -> Scenario {
+        let voters = self.voters.unwrap_or(3);
+        let partitions = self.partitions.map_or(1, NonZero::get);
+        let mut topology = topology::smallest(voters, partitions.into(), &Chance::new(seed, "topology"));
+        if let Some(read_lease) = self.read_lease {
+            topology.log.read_lease = read_lease;
+        }
+
+        let mut programs = Vec::new();
+        for (&job, pauses) in &self.pauses_ms {
+            for (number, &pause) in pauses.iter().enumerate() {
+                let home = number % topology.datacenters.len();
+                programs.push(Program { job, number, home, pause: milliseconds(pause) });
+            }
+        }
+        let events = self.events.iter().enumerate().map(|(number, event)| Event {
+            number,
+            kind: event.kind,
+            at: Duration::from_secs(event.at.into()),
+            lasts: Duration::from_secs(event.lasts.into()),
+        });
+
+        Scenario {
+            seed,
+            loss: 0.0,
+            length: Duration::from_secs(self.seconds.into()),
+            events: events.collect(),
+            planned: self.events.iter().map(|event| event.kind).collect(),
+            programs,
+            claim_pause: self.claim_pause_ms.map(milliseconds),
+            has_text_index: self.text_index,
+            history: self.history.map(NonZero::get),
+            fragile_log: draw_fragile(seed, &topology, Role::Log),
+            fragile_view: draw_fragile(seed, &topology, Role::View),
+            last_loss: self.last_loss,
+            topology,
+        }
+    }
+}
+
+fn milliseconds(count: NonZero<u32>) -> Duration {
+    Duration::from_millis(count.get().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_counter_has_a_story() {
+        let reached: Vec<String> = Story::all().unwrap().iter().flat_map(Story::counters).collect();
+        let mut missing = counters::all();
+        missing.retain(|name| !reached.contains(name));
+        assert!(missing.is_empty(), "no story in {FOLDER} must reach {missing:?}");
+    }
+}
