@@ -36,18 +36,25 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause before a part is appended again after the node was overloaded.
 const PAUSE: Duration = Duration::from_millis(500);
 
+/// A large update whose parts are in the log. It has changed nothing yet.
+pub(super) struct Staged {
+    preconditions: Preconditions,
+    /// The entry that commits the parts.
+    body: Bytes,
+    /// How many facts it changes. None unless that was asked for, or if the cleared graphs took too long to count.
+    effect: Option<Effect>,
+}
+
 impl Transactions {
-    /// Commits the changes of an update that was planned at the version `read`. With `counted`, also returns how many facts it changes, unless
-    /// the cleared graphs take too long to count.
-    pub(super) async fn commit_large(
+    /// Appends the parts of an update that was planned at the version `read`.
+    pub(super) async fn stage(
         &self,
         request: &ApiUpdateWith,
-        writer: &Writer,
         read: Version,
         large: Large,
         mut reads: Vec<u64>,
         deadline: Instant,
-    ) -> Result<(Version, Option<Effect>), CallError> {
+    ) -> Result<Staged, CallError> {
         self.format.check_takes_bulks().await?;
         let (id, counted) = (request.update.id, request.counted);
         let Large { mut planned, maps } = large;
@@ -87,7 +94,17 @@ impl Transactions {
         preconditions.changes_shapes |=
             planned.deletes.iter().chain(&planned.inserts).any(|fact| fact.graph == RESERVED.shapes);
         bulk.check_size().map_err(too_large)?;
-        match self.commit(preconditions, Command::Bulk(bulk).encode(), writer, true, deadline).await? {
+        Ok(Staged { preconditions, body: Command::Bulk(bulk).encode(), effect })
+    }
+
+    /// Commits the parts of an update. Returns its version, and how many facts it has changed if that is known.
+    pub(super) async fn commit_staged(
+        &self,
+        Staged { preconditions, body, effect }: Staged,
+        writer: &Writer,
+        deadline: Instant,
+    ) -> Result<(Version, Option<Effect>), CallError> {
+        match self.commit(preconditions, body, writer, true, deadline).await? {
             // What an earlier request has changed is unknown.
             (version, Some(verdict @ Verdict::Duplicate { .. })) => Ok((judge(version, verdict)?, None)),
             (version, Some(verdict)) => Ok((judge(version, verdict)?, effect)),

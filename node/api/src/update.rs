@@ -33,6 +33,7 @@ use beam_wire::shacl::Violation;
 use beam_wire::term::TermError;
 use beam_wire::{CallError, Code, LogIndex, Position, Version};
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
 use std::pin::pin;
 use std::sync::Arc;
@@ -56,6 +57,18 @@ struct Asked<'a> {
     web: Option<&'a Arc<dyn Web>>,
     exposure: &'a Exposure,
     deadline: Instant,
+}
+
+impl Asked<'_> {
+    /// Runs a step that comes before the commit. Its errors say so, unless an earlier attempt may have committed.
+    async fn before_writing<T>(
+        self,
+        env: &Env,
+        until: Instant,
+        step: BoxFuture<'_, Result<T, CallError>>,
+    ) -> Result<T, CallError> {
+        if self.has_crossed_epochs { step.await } else { before_writing(env, until, step).await }
+    }
 }
 
 /// What updates need: that of a query to read, and that of a transaction to write.
@@ -214,8 +227,10 @@ impl Updates {
                 Ok(Attempted::Committed(version, effect))
             }
             Planned::Large(large, reads) => {
-                let committing = self.transactions.commit_large(request, writer, read, *large, reads, deadline);
-                committing.await.map(|(version, effect)| Attempted::Committed(version, effect))
+                let staging = self.transactions.stage(request, read, *large, reads, deadline).boxed();
+                let staged = asked.before_writing(&self.env, end_of_step(&self.env, deadline), staging).await?;
+                let (version, effect) = self.transactions.commit_staged(staged, writer, deadline).await?;
+                Ok(Attempted::Committed(version, effect))
             }
         }
     }
@@ -300,10 +315,7 @@ impl Updates {
             true => self.settings.run_with(read, deadline, plan).boxed(),
             false => plan(Default::default()),
         };
-        let changes = match asked.has_crossed_epochs {
-            true => planning.await?,
-            false => before_writing(&self.env, planned_by, planning).await?,
-        };
+        let changes = asked.before_writing(&self.env, planned_by, planning).await?;
         if let Some(large) = changes.large {
             return Ok(Planned::Large(Box::new(large), changes.reads));
         }
