@@ -1,7 +1,7 @@
 //! Generates facts, sizes, queries and updates from a seed.
 //!
 //! In the grammar, `#X` stands for one of the alternatives of a symbol, and `%` for a number that is new in each
-//! alternative.
+//! alternative. `$` is one variable throughout a request, and `#D` is often one of the stored triples.
 
 use crate::canonical::STORED_BLANK;
 use crate::model::distinct;
@@ -11,17 +11,18 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 
-/// When the depth is used up, groups and expressions take only so many first alternatives, which do not nest.
+/// When the depth is used up, symbols that can nest take only so many first alternatives.
 const FLAT_ALTERNATIVES: usize = 6;
 
 const QUERIES: &[&str] = &[
     "SELECT * #F { #G }",
     "SELECT * { #G #G }",
-    "SELECT * FROM #H FROM #H FROM NAMED #H FROM NAMED #H { #S }",
     "SELECT * #F { #S #B }",
     "SELECT * { #T BIND(#Z AS ?u%) OPTIONAL { #G } }",
     "SELECT * { #M FILTER #X { #G } }",
-    "SELECT * { #M FILTER #X { #T { #G FILTER(#E) } } }",
+    "SELECT * { #M FILTER #X { #o } }",
+    "SELECT * { #M FILTER #X { #o #o } }",
+    "SELECT * { #M OPTIONAL { #T FILTER #X { #o } } }",
     "SELECT DISTINCT ?a ?c #F { #G }",
     "SELECT ?b (#A AS ?m) (#A AS ?n) #F { #G } GROUP BY ?b",
     "SELECT (#A AS ?m) (#A AS ?n) #F { #G }",
@@ -51,6 +52,7 @@ const GROUPS: &[&str] = &[
     "#T { #G FILTER(#E) }",
     "#G FILTER #X { #G }",
     "#M #G",
+    "#o",
     "#G #B",
     "#B #G",
     "#G #B OPTIONAL { #G }",
@@ -73,6 +75,29 @@ const UNCERTAIN: &[&str] = &[
     "{ ?a #P ?b BIND(?b AS ?c) }",
     "VALUES (?a ?b) { (#K UNDEF) (#N #K) (UNDEF #K) }",
     "VALUES ?g { #H #H UNDEF }",
+];
+
+/// Patterns for which it matters whether a variable is bound by their own triples or by the row around an EXISTS.
+const OBSERVERS: &[&str] = &[
+    "$ ?q ?x { FILTER($ != #K) }",
+    "$ ?q ?x { ?y #P ?z FILTER(?y != $) } UNION { #G }",
+    "{ ?y #P ?z BIND($ AS ?v%) } ?x ?q $ FILTER(BOUND(?v%))",
+    "OPTIONAL { $ #P ?y } $ ?q ?x .",
+    "$ ?q ?x OPTIONAL { ?y #P ?z { FILTER(BOUND($)) } } FILTER(BOUND(?y))",
+    "?x ?q $ MINUS { ?x #P ?y FILTER(?y != $) }",
+    "?x ?q $ { SELECT $ { $ #P ?y } ORDER BY $ LIMIT 1 }",
+    "$ #R ?x .",
+    "GRAPH ?g { $ #R ?x FILTER(?g != #H) }",
+    "?x ?q $ { #T FILTER #X { #o } }",
+    "{ SELECT DISTINCT $ { #o } } ?x ?q $ .",
+    "{ #o BIND(#Z AS ?u%) } #T",
+];
+
+/// Queries that are one long scan of several graphs.
+const SCANS: &[&str] = &[
+    "SELECT * FROM :g1 FROM :g2 FROM #H { ?a ?p ?b }",
+    "SELECT * FROM :g2 FROM :g3 { ?a ?p ?b #B }",
+    "SELECT * FROM NAMED :g1 FROM NAMED :g2 FROM NAMED #H { GRAPH ?g { ?a ?p ?b } }",
 ];
 
 const EXPRESSIONS: &[&str] = &[
@@ -99,8 +124,9 @@ const EXPRESSIONS: &[&str] = &[
 ];
 
 const OPERATIONS: &[&str] = &[
-    "INSERT DATA { #D #D #D GRAPH #H { #D #D #D [] #P #K } }",
-    "DELETE DATA { #D #D #D GRAPH #H { #D #D #D #D } }",
+    "#d",
+    "#d",
+    "#d",
     "ADD #I TO #I",
     "COPY #I TO #I",
     "MOVE #I TO #I",
@@ -160,6 +186,13 @@ fn alternatives(symbol: char) -> &'static [&'static str] {
         'W' => &["?g", "?g", "#H"],
         'X' => &["EXISTS", "NOT EXISTS"],
         'Y' => &["#C", "GRAPH #H { #C }", "GRAPH #W { #C }"],
+        'd' => &[
+            "INSERT DATA { #e GRAPH #H { #e } GRAPH #H { #e [] #P #K } }",
+            "DELETE DATA { #e GRAPH :g1 { #e } GRAPH :g2 { #e } GRAPH :g3 { #e } }",
+        ],
+        'e' => &["#D #D #D #D #D #D"],
+        'o' => OBSERVERS,
+        's' => SCANS,
         'Z' => &["UUID()", "BNODE()"],
         _ => panic!("the grammar lacks #{symbol}"),
     }
@@ -169,26 +202,42 @@ pub struct Generator {
     pub chance: StdRng,
     /// The last number for `%`.
     number: usize,
+    /// The triples without blank nodes among the facts so far.
+    triples: Vec<String>,
 }
 
 impl Generator {
     pub fn new(seed: u64) -> Generator {
-        Generator { chance: StdRng::seed_from_u64(seed), number: 0 }
+        Generator { chance: StdRng::seed_from_u64(seed), number: 0, triples: Vec::new() }
     }
 
     pub fn query(&mut self) -> String {
         let depth = self.chance.random_range(1..=4);
-        self.expand('Q', depth)
+        self.request('Q', depth)
     }
 
-    /// The operations of one update.
+    pub fn scan(&mut self) -> String {
+        self.request('s', 1)
+    }
+
+    /// The operations of one update. Half of the updates begin with data, which later operations must see.
     pub fn operations(&mut self) -> Vec<String> {
-        (0..self.chance.random_range(2..=5)).map(|_| self.expand('U', 2)).collect()
+        let first = if self.chance.random() { 'd' } else { 'U' };
+        let others = std::iter::repeat_n('U', self.chance.random_range(1..=4));
+        [first].into_iter().chain(others).map(|symbol| self.request(symbol, 2)).collect()
+    }
+
+    fn request(&mut self, symbol: char, depth: u32) -> String {
+        let variable = ["?a", "?b", "?c"].choose(&mut self.chance).unwrap();
+        self.expand(symbol, depth).replace('$', variable)
     }
 
     fn expand(&mut self, symbol: char, depth: u32) -> String {
+        if symbol == 'D' && self.chance.random_ratio(3, 4) {
+            return self.triples.choose(&mut self.chance).expect("facts come before updates").clone();
+        }
         let mut allowed = alternatives(symbol);
-        if depth == 0 && matches!(symbol, 'G' | 'E') {
+        if depth == 0 && matches!(symbol, 'G' | 'E' | 'o') {
             allowed = &allowed[..FLAT_ALTERNATIVES];
         }
         self.number += 1;
@@ -215,6 +264,9 @@ impl Generator {
                     Quad::new(self.node(nodes), predicate, self.object(nodes), graph_name)
                 }
             };
+            if !quad.subject.is_blank_node() && !quad.object.is_blank_node() {
+                self.triples.push(format!("{} {} {} .", quad.subject, quad.predicate, quad.object));
+            }
             quads.push(quad);
         }
         distinct(quads)
@@ -256,7 +308,7 @@ impl Generator {
         ];
         let mut sizes = Sizes::tiny();
         for size in Size::ALL {
-            if self.chance.random_ratio(1, 10) {
+            if self.chance.random_ratio(1, 16) {
                 sizes = sizes.with(*size, Sizes::default().get(*size));
             }
         }

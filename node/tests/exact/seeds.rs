@@ -25,10 +25,10 @@ use std::ops::Range;
 
 /// These take about a minute.
 const SEEDS: Range<u64> = 0..4;
-const FIRST_QUERIES: usize = 50;
+const SCANS: usize = 4;
+const FIRST_QUERIES: usize = 40;
 const ENGINE_QUERIES: usize = 300;
-const UPDATES: usize = 16;
-const QUERIES_PER_UPDATE: usize = 1;
+const UPDATES: usize = 12;
 /// With this memory, a query over a few hundred facts spills, releases ids and does without hash tables.
 const LITTLE_MEMORY_BYTES: u64 = 64 << 10;
 
@@ -162,6 +162,12 @@ impl<'t> Trial<'t> {
 
     /// After a wrong update, the clusters differ from the model, so the trial ends with an error.
     async fn run(&mut self) -> Result<()> {
+        for _ in 0..SCANS {
+            let scan = self.generator.scan();
+            if let Ok(rows) = self.model.query(&scan) {
+                self.check_query(&scan, &rows, &[Way::Latest]).await;
+            }
+        }
         for _ in 0..FIRST_QUERIES {
             self.query().await;
         }
@@ -169,9 +175,7 @@ impl<'t> Trial<'t> {
             let before = self.model.clone();
             let versions = try_join_all(self.candidates.iter().map(|candidate| candidate.cluster.version())).await?;
             self.update(&versions).await?;
-            for _ in 0..QUERIES_PER_UPDATE {
-                self.query().await;
-            }
+            self.query().await;
 
             let has_drifted = !(70..500).contains(&self.model.quads.len());
             if has_drifted || self.generator.chance.random_ratio(1, 2) {
@@ -201,12 +205,17 @@ impl<'t> Trial<'t> {
 
     async fn query(&mut self) {
         let (query, expected) = self.next_query();
+        let ways = [Way::Latest, Way::Latest, Way::Latest, Way::ExactVersion, Way::LittleMemory, Way::Transaction];
+        self.check_query(&query, &expected, &ways).await;
+    }
+
+    /// Asks each cluster in one of some ways.
+    async fn check_query(&mut self, query: &str, expected: &Table, choices: &[Way]) {
         self.totals.queries += 1;
         self.totals.queries_with_rows += usize::from(!expected.is_empty());
 
-        let all = [Way::Latest, Way::Latest, Way::Latest, Way::ExactVersion, Way::LittleMemory, Way::Transaction];
-        let ways = Vec::from_iter(self.candidates.iter().map(|_| *all.choose(&mut self.generator.chance).unwrap()));
-        let asked = self.candidates.iter().zip(&ways).map(|(candidate, way)| candidate.ask(&query, *way));
+        let ways = Vec::from_iter(self.candidates.iter().map(|_| *choices.choose(&mut self.generator.chance).unwrap()));
+        let asked = self.candidates.iter().zip(&ways).map(|(candidate, way)| candidate.ask(query, *way));
         for (i, answer) in join_all(asked).await.into_iter().enumerate() {
             self.totals.with_little_memory += usize::from(ways[i] == Way::LittleMemory);
             let outcome = match answer {
@@ -215,7 +224,7 @@ impl<'t> Trial<'t> {
                     continue;
                 }
                 Err(error) => Err(error.into()),
-                Ok(found) => compare(&query, &found, &expected),
+                Ok(found) => compare(query, &found, expected),
             };
             if let Err(error) = outcome {
                 self.fail(&format!("{}, {:?}: {error:#}", self.candidates[i].name, ways[i]));
@@ -256,7 +265,7 @@ impl<'t> Trial<'t> {
             compare(&query, &past, &rows_before).with_context(|| format!("the past of {query}"))
         };
         for (outcome, candidate) in
-            join_all((0..self.candidates.len()).map(|i| check(i))).await.into_iter().zip(&self.candidates)
+            join_all((0..self.candidates.len()).map(|i| Box::pin(check(i)))).await.into_iter().zip(&self.candidates)
         {
             outcome.with_context(|| format!("{}: {}", candidate.name, together[0]))?;
         }
