@@ -67,7 +67,7 @@ impl Facts {
         let graph = match self.graph.as_deref().or(self.default_graph.then_some(DEFAULT_GRAPH)) {
             Some(text) => {
                 let graph = IriOption::parse_graph(text).context("--graph")?;
-                Some(graph.graph(client, positions, GraphUse::Ordinary).await.context("--graph")?)
+                Some(graph.graph(client, positions, GraphUse::History).await.context("--graph")?)
             }
             None => None,
         };

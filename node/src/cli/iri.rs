@@ -6,7 +6,7 @@
 use super::logging::note;
 use super::sparql::known_prefixes;
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use beam_client::{Client, DEFAULT_GRAPH, Position, Statement, Term};
+use beam_client::{Client, DEFAULT_GRAPH, Position, Statement, Subset, Term};
 use beam_rdf::history::parse_node;
 use beam_rdf::prefixes::Prefixes;
 use beam_wire::settings::check_prefix_name;
@@ -29,6 +29,8 @@ pub enum GraphUse {
     Ordinary,
     /// It deletes the facts of the graph, so it must not choose between two.
     Replace,
+    /// It reads the past of the graph, so a graph that was dropped exists, too.
+    History,
 }
 
 impl IriOption {
@@ -109,7 +111,11 @@ impl IriOption {
                     return Ok(true);
                 }
             }
-            Ok(false)
+            if usage != GraphUse::History {
+                return Ok(false);
+            }
+            let subset = Subset { graph: Some(Term::Iri(iri.into())), subject: None };
+            Ok(!client.history(None, positions[0], &subset, 1).await?.transactions.is_empty())
         };
         self.graph_by(&self.prefixes(client, positions[0]).await?, usage, exists).await
     }

@@ -44,6 +44,10 @@ fn a_prefixed_name_is_the_same_graph_in_all_commands() {
     prints("export --graph <ex:people>", "<ex:people> .");
     fails(&run("load --replace --graph ex:people a.ttl"), 1, &["two graphs"]);
 
+    succeeds(&run("load --graph <ex:gone> a.ttl"));
+    succeeds(&home.run(&["update", "DROP GRAPH <ex:gone>"]));
+    prints("history --graph ex:gone --json", "\"deleted\": 1");
+
     an_error_does_not_control_the_terminal(&home);
     server.stop().unwrap();
     for (name, iri) in names {
