@@ -5,7 +5,7 @@
 
 use super::{Result, RowBuilder, invalid};
 use oxrdf::vocab::rdf;
-use oxrdf::{BaseDirection, BlankNode, Literal, NamedNode, Term, Triple};
+use oxrdf::{BaseDirection, BlankNode, Literal, NamedNode, NamedNodeRef, Term, Triple};
 use std::borrow::Cow;
 
 /// What the allocator adds to a text.
@@ -25,13 +25,7 @@ impl RowBuilder<'_> {
     pub(super) fn iri(&mut self, text: &str) -> Result<NamedNode> {
         let length = text.len() + 2 * text.matches(is_forbidden_in_iri).count();
         self.take(ALLOCATION_BYTES + length)?;
-        let mut iri = String::with_capacity(length);
-        for c in text.chars() {
-            match is_forbidden_in_iri(c) {
-                true => iri += &format!("%{:02X}", u32::from(c)),
-                false => iri.push(c),
-            }
-        }
+        let mut iri = percent_encoded(text, |_, c| is_forbidden_in_iri(c));
 
         if !has_scheme(&iri) {
             self.take(self.base.len())?;
@@ -41,6 +35,10 @@ impl RowBuilder<'_> {
                 iri.insert_str(0, "./");
             }
             iri = self.base.resolve_unchecked(&iri).into_inner();
+        }
+        if NamedNodeRef::new(&iri).is_err() {
+            self.take(2 * iri.len())?;
+            iri = repaired(&iri);
         }
         Ok(NamedNode::new_unchecked(iri))
     }
@@ -89,6 +87,38 @@ pub fn position_in_triple(name: &[u8]) -> Option<usize> {
 
 fn is_forbidden_in_iri(c: char) -> bool {
     matches!(c, '\0'..=' ' | '<' | '>' | '"' | '{' | '}' | '|' | '^' | '`' | '\\')
+}
+
+/// Makes an IRI with a scheme valid by RFC 3987, so that a stored copy can be exported and loaded again.
+fn repaired(iri: &str) -> String {
+    let fragment = iri.find('#');
+    let is_escape =
+        |at: usize| iri.as_bytes().get(at + 1..at + 3).is_some_and(|two| two.iter().all(u8::is_ascii_hexdigit));
+    let nearest = percent_encoded(iri, |at, c| match c {
+        '%' => !is_escape(at),
+        '#' => Some(at) != fragment,
+        _ => matches!(c, '[' | ']' | char::REPLACEMENT_CHARACTER) || c.is_control(),
+    });
+    if NamedNodeRef::new(&nearest).is_ok() {
+        return nearest;
+    }
+
+    // The fault is a rare one, such as a port with letters.
+    let colon = iri.find(':');
+    percent_encoded(iri, |at, c| Some(at) > colon && !c.is_ascii_alphanumeric() && !matches!(c, '-' | '.' | '_'))
+}
+
+/// Encodes the characters that a function chooses by their offset.
+fn percent_encoded(text: &str, is_chosen: impl Fn(usize, char) -> bool) -> String {
+    let mut encoded = String::with_capacity(text.len());
+    for (at, c) in text.char_indices() {
+        if is_chosen(at, c) {
+            encoded.extend(c.encode_utf8(&mut [0; 4]).bytes().map(|byte| format!("%{byte:02X}")));
+        } else {
+            encoded.push(c);
+        }
+    }
+    encoded
 }
 
 fn has_scheme(iri: &str) -> bool {
