@@ -86,6 +86,9 @@ pub struct Service {
     pub group: String,
     /// The variables that its rows may bind, and whether all rows do. The parser leaves this empty.
     pub variables: Vec<(Variable, bool)>,
+    /// The variables for which a constant means more than a join, and whether [`Service::with_terms`] can replace
+    /// them. The parser leaves this empty, too.
+    pub noticed: Vec<(Variable, bool)>,
     /// The LIMIT of its group, if that is a sub-select.
     pub limit: Option<usize>,
 }

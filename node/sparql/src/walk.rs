@@ -1,6 +1,7 @@
 //! The parts of patterns and expressions, for code that treats most kinds alike.
 
 use crate::algebra::{Element, Expression, Name, Pattern, TermPattern, TriplePattern};
+use beam_functions::Volatility;
 use oxrdf::Variable;
 
 /// What a pattern or an expression has directly below it. The three are all shared references, or all mutable ones.
@@ -160,3 +161,19 @@ macro_rules! walks {
 
 walks!(children, variables, iter);
 walks!(children_mut, variables_mut, iter_mut, mut);
+
+impl Child<&Pattern, &Expression, &Variable> {
+    /// Whether it calls a function that has another result each time, such as RAND.
+    pub fn is_volatile(&self) -> bool {
+        let mut is_found = false;
+        match self {
+            Child::Expression(Expression::Call(function, _)) if function.volatility == Volatility::Volatile => {
+                return true;
+            }
+            Child::Expression(expression) => expression.children(&mut |child| is_found |= child.is_volatile()),
+            Child::Pattern(pattern) => pattern.children(&mut |child| is_found |= child.is_volatile()),
+            Child::Variable(_) => {}
+        }
+        is_found
+    }
+}

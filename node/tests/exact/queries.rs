@@ -68,6 +68,9 @@ fn volatile_functions_run_once_for_each_solution() {
             assert_eq!(distinct(rows.iter().flatten().flatten()).len(), expected, "{rest}");
         }
 
+        let twice = "SELECT (SAMPLE(UUID()) AS ?a) (SAMPLE(UUID()) AS ?b) {}";
+        assert_eq!(distinct(&cluster.query(twice).await?[0]).len(), 2);
+
         // Each of 200 rows passes by chance. A count outside of these bounds has a probability below 1e-12.
         for pattern in [
             "?s a ?t FILTER EXISTS { FILTER(RAND() < 0.5) }",

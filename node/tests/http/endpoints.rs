@@ -25,6 +25,7 @@ fn service_loses_no_rows_and_sends_only_what_precedes_it() {
     both.cut_results_are_split_or_fail();
     both.later_patterns_send_nothing();
     both.earlier_patterns_send_their_bindings();
+    both.a_clause_in_exists_sees_the_outer_row();
     both.limits_travel_where_they_keep_the_answer();
     both.keys_keep_their_spelling();
     both.odd_terms_are_read();
@@ -83,6 +84,24 @@ impl Federated {
         assert_eq!(self.count("?c :copy ?n"), 0);
         self.update(&format!("INSERT {{ ?c :copy ?n }} WHERE {{ ?c a :City {capped} }}")).expect(204);
         assert_eq!(self.count("?c :copy ?n"), 24);
+    }
+
+    fn a_clause_in_exists_sees_the_outer_row(&self) {
+        for (outer, clause, rows) in [
+            ("VALUES (?c ?least) { (:c1 0) (:c1 5) (:c7 5) }", "?c :rank ?r FILTER(?r > ?least)", 2),
+            ("?o :in ?c", "?x :rank ?r FILTER(?x = ?c)", 1),
+            ("BIND(:c2 AS ?c)", "OPTIONAL { ?c :rank 1 } ?c :name ?n", 1),
+            ("VALUES ?x { 1 '?x \" }' UNDEF }", "?c :rank 1 FILTER BOUND($x)", 2),
+            ("BIND(BNODE() AS ?c)", "?x :rank ?r FILTER(?x = ?c)", 0),
+        ] {
+            assert_eq!(
+                self.count(&format!("{outer} FILTER EXISTS {{ SERVICE <sparql> {{ {clause} }} }}")),
+                rows,
+                "{clause}"
+            );
+        }
+        let limited = "ASK { ?c a :City FILTER EXISTS { SERVICE <sparql> { SELECT ?c { ?c :rank ?r } LIMIT 1 } } }";
+        self.query(limited).refused(400, "cannot take ?c");
     }
 
     fn later_patterns_send_nothing(&self) {

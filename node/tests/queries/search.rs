@@ -138,6 +138,7 @@ fn what_is_bound_before_a_search_narrows_it_before_its_limit() {
         ("?s a :Poem . @", "a"),
         ("VALUES ?s { :a :c } @", "ac"),
         ("BIND(:a AS ?s) @", "a"),
+        ("BIND(:a AS ?s) { @ BIND(UUID() AS ?u) }", "a"),
         ("BIND(:a AS ?s) { SELECT DISTINCT ?s { @ } }", "a"),
         ("?s a :Poem FILTER EXISTS { @ }", "a"),
         ("BIND(:a AS ?s) FILTER EXISTS { @ }", "a"),
@@ -166,6 +167,17 @@ fn what_is_bound_before_a_search_narrows_it_before_its_limit() {
     }
 
     let update = format!("{PREFIXES} INSERT {{ ?s a :Hit }} WHERE {{ ?s a :Poem ; text:query (:p 'river' 1) }}");
+    let facts = memory.update(&update, None).unwrap();
+    memory.replace(&facts);
+    assert_eq!(rows(&memory, "?s a :Hit"), ["<x:a> "]);
+}
+
+#[test]
+fn an_operation_searches_the_index_that_an_earlier_one_has_defined() {
+    let define =
+        "INSERT DATA { :a :p 'zebra' GRAPH <urn:beam:config> { <urn:beam:config> <urn:beam:text-index:words> :p } }";
+    let update = format!("{PREFIXES} {define} ; INSERT {{ ?s a :Hit }} WHERE {{ ?s text:query 'zebra' }}");
+    let mut memory = Memory::default();
     let facts = memory.update(&update, None).unwrap();
     memory.replace(&facts);
     assert_eq!(rows(&memory, "?s a :Hit"), ["<x:a> "]);

@@ -11,6 +11,7 @@ use crate::Result;
 use crate::bits::Bits;
 use crate::plan::{Action, Join, Mode, Node, Step};
 use crate::provider::Demand;
+use beam_sparql::Child;
 use beam_sparql::algebra::{Element, Pattern};
 use std::mem::take;
 
@@ -38,6 +39,13 @@ impl Compiler<'_> {
         let around = self.preceding.clone();
         self.preceding.certain |= &block.certain;
         self.preceding.maybe |= &block.maybe;
+        if let Element::Join(inner) | Element::Optional(inner, _) = element
+            && self.preceding.certain != self.preceding.maybe
+            && Child::Pattern(inner).is_volatile()
+        {
+            // Such a group runs once, without the rows before it. So a search in it must be ready for any of their terms.
+            self.preceding.certain = self.preceding.maybe.clone();
+        }
         if matches!(element, Element::Minus(_)) {
             let compared = &self.preceding.compared | &self.preceding.maybe;
             self.preceding = Preceding { compared, ..Preceding::default() };

@@ -4,11 +4,12 @@ use super::Compiler;
 use super::block::Block;
 use super::patterns::vars_of;
 use super::preceding::Preceding;
+use crate::batch::Var;
 use crate::bits::Bits;
 use crate::plan::{Action, Join, Mode, Node, Step};
 use crate::provider::{Demand, RowProvider};
 use crate::search::{TEXT_QUERY, TextSearch};
-use crate::service::Service;
+use crate::service::{OuterTerm, Service};
 use crate::site::Site;
 use crate::{QueryError, Result};
 use beam_sparql::algebra::{self, Name, Pattern, TermPattern, TriplePattern};
@@ -97,7 +98,7 @@ impl Compiler<'_> {
         self.settle()
     }
 
-    /// `local` has a variable for each one of the clause.
+    /// `local` has a variable for each one that the clause binds, and then for each one that it notices.
     pub(super) fn service(&mut self, name: &Name, local: &Pattern, clause: &algebra::Service) -> Result<Block> {
         if let (Name::Iri(url), false) = (name, clause.is_silent) {
             self.cx.options.limits.web_for(url.as_str()).map_err(|error| error.of_clause("SERVICE", url.as_str()))?;
@@ -105,7 +106,11 @@ impl Compiler<'_> {
         self.meter.take(clause.prologue.len() + clause.group.len())?;
         let mut vars = Vec::new();
         local.variables(&mut |variable| vars.push(self.var(variable)));
+        let noticed = vars.split_off(clause.variables.len());
         let mut service = Service::new(self.name(name)?, clause.clone(), vars);
+        service.outer_terms = self.outer_terms(clause, &noticed)?;
+        let sensitive = service.witnesses();
+
         let preceding = self.preceding();
         let visible = &preceding.maybe | &preceding.compared;
         // A clause that waits for a later pattern to name its endpoint could get the bindings of that pattern.
@@ -120,9 +125,25 @@ impl Compiler<'_> {
         if !clause.is_silent {
             certain |= &binds;
         }
-        let steps = vec![self.step(Action::Provider(Box::new(service)), maybe.clone(), binds)];
+        let steps = vec![self.step(Action::Provider(Box::new(service)), &maybe | &sensitive, binds)];
         self.observers.insert(steps[0].number, observed);
-        Ok(Block { steps, certain, maybe, ..Block::default() })
+        Ok(Block { steps, certain, maybe, sensitive, ..Block::default() })
+    }
+
+    /// Those of the variables that a clause notices which the row around an EXISTS may bind.
+    fn outer_terms(&mut self, clause: &algebra::Service, noticed: &[Var]) -> Result<Vec<OuterTerm>> {
+        let mut terms = Vec::new();
+        for ((name, is_replaceable), var) in clause.noticed.iter().zip(noticed) {
+            let Some(witness) = self.witness(*var) else { continue };
+            if !is_replaceable {
+                return Err(QueryError::Unsupported(format!(
+                    "a SERVICE inside of EXISTS cannot take {name} from the outer row, because it has that variable in \
+                     VALUES, a sub-select, MINUS or after AS: give the variable another name there"
+                )));
+            }
+            terms.push(OuterTerm { name: name.clone(), var: *var, witness });
+        }
+        Ok(terms)
     }
 
     /// Any `rows` rows of a node are enough. Passes that on to each SERVICE whose rows all become rows of the node.

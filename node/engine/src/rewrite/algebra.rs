@@ -1,5 +1,6 @@
 //! Applies each [`Rewrite`] to the algebra of a text, and refuses what Beam doesn't support.
 
+use super::noticed::{add_irreplaceable, noticed};
 use super::{Rewrite, extensions, graph, variables};
 use crate::QueryError;
 use crate::meter::Meter;
@@ -11,7 +12,7 @@ use beam_sparql::algebra::{
 use beam_wire::settings::{DEFAULT_GRAPH, SETTINGS_GRAPH, SHAPES_GRAPH, UNION_GRAPH};
 use beam_wire::term::DEPTH_MAX;
 use oxrdf::{BlankNode, NamedNode, Term, Variable};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::mem::take;
 
 type Result<T = ()> = std::result::Result<T, QueryError>;
@@ -100,13 +101,22 @@ impl<'a> Rewriter<'a> {
         })
     }
 
-    /// The endpoint evaluates the group. Only a list of its variables stays here, which other rewrites may rename.
+    /// The endpoint evaluates the group. Only the variables that it binds and notices stay here, which other rewrites may rename.
     fn service(&mut self, group: &mut Pattern, clause: &mut Service) -> Result {
         self.calls_out = true;
         let variables = variables::in_scope(group, self.meter)?;
         let certain = variables::certain(group, self.meter)?;
         clause.variables = variables.iter().map(|variable| (variable.clone(), certain.contains(variable))).collect();
-        *group = Pattern::Values(Values { variables, ..Values::default() });
+
+        let noticed = noticed(group, self.meter)?;
+        let mut irreplaceable = BTreeSet::new();
+        add_irreplaceable(Child::Pattern(group), &mut irreplaceable);
+        self.meter
+            .take(noticed.iter().map(|variable| 2 * (size_of::<Expression>() + variable.as_str().len())).sum())?;
+        clause.noticed = noticed.iter().map(|variable| (variable.clone(), !irreplaceable.contains(variable))).collect();
+
+        let bound = Pattern::Values(Values { variables, ..Values::default() });
+        *group = bound.filtered(noticed.into_iter().map(Expression::Variable).collect());
         Ok(())
     }
 

@@ -11,6 +11,7 @@
 mod algebra;
 mod extensions;
 mod graph;
+mod noticed;
 mod variables;
 
 pub use algebra::{Rewriter, is_transfer};

@@ -23,8 +23,9 @@ use async_fn_stream::try_fn_stream;
 use beam_functions::term_bytes;
 use beam_sparql::algebra;
 use foldhash::HashMap;
-use oxrdf::Term;
+use oxrdf::{NamedNode, Term, Variable};
 use request::{Key, Layout, Request};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
@@ -38,6 +39,9 @@ const LIMIT_MAX: usize = i32::MAX as usize;
 /// Handling a term takes as long as so many rows of ids.
 const TERM_WORK: usize = 16;
 
+/// Stands for a blank node of this database in the text of a clause. No endpoint has facts about it.
+const LOCAL_BLANK_NODE: &str = "urn:beam:blank-node";
+
 pub struct Service {
     pub endpoint: Slot,
     /// The variables whose bindings the endpoint may get.
@@ -45,9 +49,18 @@ pub struct Service {
     clause: algebra::Service,
     /// For each variable of the clause.
     pub vars: Vec<Var>,
+    pub outer_terms: Vec<OuterTerm>,
     demand: Demand,
     /// By endpoint.
     known: Mutex<HashMap<String, Known>>,
+}
+
+/// A variable in whose place the clause gets the term of the row around an EXISTS. Each such term takes a call.
+pub struct OuterTerm {
+    pub name: Variable,
+    pub var: Var,
+    /// The variable that has the term, if the outer row has one.
+    pub witness: Var,
 }
 
 /// The responses for one batch.
@@ -90,7 +103,7 @@ impl RowProvider for Service {
     }
 
     fn rows<'a>(&'a self, cx: Cx<'a>, input: &Table) -> Rows<'a> {
-        let by_endpoint = Table::new(input.keys(), &self.needs());
+        let by_endpoint = Table::new(input.keys(), &(&self.needs() | &(&self.witnesses() & input.on())));
         Box::pin(try_fn_stream(move |out| async move {
             let endpoints = by_endpoint.keys();
             for number in 0..endpoints.len {
@@ -113,8 +126,9 @@ impl RowProvider for Service {
                         batch = batch.with(*var, ids.collect::<Result<_>>()?);
                         cx.work(TERM_WORK * rows.len()).await;
                     }
-                    if let Some(var) = self.endpoint.var() {
-                        batch = batch.bind(var, vec![endpoint.cell(var, 0); rows.len()]);
+                    for (var, column) in &endpoint.columns {
+                        let same = vec![column[0]; batch.len];
+                        batch = batch.bind(*var, same);
                     }
                     out.emit(batch).await;
                 }
@@ -127,7 +141,15 @@ impl RowProvider for Service {
 impl Service {
     /// A clause that sends no bindings, and fetches all rows.
     pub fn new(endpoint: Slot, clause: algebra::Service, vars: Vec<Var>) -> Service {
-        Service { endpoint, sendable: Bits::default(), clause, vars, demand: Demand::All, known: Mutex::default() }
+        Service {
+            endpoint,
+            sendable: Bits::default(),
+            clause,
+            vars,
+            outer_terms: Vec::new(),
+            demand: Demand::All,
+            known: Mutex::default(),
+        }
     }
 
     /// The variables that every remote row binds.
@@ -140,25 +162,53 @@ impl Service {
             .collect()
     }
 
+    pub fn witnesses(&self) -> Bits {
+        self.outer_terms.iter().map(|outer| outer.witness).collect()
+    }
+
+    /// The clause for some keys that have the same outer terms, and the keys without the variables that it has lost.
+    async fn clause_for(&self, cx: Cx<'_>, keys: Batch) -> Result<(Cow<'_, algebra::Service>, Batch)> {
+        let mut remaining = keys.vars();
+        let mut terms = Vec::new();
+        for OuterTerm { name, var, witness } in &self.outer_terms {
+            if keys.get(*witness).is_some() {
+                let term = terms_of(cx, &[Slot::Var(*witness)], &keys.slice(0..1)).await?.remove(0);
+                let is_local = has_blank_node(&term);
+                terms.push((name, if is_local { NamedNode::new_unchecked(LOCAL_BLANK_NODE).into() } else { term }));
+                remaining = remaining.without(*var);
+            }
+        }
+        if terms.is_empty() {
+            return Ok((Cow::Borrowed(&self.clause), keys));
+        }
+
+        let copies = self.clause.group.matches(['?', '$']).count();
+        let bytes: usize = terms.iter().map(|(_, term)| copies * term_bytes(term.as_ref())).sum();
+        cx.memory.hold("the bindings for SERVICE").resize(bytes)?;
+        Ok((Cow::Owned(self.clause.with_terms(&terms)), keys.keep(&remaining)))
+    }
+
     /// At least the rows that are needed for some keys; none after a silent failure.
     async fn rows_at(&self, cx: Cx<'_>, url: &str, keys: Batch) -> Result<Option<Fetched>> {
+        let (clause, keys) = self.clause_for(cx, keys).await?;
         let sent = &self.sendable & &keys.vars();
+        let is_for_all_keys = sent.is_empty() && matches!(clause, Cow::Borrowed(_));
         // Any number of remote rows may fail a comparison that is made here.
         let compared = &keys.vars() - &sent;
         let demand = if self.vars.iter().any(|var| compared.contains(*var)) { Demand::All } else { self.demand };
         let limit = limit_for(demand, 1);
         match lock(&self.known).get(url) {
             Some(Known::FailedSilently) => return Ok(None),
-            Some(Known::Rows(rows, own)) if sent.is_empty() && (own.is_none() || *own == limit) => {
+            Some(Known::Rows(rows, own)) if is_for_all_keys && (own.is_none() || *own == limit) => {
                 return Ok(Some(rows.clone()));
             }
             _ => {}
         }
 
         let bindings = self.bindings(cx, &keys, &sent).await?;
-        match self.fetch(cx, url, &bindings, demand).await {
+        match fetch(cx, url, &clause, &bindings, demand).await {
             Ok(rows) => {
-                if sent.is_empty() {
+                if is_for_all_keys {
                     lock(&self.known).insert(url.into(), Known::Rows(rows.clone(), limit));
                 }
                 Ok(Some(rows))
@@ -214,34 +264,40 @@ impl Service {
         }
         Ok(Bindings { columns, requests, _held: held })
     }
+}
 
-    async fn fetch(&self, cx: Cx<'_>, url: &str, bindings: &Bindings, mut demand: Demand) -> Result<Fetched> {
-        let web = cx.options.limits.web_for(url)?;
-        let mut pending = Vec::from_iter(bindings.requests.iter().rev().map(Vec::as_slice));
-        let mut fetched = Vec::new();
-        while !matches!(demand, Demand::Any(0))
-            && let Some(keys) = pending.pop()
-        {
-            let request = Request::new(&self.clause, &bindings.columns, keys, limit_for(demand, keys.len()));
-            let select = Select { text: request.text(), variables: request.variables(), rows_max: request.rows_max() };
-            match web.select(url, select, cx.memory.clone()).await? {
-                Selected::Complete(mut solutions) => {
-                    match_keys(cx, &request, &bindings.columns, &mut solutions).await?;
-                    if let Demand::Any(missing) = &mut demand {
-                        *missing = missing.saturating_sub(solutions.rows.len());
-                    }
-                    fetched.push(solutions);
+async fn fetch(
+    cx: Cx<'_>,
+    url: &str,
+    clause: &algebra::Service,
+    bindings: &Bindings,
+    mut demand: Demand,
+) -> Result<Fetched> {
+    let web = cx.options.limits.web_for(url)?;
+    let mut pending = Vec::from_iter(bindings.requests.iter().rev().map(Vec::as_slice));
+    let mut fetched = Vec::new();
+    while !matches!(demand, Demand::Any(0))
+        && let Some(keys) = pending.pop()
+    {
+        let request = Request::new(clause, &bindings.columns, keys, limit_for(demand, keys.len()));
+        let select = Select { text: request.text(), variables: request.variables(), rows_max: request.rows_max() };
+        match web.select(url, select, cx.memory.clone()).await? {
+            Selected::Complete(mut solutions) => {
+                match_keys(cx, &request, &bindings.columns, &mut solutions).await?;
+                if let Demand::Any(missing) = &mut demand {
+                    *missing = missing.saturating_sub(solutions.rows.len());
                 }
-                Selected::TooLarge(error) if keys.len() <= 1 => return Err(error),
-                Selected::TooLarge(_) => {
-                    cx.note("split");
-                    let (first, second) = keys.split_at(keys.len() / 2);
-                    pending.extend([second, first]);
-                }
+                fetched.push(solutions);
+            }
+            Selected::TooLarge(error) if keys.len() <= 1 => return Err(error),
+            Selected::TooLarge(_) => {
+                cx.note("split");
+                let (first, second) = keys.split_at(keys.len() / 2);
+                pending.extend([second, first]);
             }
         }
-        Ok(fetched.into())
     }
+    Ok(fetched.into())
 }
 
 /// The LIMIT of a request with so many keys.

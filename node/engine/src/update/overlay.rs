@@ -193,7 +193,11 @@ impl Source for Overlay<'_> {
     }
 
     fn text_indexes(&self, is_exact: bool) -> BoxFuture<'_, Result<Vec<TextIndex>, CallError>> {
-        self.source.text_indexes(is_exact)
+        let patterns = TextIndex::patterns();
+        if !patterns.iter().any(|pattern| self.changes.may_change_subject(*pattern)) {
+            return self.source.text_indexes(is_exact);
+        }
+        Box::pin(async move { Ok(TextIndex::defined_by(&self.lookup(patterns.into(), usize::MAX).await?.facts)) })
     }
 
     fn fragments(&self) -> Option<&dyn Fragments> {

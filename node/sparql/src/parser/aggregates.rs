@@ -1,6 +1,7 @@
 //! Aggregates. Each is taken out of its expression, and a variable stands in its place (SPARQL 1.1 Query, 18.2.4.1).
 
 use super::Parser;
+use crate::Child;
 use crate::algebra::{Aggregate, AggregateFunction, Expression};
 use crate::error::{Read, short};
 use crate::tokens::{Kind, Token};
@@ -105,7 +106,9 @@ impl<'t> Parser<'t> {
         let written = &self.text[first.at..self.end];
         self.options.budget.work(written.len())?;
         let count = self.clause.aggregates.len();
-        let position = *self.clause.positions.entry(written).or_insert(count);
+        // Aggregates with the same text have the same value, unless they depend on chance.
+        let is_volatile = aggregate.argument.as_ref().is_some_and(|argument| Child::Expression(argument).is_volatile());
+        let position = if is_volatile { count } else { *self.clause.positions.entry(written).or_insert(count) };
         if position == count {
             let result = Variable::new_unchecked(self.make_name());
             self.clause.aggregates.push((result, aggregate));

@@ -5,6 +5,7 @@ use super::prologue::has_scheme;
 use crate::algebra::{Name, Pattern, Service};
 use crate::error::Read;
 use crate::tokens::{Kind, tokens};
+use oxrdf::{Term, Variable};
 use std::collections::BTreeSet;
 
 impl Parser<'_> {
@@ -44,5 +45,29 @@ impl Parser<'_> {
         let declared =
             prefixes.into_iter().filter_map(|name| Some(format!("PREFIX {name}: <{}>\n", self.prefixes.get(name)?)));
         base.chain(declared).collect()
+    }
+}
+
+impl Service {
+    /// The clause with terms in the place of some variables. The terms have no blank nodes.
+    pub fn with_terms(&self, terms: &[(&Variable, Term)]) -> Service {
+        let tokens = Vec::from_iter(tokens(&self.group));
+        let mut group = String::new();
+        let mut copied = 0;
+        for (i, token) in tokens.iter().enumerate().filter(|(_, token)| token.kind == Kind::Variable) {
+            let Some((_, term)) = terms.iter().find(|(variable, _)| variable.as_str() == &token.text[1..]) else {
+                continue;
+            };
+            // BOUND takes only a variable. Its brackets stay.
+            let (start, text) = match &tokens[..i] {
+                [.., function, _] if function.is_word("BOUND") => (function.at, "(true".to_owned()),
+                _ => (token.at, format!(" {term} ")),
+            };
+            group += &self.group[copied..start];
+            group += &text;
+            copied = token.end();
+        }
+        group += &self.group[copied..];
+        Service { group, ..self.clone() }
     }
 }
