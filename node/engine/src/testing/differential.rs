@@ -332,8 +332,12 @@ fn queries() -> Vec<String> {
     let ask = PATTERNS.iter().map(|p| format!("ASK {{ {p} }}"));
     let nested = PATTERNS.iter().map(|p| format!("SELECT * {{ ?s :p2 ?z OPTIONAL {{ {p} }} }}"));
     // Inside of EXISTS, the standard does not define a BIND to an outer variable, and for spareval both sides of any MINUS share
-    // the outer variables.
-    let is_defined = |pattern: &&&str| !["AS ?s)", "AS ?z)", "MINUS { ?a"].iter().any(|part| pattern.contains(part));
+    // the outer variables. Nor does spareval connect an outer term with itself in a graph that lacks it.
+    let is_defined = |pattern: &&&str| {
+        !["AS ?s)", "AS ?z)", "MINUS { ?a", "{ ?s :p0* ?o }", "{ VALUES ?s { :n1 :nowhere } ?s :p0*"]
+            .iter()
+            .any(|part| pattern.contains(part))
+    };
     let negated =
         PATTERNS.iter().filter(is_defined).map(|p| format!("SELECT * {{ ?s :p2 ?z FILTER NOT EXISTS {{ {p} }} }}"));
     let whole = QUERIES.iter().map(|q| q.to_string());

@@ -176,8 +176,11 @@ pub(crate) async fn with_plan<T>(
 ) -> crate::Result<T> {
     let query = parse_query(query, None)?;
     let data = crate::Remote { source, facts_max: usize::MAX, sizes: Sizes::tiny() };
-    let options =
-        Options { wanted: beam_wire::message::query::Wanted::Analysis, ..Options::new(&env(), Limits::default()) };
+    let options = Options {
+        wanted: beam_wire::message::query::Wanted::Analysis,
+        join_steps_max: Sizes::default().get(beam_wire::env::Size::JoinSteps),
+        ..Options::new(&env(), Limits::default())
+    };
     let dataset = crate::dataset::Dataset::of(&query.algebra, &options.limits);
     let mut cx = crate::context::Context::new(&data, options, dataset);
     cx.site = site.unwrap_or(cx.site);

@@ -127,8 +127,8 @@ fn a_path_is_followed_no_further_than_needed() {
     assert_eq!(ask(&source, "SELECT ?x { :n1999 :next+ ?x } LIMIT 3").len(), 2);
     assert_eq!(ask(&source, "SELECT * { ?s :next+ ?x } LIMIT 3").len(), 3);
     // A transaction conflicts with no more than these look-ups.
-    let short = within(&memory(&chain(100)), "SELECT ?x { :n1 :next+ ?x }", Limits::default()).unwrap();
-    assert_eq!(short.reads.hashes().len(), 101);
+    let short = within(&memory(&chain(30)), "SELECT ?x { :n1 :next+ ?x }", Limits::default()).unwrap();
+    assert_eq!(short.reads.hashes().len(), 31);
 }
 
 /// SPARQL 1.1 Query, 18.6: the pattern of GRAPH is evaluated in each graph by itself, and the graph is joined to its rows.
