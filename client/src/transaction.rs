@@ -7,7 +7,8 @@ use crate::client::{Client, lock};
 use crate::error::ClientError;
 use crate::statement::Statement;
 use crate::write::Key;
-use beam_wire::command::{AccessPath, Builder, READS_MAX, Verdict};
+use beam_wire::command::{AccessPath, Builder, Verdict};
+use beam_wire::env::{Size, Sizes};
 use beam_wire::message::api::ApiRead;
 use beam_wire::message::options::ApiQueryWith;
 use beam_wire::probe::{Bug, is_planted};
@@ -421,7 +422,7 @@ impl Transaction {
         }
         let id = *id.get_or_insert(fresh);
         let at = *self.inner.snapshot.lock().await.version.get_or_insert(known);
-        let reads = if work.read { work.reads.within_bounds() } else { Vec::new() };
+        let reads = if work.read { work.reads.within_bounds(client.env().sizes()) } else { Vec::new() };
         let transact = work.facts.build(at.epoch, id, at.index, reads);
         // With a provided id, wait for the verdict: another call may have committed first, and its value is unknown.
         let reply = client.transact(transact, provided).await?;
@@ -431,8 +432,8 @@ impl Transaction {
 
 impl Reads {
     /// The most precise read set within the size limit.
-    fn within_bounds(self) -> Vec<u64> {
-        let fits = [self.fine, self.coarse].into_iter().find(|reads| reads.len() <= READS_MAX);
+    fn within_bounds(self, sizes: &Sizes) -> Vec<u64> {
+        let fits = [self.fine, self.coarse].into_iter().find(|reads| !sizes.is_exceeded(Size::ReadPaths, reads.len()));
         fits.map_or_else(|| vec![AccessPath::Everything.hash()], |reads| reads.into_iter().collect())
     }
 }
