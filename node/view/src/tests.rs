@@ -417,10 +417,13 @@ fn counts_agree_with_the_model_up_to_the_limit() {
             };
             let mut counts = vec![0; patterns.len()];
             let mut lookup = Lookup::count(&store, applier.shared(), &request).unwrap();
-            let slice = lookup.slice().unwrap();
-            assert!(slice.done);
-            slice.counts.iter().for_each(|(number, count)| counts[*number as usize] += count);
-            slice.facts.iter().for_each(|(number, _)| counts[*number as usize] += 1);
+            let mut is_done = false;
+            while !is_done {
+                let slice = lookup.slice().unwrap();
+                is_done = slice.done;
+                slice.counts.iter().for_each(|(number, count)| counts[*number as usize] += count);
+                slice.facts.iter().for_each(|(number, _)| counts[*number as usize] += 1);
+            }
             for (pattern, count) in patterns.iter().zip(counts) {
                 let wanted = model.look_up(until, pattern, Space::Subject, &Range::ALL).len() as u64;
                 assert_eq!(count, wanted.min(limit), "{pattern:?} at {until}");

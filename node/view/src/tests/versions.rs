@@ -117,7 +117,13 @@ fn versions_older_than_the_history_are_refused_and_removed() {
     applier.apply(&Run { first: applier.next(), entries: later }).unwrap();
     store.merge_all(true).unwrap();
     assert_eq!(deletions(&store, Order::Spog), BTreeSet::new());
-    let found: BTreeSet<Fact> = slow.slice().unwrap().facts.into_iter().map(|(_, fact)| fact).collect();
+    let mut found: BTreeSet<Fact> = BTreeSet::new();
+    let mut is_done = false;
+    while !is_done {
+        let slice = slow.slice().unwrap();
+        is_done = slice.done;
+        found.extend(slice.facts.into_iter().map(|(_, fact)| fact));
+    }
     assert_eq!(found, model.versions[oldest as usize]);
 }
 
