@@ -25,7 +25,7 @@ impl Client {
         role == Some(ClientRole::Admin) && revert.subset.reverts_settings(self.user.as_ref())
     }
 
-    /// Those changes of shapes and settings between the versions of a revert that are in effect now. It is empty if the
+    /// Lists the changes of shapes and settings in the range of a revert that are still in effect. The list is empty if the
     /// revert names a graph.
     ///
     /// # Errors

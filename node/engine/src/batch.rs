@@ -39,7 +39,7 @@ pub struct Batch {
     pub len: usize,
     /// In the order of their variables.
     pub columns: Vec<(Var, Vec<Id>)>,
-    /// It has one row, and the operator that gets it will get no other batch in this query.
+    /// Whether this batch has one row and is the only input of its operator in this query.
     pub is_sole: bool,
 }
 

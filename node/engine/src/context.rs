@@ -104,7 +104,7 @@ pub struct Context<'a> {
     /// All that the query reads is one whole named graph, from other nodes. The graph is then looked up before its size is known.
     pub reads_one_graph: bool,
     pub statistics: Statistics,
-    /// It runs a fragment for a caller who may read only some graphs.
+    /// Whether this context runs a fragment for a caller who may read only some graphs.
     pub is_confined_fragment: bool,
     /// None without inference.
     pub schema: Option<Arc<Schema>>,

@@ -123,7 +123,7 @@ impl Report {
         self.revert.on_conflict == OnConflict::Refuse && reverted.version.is_none() && reverted.conflicts > 0
     }
 
-    /// Prints an outcome, and fails if conflicts have refused the revert, or if it has left out all that matters.
+    /// Prints an outcome, and fails if conflicts have refused the revert, or if it has skipped all that there was to undo.
     fn finish(&self, reverted: &Reverted) -> Result<()> {
         self.print(reverted)?;
         if self.is_refused(reverted) {

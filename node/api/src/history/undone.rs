@@ -21,7 +21,7 @@ use tokio::time::Instant;
 
 /// The changes that a revert undoes.
 pub(super) struct Undone {
-    /// It has all of them, and perhaps others.
+    /// The span that contains every change to undo. It may also contain changes that stay.
     pub span: Span,
     includes_system: bool,
     /// The predicates whose facts stay in the graph of the settings.

@@ -21,7 +21,7 @@ const TEXT_MAX: usize = 2000;
 
 pub struct Registry {
     env: Env,
-    /// It learns of each erasure.
+    /// The quarantine, which the registry notifies of each erasure.
     quarantine: Arc<Quarantine>,
     state: Mutex<State>,
 }

@@ -130,7 +130,7 @@ impl Compiler<'_> {
         Ok(Block { steps, certain, maybe, sensitive, ..Block::default() })
     }
 
-    /// Those of the variables that a clause notices which the row around an EXISTS may bind.
+    /// Finds the variables that affect a SERVICE clause and that the outer row of an EXISTS may bind.
     fn outer_terms(&mut self, clause: &algebra::Service, noticed: &[Var]) -> Result<Vec<OuterTerm>> {
         let mut terms = Vec::new();
         for ((name, is_replaceable), var) in clause.noticed.iter().zip(noticed) {
