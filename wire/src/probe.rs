@@ -96,6 +96,14 @@ listed! {
         DeadlineIgnored,
         /// Pruning a backup spares only the files of pins, and deletes those of the bases that it keeps.
         PruneIgnoresBases,
+        /// A backup writer goes on confirming entries although another cluster has taken the backup over.
+        WriterIgnoresOwner,
+        /// A recovery of the log does not count the backup as a copy, and gives up archived entries.
+        RecoveryIgnoresBackup,
+        /// The writers of two copies of one directory both add their entries to the same backup.
+        ClonesShareBackup,
+        /// A backup writer reports the newest entry of the bucket as archived before it has found it in its own log.
+        UnprovedPlaceArchived,
         /// A write does not conflict with changes of the facts that its validation against shapes has read.
         ValidationReadsLost,
         /// A revert does not bring deleted facts back.
