@@ -8,9 +8,11 @@ mod envelope;
 mod keys;
 #[cfg(any(test, feature = "testing"))]
 pub mod memory;
+mod meter;
 mod store;
 
 pub use keys::Keys;
+pub use meter::Meter;
 pub use store::{Credentials, is_url};
 
 use beam_wire::codec;
@@ -22,6 +24,7 @@ use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Attempts of one request. With the pauses, they bridge some three seconds.
@@ -108,6 +111,7 @@ pub struct Bucket {
     url: Arc<str>,
     objects: Arc<dyn Objects>,
     keys: Arc<Keys>,
+    meter: Arc<Meter>,
 }
 
 impl Bucket {
@@ -119,7 +123,12 @@ impl Bucket {
 
     /// A bucket in any store.
     pub fn new(url: &str, objects: Arc<dyn Objects>, keys: Keys) -> Bucket {
-        Bucket { url: url.into(), objects, keys: Arc::new(keys) }
+        Bucket { url: url.into(), objects, keys: Arc::new(keys), meter: Arc::default() }
+    }
+
+    /// The same bucket. `meter` counts what the returned handle and its clones move.
+    pub fn metered(&self, meter: Arc<Meter>) -> Bucket {
+        Bucket { meter, ..self.clone() }
     }
 
     /// Its URL, without a slash at the end; for a directory, the absolute path.
@@ -141,6 +150,7 @@ impl Bucket {
         let (keys, of, random) = (self.keys.clone(), name.to_owned(), env.random());
         let bytes = Bytes::from(env.blocking(move || envelope::seal(&keys, &of, &content, random)).await);
         self.request(env, "write", name, || self.objects.put(name, bytes.clone())).await?;
+        self.meter.sent.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         Ok(bytes.len() as u64)
     }
 
@@ -152,6 +162,7 @@ impl Bucket {
     /// Reads and checks an object.
     pub(crate) async fn get(&self, env: &Env, name: &str) -> Result<Vec<u8>, BucketError> {
         let bytes = self.request(env, "read", name, || self.objects.get(name)).await?;
+        self.meter.received.fetch_add(bytes.len() as u64, Ordering::Relaxed);
         let (keys, of) = (self.keys.clone(), name.to_owned());
         let opened = env.blocking(move || envelope::open(&keys, &of, &bytes)).await;
         opened.map_err(|error| match error {
