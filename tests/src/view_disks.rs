@@ -51,6 +51,14 @@ impl ViewDisks {
         self.state().segments.retain(|path, _| !path.starts_with(directory));
     }
 
+    /// Copies a directory to a new one: its real files, and the durable contents of the disks below it.
+    pub fn copy(&self, from: &Path, to: &Path) -> io::Result<()> {
+        let copied = |(path, disk): (&PathBuf, &SimDisk)| Some((to.join(path.strip_prefix(from).ok()?), disk.copy()));
+        let copies = Vec::from_iter(self.state().segments.iter().filter_map(copied));
+        self.state().segments.extend(copies);
+        copy_directory(from, to)
+    }
+
     /// Fills the disk of a directory, or frees it. Segments can't grow meanwhile, and views see no free space.
     pub fn set_full(&self, directory: &Path, is_full: bool) {
         self.state().full.retain(|full| full != directory);
@@ -106,4 +114,18 @@ fn move_files(directory: &Path, disk: &SimDisk) -> io::Result<()> {
     }
     disk.sync_dir()?;
     fs::remove_dir_all(directory)
+}
+
+fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            copy_directory(&entry.path(), &target)?;
+        } else {
+            fs::copy(entry.path(), target)?;
+        }
+    }
+    Ok(())
 }

@@ -10,6 +10,12 @@ pub fn all() -> Vec<String> {
     by_title().into_iter().flat_map(|(_, names)| names).collect()
 }
 
+/// The counters that the scenarios with a shared bucket reach.
+pub fn of_shared_bucket() -> Vec<String> {
+    [names(Kind::OF_SHARED_BUCKET), names(Kind::OF_ANY_BUCKET), names(&[Seen::WriterRefused, Seen::OldSiteFenced])]
+        .concat()
+}
+
 pub fn by_title() -> [(&'static str, Vec<String>); 4] {
     [
         ("Events", names(Kind::ALL)),

@@ -5,6 +5,8 @@
 //! act on it at the same time. Then everything heals, and the operator follows the remedies of the status. The [`recorder`] keeps
 //! what happened, and the checkers ([`check`]) judge it. A [`batch`] runs each seed in a process of its own.
 //!
+//! Every fifth seed runs several small clusters around a [`shared_bucket`] instead.
+//!
 //! It does not simulate the HTTP gateway, the time that computing takes between two awaits, or nodes of older releases.
 
 mod backups;
@@ -17,6 +19,7 @@ mod operator;
 mod recorder;
 mod run;
 mod scenario;
+mod shared_bucket;
 mod site;
 mod work;
 
@@ -58,6 +61,9 @@ struct Args {
     /// Run only the seeds whose scenario has all of these kinds of events, such as LostMajority
     #[arg(long, value_delimiter = ',', value_parser = |text: &str| by_name(text, Kind::ALL), value_name = "KINDS")]
     with: Vec<Kind>,
+    /// Run only the seeds in which several clusters share the bucket of a backup
+    #[arg(long, conflicts_with = "story")]
+    shared_bucket: bool,
     /// Let only the events with these numbers happen; without a value, none
     #[arg(long, value_delimiter = ',', num_args = 0.., value_name = "NUMBERS")]
     only: Option<Vec<usize>>,

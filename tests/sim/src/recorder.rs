@@ -8,7 +8,7 @@ use beam_wire::message::log::{Entry, SCAN_FOUND_DAMAGE};
 use beam_wire::probe::{self, Branch, Bug, Observer};
 use beam_wire::{Epoch, LogIndex, Name, Role};
 use serde::{Deserialize, Serialize};
-use std::cell::{OnceCell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Display, Write};
 use std::panic::PanicHookInfo;
@@ -43,6 +43,7 @@ pub struct Recorder {
     pub timeline: RefCell<Vec<Line>>,
     pub counters: RefCell<BTreeMap<String, u64>>,
     pub logs: RefCell<Logs>,
+    may_logs_fork: Cell<bool>,
     /// The nodes and roles whose stored data a fault has damaged. All others must never find damage.
     damaged: RefCell<BTreeSet<(String, Role)>>,
     /// The nodes whose disks have returned errors.
@@ -60,6 +61,7 @@ impl Recorder {
             timeline: RefCell::default(),
             counters: RefCell::default(),
             logs: RefCell::default(),
+            may_logs_fork: Cell::new(false),
             damaged: RefCell::default(),
             failed_disks: RefCell::default(),
             violation: RefCell::default(),
@@ -80,6 +82,11 @@ impl Recorder {
             }
         }));
         recorder
+    }
+
+    /// Stops recording the entries that logs serve. Clones and older disks rightly have other entries at one version.
+    pub fn allow_forked_logs(&self) {
+        self.may_logs_fork.set(true);
     }
 
     pub fn now(&self) -> Duration {
@@ -160,6 +167,9 @@ impl Observer for Recorder {
     }
 
     fn served(&self, epoch: Epoch, first: LogIndex, entries: &[Entry]) {
+        if self.may_logs_fork.get() {
+            return;
+        }
         if let Err(index) = self.logs.borrow_mut().add(epoch, first, entries) {
             let text =
                 format!("{} serves another entry at {epoch}.{index} than readers have got before", current_host());

@@ -4,6 +4,7 @@ use crate::check::{self, Checker, Violation};
 use crate::operator::{operations, repair};
 use crate::recorder::{Line, Recorder};
 use crate::scenario::{Event, Scenario};
+use crate::shared_bucket::SharedBucket;
 use crate::site::Site;
 use crate::{faults, work};
 use beam_wire::env::sim::SimWorld;
@@ -31,6 +32,20 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    /// Takes what the recorder has, and sums up the packets of all networks.
+    fn of(recorder: &Recorder, worlds: &[SimWorld]) -> Outcome {
+        let traces = || worlds.iter().map(|world| world.net().trace());
+        Outcome {
+            violation: recorder.violation(),
+            simulated: recorder.now(),
+            healed_in: Duration::ZERO,
+            packets_hash: traces().map(|trace| trace.hash).fold(0, u64::wrapping_add),
+            packets: traces().map(|trace| trace.packets).sum(),
+            counters: recorder.counters.take(),
+            timeline: recorder.timeline.take(),
+        }
+    }
+
     pub fn has_violated(&self, checker: Checker) -> bool {
         self.violation.as_ref().is_some_and(|violation| violation.checker == checker)
     }
@@ -40,29 +55,39 @@ impl Outcome {
 pub fn run(scenario: Scenario, planted: Vec<Bug>, logged: Targets) -> anyhow::Result<Outcome> {
     SimWorld::run(scenario.seed, async |world| {
         let recorder = Recorder::install(&world, planted, logged);
-        let tasks = LocalSet::new();
-        let site = tasks.run_until(Site::build(&world, scenario, recorder.clone())).await?;
-        let mut healed_in = Duration::ZERO;
-        tokio::select! {
-            biased;
-            () = recorder.violated() => {}
-            () = tasks.run_until(Box::pin(play(&site, &mut healed_in))) => {}
+        if scenario.has_shared_bucket() {
+            Ok(run_shared_bucket(&world, scenario, recorder).await)
+        } else {
+            run_site(&world, scenario, recorder).await
         }
-        // A wrong answer says more than what has followed from it.
-        let in_history = check::history::check(&site.history.borrow(), &recorder).err();
-        let violation = in_history.into_iter().chain(recorder.violation()).min_by_key(|violation| violation.at);
-        let (trace, simulated) = (world.net().trace(), world.elapsed());
-        let (counters, timeline) = (recorder.counters.take(), recorder.timeline.take());
-        Ok(Outcome {
-            violation,
-            simulated,
-            healed_in,
-            packets_hash: trace.hash,
-            packets: trace.packets,
-            counters,
-            timeline,
-        })
     })
+}
+
+async fn run_shared_bucket(world: &SimWorld, scenario: Scenario, recorder: Rc<Recorder>) -> Outcome {
+    let tasks = LocalSet::new();
+    let shared = SharedBucket::new(world, scenario, recorder.clone());
+    until_violated(&recorder, tasks.run_until(Box::pin(shared.play()))).await;
+    Outcome::of(&recorder, &shared.worlds)
+}
+
+async fn run_site(world: &SimWorld, scenario: Scenario, recorder: Rc<Recorder>) -> anyhow::Result<Outcome> {
+    let tasks = LocalSet::new();
+    let site = tasks.run_until(Site::build(world, scenario, recorder.clone())).await?;
+    let mut healed_in = Duration::ZERO;
+    until_violated(&recorder, tasks.run_until(Box::pin(play(&site, &mut healed_in)))).await;
+
+    // A wrong answer says more than what has followed from it.
+    let in_history = check::history::check(&site.history.borrow(), &recorder).err();
+    let violation = in_history.into_iter().chain(recorder.violation()).min_by_key(|violation| violation.at);
+    Ok(Outcome { violation, healed_in, ..Outcome::of(&recorder, std::slice::from_ref(world)) })
+}
+
+async fn until_violated(recorder: &Recorder, playing: impl Future<Output = ()>) {
+    tokio::select! {
+        biased;
+        () = recorder.violated() => {}
+        () = playing => {}
+    }
 }
 
 async fn play(site: &Rc<Site>, healed_in: &mut Duration) {

@@ -83,6 +83,10 @@ fn needed_events(bug: Bug) -> &'static [Kind] {
         Bug::NewLogUnderOldViews => &[Kind::LostLogDisks],
         Bug::OlderDiskUnnoticed => &[Kind::OlderDisk],
         Bug::StatusIgnoresVoters => &[Kind::AddVoter],
+        Bug::WriterIgnoresOwner => &[Kind::FailOver],
+        Bug::RecoveryIgnoresBackup => &[Kind::RecoverWithBackup],
+        Bug::ClonesShareBackup => &[Kind::CloneDisks],
+        Bug::UnprovedPlaceArchived => &[Kind::PutDisksBack],
         _ => &[],
     }
 }

@@ -14,7 +14,6 @@ mod shrink;
 
 use crate::check::{Checker, Violation};
 use crate::run::Outcome;
-use crate::scenario::Story;
 use crate::{Args, counters};
 use anyhow::Result;
 use child::Order;
@@ -33,7 +32,11 @@ pub fn run(args: &Args) -> Result<ExitCode> {
         return find::run(args, bugs, jobs);
     }
 
-    let required = args.story.as_ref().map_or_else(counters::all, Story::counters);
+    let required = match &args.story {
+        Some(story) => story.counters(),
+        None if args.shared_bucket => counters::of_shared_bucket(),
+        None => counters::all(),
+    };
     let totals = Mutex::new(Totals::default());
     let failures = Mutex::new(Vec::new());
     in_parallel(jobs, orders(args), |order| {
@@ -51,6 +54,9 @@ pub fn run(args: &Args) -> Result<ExitCode> {
     })?;
 
     let (totals, failures) = (totals.into_inner()?, failures.into_inner()?);
+    if totals.runs == 0 && args.with.is_empty() {
+        anyhow::bail!("none of these seeds has a shared bucket: only every fifth seed has one");
+    }
     anyhow::ensure!(totals.runs > 0, "none of these seeds has all of {:?}", args.with);
     let count = failures.len();
     let is_batch = (totals.runs > 1 || args.until_reached) && (count == 0 || args.keep_going);
@@ -79,7 +85,8 @@ pub fn run(args: &Args) -> Result<ExitCode> {
 /// The runs that the arguments ask for.
 fn orders(args: &Args) -> impl Iterator<Item = Order> + Send {
     let seeds = args.seeds.iter().cloned().flatten();
-    seeds.map(|seed| Order::new(args, seed)).filter(|order| order.has_all(&args.with))
+    let orders = seeds.map(|seed| Order::new(args, seed)).filter(|order| order.has_all(&args.with));
+    orders.filter(|order| !args.shared_bucket || order.whole_scenario().has_shared_bucket())
 }
 
 /// Works on several items at once. After an error or a `Break`, it finishes those that have begun, and begins no more.

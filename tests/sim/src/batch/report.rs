@@ -80,7 +80,12 @@ pub fn failure(order: &Order, outcome: &Outcome) {
     let Some(violation) = &outcome.violation else { return };
     let scenario = order.scenario();
     say!("\nSeed {}: {}", order.seed, order.whole_scenario());
-    say!("A node is named by its datacenter and its roles: l for log, v for view, a for api.\n\nEvents of this run");
+    if scenario.has_shared_bucket() {
+        say!("A node is named by its cluster and its datacenter. Clusters named `check` restore a copy of the bucket.");
+    } else {
+        say!("A node is named by its datacenter and its roles: l for log, v for view, a for api.");
+    }
+    say!("\nEvents of this run");
     events(&scenario, &outcome.timeline).iter().for_each(|line| say!("{line}"));
     let before = outcome.timeline.partition_point(|line| line.at <= violation.at);
     let lines = lines(&outcome.timeline[..before], CHARACTERS_MAX);

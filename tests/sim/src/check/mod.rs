@@ -1,4 +1,4 @@
-//! The checkers. All of them run in every run.
+//! The checkers of a single cluster. Those of several clusters are in [`crate::shared_bucket`].
 //!
 //! The [`log`] is recorded as its readers get it, and a [`model`] computes the database at each of its versions. [`history`] compares
 //! every call of every client with that. [`cluster`] has the checks that look at the running nodes.
@@ -33,6 +33,10 @@ pub enum Checker {
     Checksums,
     /// A continuous backup has the entries of the log, and restores all that it has promised.
     Backups,
+    /// A plain restore has all archived writes of all clusters, and gives a database that one of them has had.
+    Archived,
+    /// A live owner keeps its backup, and an old site ends fenced.
+    Ownership,
     /// The cluster becomes healthy in time, and then serves clients, watches and backups.
     Healing,
     /// A healthy cluster survives the loss of a datacenter.
@@ -79,6 +83,10 @@ pub enum Seen {
     RefusedByShapes,
     /// Views rejected an entry for its fence.
     Fenced,
+    /// A backup writer has ended, because its cluster may not continue the backup.
+    WriterRefused,
+    /// A cluster has refused a write, because a successor owns its backup.
+    OldSiteFenced,
 }
 
 impl Seen {
@@ -99,5 +107,7 @@ impl Seen {
         Seen::DatacenterLostAtRest,
         Seen::RefusedByShapes,
         Seen::Fenced,
+        Seen::WriterRefused,
+        Seen::OldSiteFenced,
     ];
 }

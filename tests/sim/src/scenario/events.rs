@@ -9,8 +9,9 @@ const FIRST_FAULTS_MAX: usize = 40;
 
 macro_rules! kinds {
     (faults: $($fault:ident),+; operations: $($operation:ident),+; backups: $($backup:ident),+; topology: $($change:ident),+;
-     datacenters: $($move:ident),+;) => {
-        /// What happens. [`crate::faults`], [`crate::operator::operations`] and [`crate::backups`] say what each kind does.
+     datacenters: $($move:ident),+; shared_bucket: $($shared:ident),+;) => {
+        /// What happens. [`crate::faults`], [`crate::operator::operations`], [`crate::backups`] and
+        /// [`crate::shared_bucket`] say what each kind does.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
         pub enum Kind {
             $($fault,)+
@@ -18,6 +19,7 @@ macro_rules! kinds {
             $($backup,)+
             $($change,)+
             $($move,)+
+            $($shared,)+
         }
 
         impl Kind {
@@ -26,8 +28,12 @@ macro_rules! kinds {
             const BACKUPS: &[Kind] = &[$(Kind::$backup),+];
             const OF_TOPOLOGY: &[Kind] = &[$(Kind::$change),+];
             const OF_DATACENTERS: &[Kind] = &[$(Kind::$move),+];
-            pub const ALL: &[Kind] =
-                &[$(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup,)+ $(Kind::$change,)+ $(Kind::$move),+];
+            /// One of these makes a scenario one of several clusters.
+            pub const OF_SHARED_BUCKET: &[Kind] = &[$(Kind::$shared),+];
+            pub const ALL: &[Kind] = &[
+                $(Kind::$fault,)+ $(Kind::$operation,)+ $(Kind::$backup,)+ $(Kind::$change,)+ $(Kind::$move,)+
+                $(Kind::$shared,)+
+            ];
         }
     };
 }
@@ -47,9 +53,15 @@ kinds! {
         Spare, Witness, ReadRegion;
     datacenters:
         AddDatacenter, ReplaceDatacenter, RetireDatacenter;
+    shared_bucket:
+        FailOver, RestoreBeside, RestoreInPlace, CloneDisks, PutDisksBack, RecoverWithBackup,
+        BackUpOnce, PauseWriter;
 }
 
 impl Kind {
+    /// These happen to the backup of a single cluster, and also to a shared one.
+    pub const OF_ANY_BUCKET: &[Kind] = &[Kind::Follow, Kind::BucketFault, Kind::KillWriter, Kind::Prune];
+
     pub fn is_fault(self) -> bool {
         Kind::FAULTS.contains(&self)
     }
@@ -136,6 +148,30 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
         events.push(Event { number: 0, kind, at: any_time() / 2, lasts: chance.ms(1000..=20_000) });
     }
     events.into_iter().enumerate().map(|(number, event)| Event { number, ..event }).collect()
+}
+
+/// Draws a few events that fork the history of a database, and lesser ones between them.
+pub fn draw_for_shared_bucket(chance: &Chance) -> Vec<Event> {
+    use Kind::*;
+    let forks = [FailOver, FailOver, RestoreBeside, RestoreInPlace, CloneDisks, CloneDisks, PutDisksBack];
+    let lesser = [Kind::OF_ANY_BUCKET, &[Prune, BackUpOnce, PauseWriter]].concat();
+
+    let mut kinds = Vec::new();
+    for _ in 0..1 + chance.below(4) {
+        kinds.push(chance.pick(&forks));
+        kinds.extend((0..chance.below(4)).map(|_| chance.pick(&lesser)));
+    }
+    // Only the first cluster has a majority to lose, so this comes early.
+    if chance.one_in(5) {
+        kinds.insert(chance.pick(&[0, 0, 1]), RecoverWithBackup);
+    }
+
+    let mut at = Duration::ZERO;
+    let schedule = |(number, kind)| {
+        at += chance.ms(500..=15_000);
+        Event { number, kind, at, lasts: chance.ms(2000..=15_000) }
+    };
+    kinds.into_iter().enumerate().map(schedule).collect()
 }
 
 impl fmt::Display for Event {

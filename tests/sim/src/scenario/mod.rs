@@ -15,6 +15,7 @@ pub use events::{Event, Kind};
 pub use programs::Program;
 pub use settings::{FRAGILE_LOG_SCANS_EVERY, Settings};
 pub use story::Story;
+pub use topology::single_node;
 
 use crate::chance::Chance;
 use crate::work::Job;
@@ -58,6 +59,13 @@ pub enum LastLoss {
 
 impl Scenario {
     pub fn draw(seed: u64) -> Scenario {
+        if seed % 5 == 4 {
+            let chance = Chance::new(seed, "events");
+            let events = events::draw_for_shared_bucket(&chance);
+            let length = events.last().map_or(Duration::ZERO, |last| last.at + last.lasts);
+            return Scenario::with_shared_bucket(seed, events, length);
+        }
+
         let topology = topology::draw(&Chance::new(seed, "topology"));
         let chance = Chance::new(seed, "scenario");
         // Some timers of nodes take minutes: leases on images and entries of DNS expire, and views prune their past.
@@ -86,6 +94,31 @@ impl Scenario {
         }
     }
 
+    /// The topology is that of the first cluster. The clusters bring their own clients.
+    fn with_shared_bucket(seed: u64, events: Vec<Event>, length: Duration) -> Scenario {
+        let planned = Vec::from_iter(events.iter().map(|event| event.kind));
+        let topology = topology::one_node_in_each(if planned.contains(&Kind::RecoverWithBackup) { 3 } else { 1 });
+        Scenario {
+            seed,
+            loss: 0.0,
+            length,
+            events,
+            planned,
+            programs: Vec::new(),
+            claim_pause: None,
+            has_text_index: false,
+            history: None,
+            fragile_log: draw_fragile(seed, &topology, Role::Log),
+            fragile_view: draw_fragile(seed, &topology, Role::View),
+            last_loss: None,
+            topology,
+        }
+    }
+
+    pub fn has_shared_bucket(&self) -> bool {
+        Kind::OF_SHARED_BUCKET.iter().any(|kind| self.has_planned(*kind))
+    }
+
     pub fn has(&self, kind: Kind) -> bool {
         self.events.iter().any(|event| event.kind == kind)
     }
@@ -104,6 +137,10 @@ fn draw_fragile(seed: u64, topology: &Topology, role: Role) -> Name {
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Scenario { topology, events, length, .. } = self;
+        if self.has_shared_bucket() {
+            let nodes = topology.nodes.len();
+            return write!(f, "a shared bucket; nodes of the first cluster: {nodes}; events: {}", events.len());
+        }
         let count = |role| topology.nodes_with(role).count();
         let farthest = topology.links.iter().map(|link| link.round_trip).max().unwrap_or_default();
         write!(f, "datacenters: {} (round trips up to {farthest:?}); ", topology.datacenters.len())?;

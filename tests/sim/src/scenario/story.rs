@@ -35,6 +35,7 @@ pub struct Story {
     claim_pause_ms: Option<NonZero<u32>>,
     last_loss: Option<LastLoss>,
     /// For each job, the mean pause of each of its programs.
+    #[serde(default)]
     pauses_ms: BTreeMap<Job, Vec<NonZero<u32>>>,
     #[serde(default)]
     events: Vec<WrittenEvent>,
@@ -81,7 +82,26 @@ impl Story {
         for WrittenEvent { at, kind, .. } in &story.events {
             ensure!(*at < story.seconds, "{kind:?} at {at} s is not before the end: raise `seconds`");
         }
+        if story.has_shared_bucket() {
+            let possible = [Kind::OF_SHARED_BUCKET, Kind::OF_ANY_BUCKET].concat();
+            for WrittenEvent { kind, .. } in &story.events {
+                ensure!(
+                    possible.contains(kind),
+                    "{kind:?} cannot happen with a shared bucket: choose from {possible:?}"
+                );
+            }
+            ensure!(
+                story.pauses_ms.is_empty(),
+                "clusters with a shared bucket have their own work: remove `pauses_ms`"
+            );
+        } else {
+            ensure!(!story.pauses_ms.is_empty(), "the story has no work: add `pauses_ms`");
+        }
         Ok(story)
+    }
+
+    fn has_shared_bucket(&self) -> bool {
+        self.events.iter().any(|event| Kind::OF_SHARED_BUCKET.contains(&event.kind))
     }
 
     /// The counters that its seeds must reach between them: its events, its jobs, and those of `reaches`.
@@ -98,6 +118,17 @@ impl Story {
 
     /// The seed draws the distances, the settings, the victims of faults, and the calls of the programs.
     pub fn scenario(&self, seed: u64) -> Scenario {
+        let events = self.events.iter().enumerate().map(|(number, event)| Event {
+            number,
+            kind: event.kind,
+            at: Duration::from_secs(event.at.into()),
+            lasts: Duration::from_secs(event.lasts.into()),
+        });
+        let length = Duration::from_secs(self.seconds.into());
+        if self.has_shared_bucket() {
+            return Scenario::with_shared_bucket(seed, events.collect(), length);
+        }
+
         let voters = self.voters.unwrap_or(3);
         let partitions = self.partitions.map_or(1, NonZero::get);
         let mut topology = topology::smallest(voters, partitions.into(), &Chance::new(seed, "topology"));
@@ -112,17 +143,11 @@ impl Story {
                 programs.push(Program { job, number, home, pause: milliseconds(pause) });
             }
         }
-        let events = self.events.iter().enumerate().map(|(number, event)| Event {
-            number,
-            kind: event.kind,
-            at: Duration::from_secs(event.at.into()),
-            lasts: Duration::from_secs(event.lasts.into()),
-        });
 
         Scenario {
             seed,
             loss: 0.0,
-            length: Duration::from_secs(self.seconds.into()),
+            length,
             events: events.collect(),
             planned: self.events.iter().map(|event| event.kind).collect(),
             programs,

@@ -37,6 +37,27 @@ pub fn smallest(voters: usize, partitions: u32, chance: &Chance) -> Topology {
     build(Layout { datacenters: 3, voters, partitions, with_views: 2, are_combined: true }, chance)
 }
 
+pub fn single_node() -> Topology {
+    one_node_in_each(1)
+}
+
+/// Each of so many datacenters has one node, which has all roles and the name of its datacenter.
+pub fn one_node_in_each(datacenters: usize) -> Topology {
+    let datacenters = &DATACENTERS[..datacenters];
+    let mut builder = TopologyBuilder::new(datacenters);
+    for (number, datacenter) in datacenters.iter().enumerate() {
+        builder = builder.node(datacenter, datacenter, &Role::ALL);
+        for other in &datacenters[..number] {
+            builder = builder.link(datacenter, other, 40);
+        }
+    }
+    let mut topology = builder.build();
+    topology.verdicts.slots_log2 = 10;
+    // Pruning deletes only the entries before a checkpoint.
+    topology.view.checkpoint = Some(8);
+    topology
+}
+
 /// Draws further api nodes, the distances and the settings.
 fn build(layout: Layout, chance: &Chance) -> Topology {
     let Layout { voters, partitions, with_views, are_combined, .. } = layout;

@@ -1,0 +1,107 @@
+//! The events in which a cluster loses its data or its way to the bucket, and what the operator does then.
+
+use super::cluster::Cluster;
+use super::events::{fail_requests, restore, restore_elsewhere};
+use super::snapshot::Snapshot;
+use super::writers::{self, Interruption};
+use super::{PATIENCE, SharedBucket, check, client};
+use crate::chance::Chance;
+use crate::check::Checker;
+use crate::scenario::Event;
+use anyhow::Result;
+use beam_log::recovery::conduct::{carry_out, survey};
+use beam_log::recovery::plan::plan;
+use std::rc::Rc;
+
+/// The owner seems lost, and the backup is restored elsewhere. Mostly the old site returns, and sometimes so early that
+/// it races with its successor.
+pub async fn fail_over(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
+    let old = shared.owner();
+    let absence = event.lasts + chance.ms(5000..=15_000);
+    shared.fire(event, format!("{} seems lost", old.name));
+    Snapshot::take(&old).await?;
+    match chance.below(5) {
+        0 => old.destroy().await?,
+        1 => writers::interrupt(&old, Interruption::Kill(absence), 0),
+        2 => writers::interrupt(&old, Interruption::Pause(absence), chance.below(3) as u64),
+        _ => fail_requests(&old, 100, absence),
+    }
+    shared.env.sleep(chance.ms(100..=3000)).await;
+    restore_elsewhere(shared, chance).await
+}
+
+/// A single node is emptied and restored, while its writers go on.
+pub async fn restore_in_place(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
+    let cluster = shared.victim(chance);
+    if cluster.all_nodes().len() > 1 {
+        shared.skip(event, "the cluster has several nodes");
+        return Ok(());
+    }
+    shared.fire(event, &cluster.name);
+    let _disruption = cluster.standing.disrupt();
+    cluster.wipe().await?;
+    cluster.standing.set_last_archived(None);
+    restore(&cluster, chance).await
+}
+
+/// All disks of a cluster go back to a snapshot. Half of the time, its writers run on other machines, and go on.
+pub async fn put_disks_back(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
+    let cluster = shared.victim(chance);
+    Snapshot::take(&cluster).await?;
+    shared.env.sleep(event.lasts).await;
+
+    let restarts_writer = chance.one_in(2);
+    let writer = if restarts_writer { "a new writer" } else { "its running writers" };
+    shared.fire(event, format!("of {}, with {writer}", cluster.name));
+    let _disruption = cluster.standing.disrupt();
+    cluster.wipe().await?;
+    let snapshot = chance.pick(&cluster.snapshots.borrow());
+    snapshot.start_in(&cluster).await?;
+    if restarts_writer {
+        cluster.writers.kill_all();
+        writers::start(&cluster);
+    }
+    client::start(&cluster).await.map(drop)
+}
+
+/// One of three nodes is down while writes are archived, and is then the only one that survives.
+pub async fn lose_majority(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
+    let cluster = shared.owner();
+    let mut lost = cluster.running_nodes();
+    if lost.len() < 3 {
+        shared.skip(event, "the owner has a single node");
+        return Ok(());
+    }
+    let survivor = [lost.remove(chance.below(lost.len()))];
+    shared.fire(event, format!("node {} of {} is down, and then the others are lost", survivor[0], cluster.name));
+    let _disruption = cluster.standing.disrupt();
+    let before = client::of(&cluster);
+    before.wake.notify_one();
+    cluster.cut_power(&survivor).await?;
+    shared.env.sleep(event.lasts).await;
+    client::stop(&cluster);
+    cluster.cut_power(&lost).await?;
+    cluster.start_nodes(&survivor);
+
+    shared.patiently(async || recover(&cluster).await).await?;
+    let after = client::start(&cluster).await?;
+    let skipped = shared.ledger.borrow().skipped(before.epoch);
+    shared.ledger.borrow_mut().skip(after.epoch, skipped);
+
+    let restorable = check::plain_restore(shared).await?;
+    let given_up = &(&before.archived.take() & &restorable) - &after.found;
+    if !given_up.is_empty() {
+        let text = format!("the recovery of {} has given up the archived writes {given_up:?}", cluster.name);
+        shared.recorder.violate(Checker::Archived, text);
+    }
+    Ok(())
+}
+
+/// Does what `beam log recover --apply` does.
+async fn recover(cluster: &Cluster) -> Result<()> {
+    let SharedBucket { env, recorder, .. } = &*cluster.shared;
+    let log = &cluster.source.log;
+    let plan = plan(&cluster.topology.cluster, &survey(env, log, &cluster.all_nodes()).await)?;
+    plan.to_string().lines().for_each(|line| recorder.note("operator", line));
+    Ok(carry_out(env, log, &plan, env.now() + PATIENCE, |step| recorder.note("operator", step)).await?)
+}
