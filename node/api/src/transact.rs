@@ -402,6 +402,7 @@ mod tests {
         assert_eq!(copied(check(&Command::Upgrade(1).encode())).err(), Some(Code::Denied));
         let forged = Stamp::untimed(Writer { client: "another".parse().unwrap(), user: None });
         assert_eq!(copied(check(&forged.put_on(&blind.encode()))).err(), Some(Code::Denied));
+        assert_eq!(copied(check(beam_wire::command::ERASURE)).err(), Some(Code::Invalid));
         assert_eq!(copied(check(&[1, 0, 0])).err(), Some(Code::Invalid));
         // It compresses well on disk, but is sent uncompressed to readers.
         let mut long = PartBuilder::new();

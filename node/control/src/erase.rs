@@ -1,15 +1,18 @@
 //! Removes what was deleted from the disks of all views and log nodes.
 //!
-//! 1. Each log node ends its segment, so that all entries so far are in files of their own.
-//! 2. Each view gives up its earlier versions, rewrites its files without them, and saves a state that needs none of these entries.
-//! 3. The log is truncated after them.
+//! 1. The log gets an [`ERASURE`]. Views that are down, standbys and restores apply it when they reach it.
+//! 2. Each log node ends its segment, so that all entries so far are in files of their own.
+//! 3. Each view gives up its earlier versions, rewrites its files without them, and saves a state that needs none of these entries.
+//! 4. Continuous backups get these entries, and the log is truncated after them.
 //!
 //! Every node must take part, or the data would stay on its disk. Each step can be repeated, so after a failure all is simply done again.
 
 use crate::verify::ask::await_status;
 use beam_remote::log::RemoteLog;
 use beam_remote::view::{Asking, RemoteViews, View, Views};
+use beam_wire::command::ERASURE;
 use beam_wire::env::Env;
+use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::view::{Erased, ViewErase};
 use beam_wire::{CallError, Code, LogIndex, Name, Version};
 use futures::StreamExt;
@@ -22,6 +25,8 @@ use tokio::time::Instant;
 const LOG_WITHIN: Duration = Duration::from_secs(60);
 /// How often a log node is asked whether it has caught up.
 const PAUSE: Duration = Duration::from_millis(200);
+/// A writer reports every second. One that is silent for this long has stopped, and is not waited for.
+const WRITER_SILENT_MAX: Duration = Duration::from_secs(10);
 
 /// What was erased.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,10 +43,15 @@ pub struct Erasure {
     pub has_pins: bool,
     /// Views have parts of large transactions that are not committed.
     pub has_parts: bool,
+    /// The URLs of the continuous backups that lack truncated entries. Their standbys erase only with the next base.
+    pub backups_behind: Vec<String>,
 }
 
 /// Erases all that was deleted so far. The deadline is for the views, which may have to rewrite all their files.
 pub async fn erase(env: &Env, log: &RemoteLog, views: &RemoteViews, deadline: Instant) -> Result<Erasure, CallError> {
+    let entry = log.append(vec![ERASURE.into()], env.now() + LOG_WITHIN).await.map_err(not_appended)?[0];
+    let oldest = Version { index: LogIndex(entry.index.0 - 1), ..entry };
+
     if let Some((node, why)) = await_status(env, views).await.into_iter().next() {
         return Err(failed_at(&node, why));
     }
@@ -51,20 +61,20 @@ pub async fn erase(env: &Env, log: &RemoteLog, views: &RemoteViews, deadline: In
     }
     let nodes: BTreeMap<&Name, &View> = table.iter().map(|view| (&view.node, view)).collect();
     if nodes.is_empty() {
-        return Err(CallError::elsewhere(Code::Unavailable, "nothing was erased: DNS names no view"));
+        return Err(CallError::elsewhere(Code::Unavailable, "erasing is not complete: DNS names no view"));
     }
-    // The nearest log node may not know yet of a delete that was just acknowledged.
-    let oldest = log.tail(true, env.now() + LOG_WITHIN).await?;
     let logs: Vec<Name> = log.nodes().iter().map(|address| address.node.clone()).collect();
     let sealed =
-        try_join_all(logs.iter().map(|node| seal_after(env, log, node, |_, last| last >= oldest.index))).await?;
-    let log_begins = sealed.into_iter().fold(oldest.index.next(), Ord::max);
+        try_join_all(logs.iter().map(|node| seal_after(env, log, node, |_, last| last >= entry.index))).await?;
+    let log_begins = sealed.into_iter().fold(entry.index.next(), Ord::max);
 
     let request = ViewErase { oldest, until: LogIndex(log_begins.0 - 1) };
     let erased = try_join_all(nodes.values().map(|view| erase_view(views, view, request.clone(), deadline))).await?;
 
+    let backups_behind = await_backups(env, log, Version { index: request.until, ..entry }).await?;
+
     // The log keeps its last entry. A truncation is an entry itself, so the first one makes the second possible.
-    for before in [oldest.index, log_begins] {
+    for before in [entry.index, log_begins] {
         log.discard(oldest.epoch, before, env.now() + LOG_WITHIN).await?;
     }
     // A node makes its changes in order. So once it has sealed again, the truncated segments are gone.
@@ -76,7 +86,30 @@ pub async fn erase(env: &Env, log: &RemoteLog, views: &RemoteViews, deadline: In
         logs,
         has_pins: erased.iter().any(|view| view.has_pins),
         has_parts: erased.iter().any(|view| view.has_parts),
+        backups_behind,
     })
+}
+
+fn not_appended(why: CallError) -> CallError {
+    if why.code == Code::Unsupported && why.message.contains("standby") {
+        let message = "a standby applies the erasures of its backup: run `beam erase` at the cluster that it follows";
+        return CallError::never(why.code, message);
+    }
+    why
+}
+
+/// Gives running writers the time to archive a version. Returns the URLs of the backups that lack it.
+async fn await_backups(env: &Env, log: &RemoteLog, version: Version) -> Result<Vec<String>, CallError> {
+    let deadline = env.now() + LOG_WITHIN;
+    loop {
+        let mut behind = log.backups(env.now() + LOG_WITHIN).await?.backups;
+        behind.retain(|backup| backup.report.archived < Some(version));
+        let has_stopped = |backup: &BackupStatus| backup.age > WRITER_SILENT_MAX;
+        if behind.iter().all(has_stopped) || env.now() >= deadline {
+            return Ok(behind.into_iter().map(|backup| backup.report.url).collect());
+        }
+        env.sleep(PAUSE).await;
+    }
 }
 
 /// Ends the segment of a log node as soon as its first and its last entry show that it `is_ready`.

@@ -7,7 +7,7 @@
 mod text;
 
 use beam_remote::log::RemoteLog;
-use beam_wire::command::Command;
+use beam_wire::command::{Command, ERASURE};
 use beam_wire::env::Env;
 use beam_wire::message::view::{ViewRules, ViewRulesReply};
 use beam_wire::quic::{Directory, Lane, Peers};
@@ -145,6 +145,9 @@ pub fn may_propose(caller: &Identity, body: &[u8], reads: u16) -> Result<(), Cal
         return Ok(());
     }
     let denied = |why: String| Err(CallError::never(Code::Denied, format!("permission denied: {why}")));
+    if body == ERASURE && caller.client_role() != Some(ClientRole::Admin) {
+        return denied(format!("{caller} may not erase, only an admin"));
+    }
     match Command::decode(body) {
         Ok(Command::Begin(_)) => denied("only a recovery or a restore of the log begins an epoch".into()),
         Ok(Command::Upgrade(_)) if caller.client_role() != Some(ClientRole::Admin) => {
@@ -204,5 +207,6 @@ mod tests {
         assert!(begin.encode().len() <= CHECKED_BYTES_MAX);
         // Other entries are not the log's concern.
         assert_eq!(may_propose(&api.parse().unwrap(), b"anything", 2), Ok(()));
+        assert_eq!(may_propose(&api.parse().unwrap(), ERASURE, 2).map_err(|denied| denied.code), Err(Code::Denied));
     }
 }

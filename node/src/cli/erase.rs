@@ -52,7 +52,10 @@ pub fn run(args: Args) -> Result<()> {
         let texts_left = erase_texts(Nodes::new(&env, &peers, &directory), env.unix_time()).await;
         anyhow::Ok((erasure, texts_left.context("the facts are erased, but the texts of requests are not")?))
     })?;
-    let remains = Vec::from_iter(remains(&erasure).into_iter().map(str::to_owned).chain(texts_left));
+    let standbys = erasure.backups_behind.iter().map(|url| {
+        format!("standbys and restores of {url}, which lacks the erasure: start its writer, which adds a base")
+    });
+    let remains = Vec::from_iter(remains(&erasure).into_iter().map(str::to_owned).chain(standbys).chain(texts_left));
     let Erasure { oldest, log_begins, views, logs, .. } = &erasure;
     match args.output {
         Output::Json => {
@@ -92,6 +95,7 @@ async fn erase_texts(mut nodes: Nodes<'_>, now: Duration) -> Result<Vec<String>>
 fn remains(erasure: &Erasure) -> Vec<&'static str> {
     let always = [
         "backups and exports: make a new backup, and delete the old ones",
+        "standbys, until they reach this version; those of an older release, until their history has passed",
         "the disks of removed nodes, and files that a recovery has set aside",
         "log lines, and the histories of shells and browsers, that quote it",
         "the receipts of writes with an Idempotency-Key, as a hash of the whole request, for up to two days",

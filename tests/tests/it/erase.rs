@@ -40,7 +40,7 @@ fn decoded(disk: &SimDisk, file: &str) -> Result<Vec<u8>> {
 }
 
 /// The nodes that have a text in any of their files.
-fn nodes_having(cluster: &SimCluster, text: &str) -> Result<BTreeSet<Name>> {
+pub fn nodes_having(cluster: &SimCluster, text: &str) -> Result<BTreeSet<Name>> {
     let mut found = BTreeSet::new();
     for node in &cluster.topology.nodes {
         let log_disk = cluster.disk(&node.name);
@@ -146,6 +146,35 @@ fn a_node_that_is_down_is_named_and_erased_when_it_is_back() {
             }
             erase_in(&mut cluster).await??;
             ensure_erased(&cluster)
+        })
+    });
+}
+
+#[test]
+fn views_that_were_down_erase_by_themselves_through_crashes() {
+    with_large_stack(|| {
+        SimWorld::run(74, |world| async move {
+            let (mut cluster, _) = start(world).await?;
+            let down = [name("view-va-1a"), name("view-va-2a")];
+            for view in &down {
+                cluster.kill_node(view, Loss::Unsynced).await;
+            }
+            ensure!(erase_in(&mut cluster).await?.is_err());
+            for view in &down {
+                for lifetime_ms in [900, 1010, 1100] {
+                    cluster.start_node(view).await?;
+                    cluster.env().sleep(Duration::from_millis(lifetime_ms)).await;
+                    cluster.kill_node(view, Loss::Unsynced).await;
+                }
+                cluster.start_node(view).await?;
+            }
+
+            cluster.env().sleep(seconds(10)).await;
+            for text in [DELETED, CLEARED] {
+                let nodes = nodes_having(&cluster, text)?;
+                ensure!(nodes.iter().all(|node| node.as_str().starts_with("log-")), "{nodes:?} still have {text}");
+            }
+            Ok(())
         })
     });
 }

@@ -39,6 +39,12 @@ pub const LIMITS_FORMAT: u16 = 3;
 /// The format in which a transaction may have a [`Stamp`].
 pub const STAMP_FORMAT: u16 = 3;
 
+/// The body of an *erasure*: a view that applies this entry gives up its history, and removes it from its disk.
+///
+/// The body is no [`Command`], so its verdict is [`Rejection::Malformed`] in every release, and it needs no format of
+/// its own. For the same reason, no api node accepts it from a client.
+pub const ERASURE: &[u8] = b"\x01\x00\xfferase";
+
 /// The maximum size of a read set. A transaction that read more uses wider access paths.
 pub const READS_MAX: usize = 4096;
 

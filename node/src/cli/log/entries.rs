@@ -3,7 +3,7 @@
 use crate::cli::connect::Connection;
 use anyhow::{Context, Result};
 use beam_wire::LogIndex;
-use beam_wire::command::{Command as Entry, Stamp};
+use beam_wire::command::{Command as Entry, ERASURE, Stamp};
 use beam_wire::message::log;
 use bytes::Bytes;
 use std::io::Read;
@@ -80,6 +80,7 @@ fn describe(body: &[u8]) -> String {
             bulk.transact.reads.len(),
             bulk.transact.read_index
         ),
+        Err(_) if body == ERASURE => "erasure of all that was deleted before".to_owned(),
         Err(error) => format!("{} bytes: {error}", body.len()),
     }
 }

@@ -18,7 +18,7 @@ use crate::verdicts::{
     CommittedBulk, JudgeError, Judged, StoredParts, Timeline, UnknownFormat, VerdictState, WrittenFacts, checkpoint,
 };
 use beam_disk::budget::Share;
-use beam_wire::command::{BULK_FORMAT, Command, FORMAT, NewEpoch, STAMP_FORMAT, Stamp, Verdict};
+use beam_wire::command::{BULK_FORMAT, Command, ERASURE, FORMAT, NewEpoch, STAMP_FORMAT, Stamp, Verdict};
 use beam_wire::env::Size;
 use beam_wire::message::log::Entry;
 use beam_wire::{Epoch, LogIndex, Name, TransactionId};
@@ -414,6 +414,10 @@ impl Applier {
             self.shared.outcomes().push(index, outcome, window);
             if let Entry::Data { body, .. } = entry {
                 self.unsaved_bytes += body.len() as u64;
+                if body == ERASURE {
+                    self.store.begin_erasure(index)?;
+                    self.shared.give_up_before(LogIndex(index.0 - 1));
+                }
                 // Views of older formats do not know the timeline, and may copy this checkpoint.
                 let has_stamps = self.verdicts.rules().is_some_and(|rules| rules.format >= STAMP_FORMAT);
                 if let Some(time) = Stamp::time_of(body).filter(|_| has_stamps) {

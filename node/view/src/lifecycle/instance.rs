@@ -5,6 +5,7 @@ use super::options::{ClusterContext, ViewOptions};
 use super::run::Lifecycle;
 use crate::apply::Applied;
 use crate::error::{ViewError, caught};
+use crate::maintenance::erase::finish_erasures;
 use crate::maintenance::merge::merge_regularly;
 use crate::maintenance::prune::prune_regularly;
 use crate::maintenance::verify::scan_regularly;
@@ -31,6 +32,7 @@ pub struct Instance {
     _scanning: Option<Task>,
     _pruning: Task,
     _merging: Task,
+    _erasing: Task,
 }
 
 impl Instance {
@@ -86,6 +88,7 @@ impl Instance {
         });
         let pruning = env.tasks().serve("view.prune", prune_regularly(env.clone(), service.clone(), history_bytes));
         let merging = env.tasks().serve("view.merge", merge_regularly(env.clone(), service.clone()));
+        let erasing = env.tasks().serve("view.erase", finish_erasures(env.clone(), service.clone()));
         let following = Mutex::new(Some(following));
         Ok(Arc::new(Instance {
             env: env.clone(),
@@ -95,6 +98,7 @@ impl Instance {
             _scanning: scanning,
             _pruning: pruning,
             _merging: merging,
+            _erasing: erasing,
         }))
     }
 

@@ -1,21 +1,60 @@
 //! Removes what was deleted from the disks of a node's views, now instead of when the history has passed.
+//!
+//! Each view does so by itself after it has applied an [erasure](beam_wire::command::ERASURE). `beam erase` also calls
+//! the views of its own cluster, to learn when they are done.
 
 use super::prune::{self, CHECKPOINT_WITHIN};
 use crate::lifecycle::instance::Instance;
 use crate::refusal::Refusal;
-use crate::serve::service::ViewService;
+use crate::serve::service::{CurrentService, ViewService};
 use crate::storage::StorageError;
 use crate::verdicts::checkpoint;
 use crate::verdicts::evict::log_needed_after;
 use beam_segments::Table;
+use beam_wire::env::Env;
 use beam_wire::message::view::{Erased, ViewErase};
 use beam_wire::quic::Handle;
-use beam_wire::{CallError, Version};
+use beam_wire::{CallError, LogIndex, Version};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// How often it looks whether the checkpoint is written, or readers have let go of old files.
 const PAUSE: Duration = Duration::from_millis(200);
+/// How often a view looks whether it has applied an erasure.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// How long a view waits after erasing has failed, as it does on a full disk.
+const FAILURE_PAUSE: Duration = Duration::from_secs(30);
+
+/// Removes the data of applied erasures from the disk, for as long as the view runs.
+pub async fn finish_erasures(env: Env, current: CurrentService) {
+    loop {
+        env.sleep(CHECK_EVERY).await;
+        let Some(service) = current.get() else { continue };
+        let erasures = service.store.unfinished_erasures();
+        if erasures.is_empty() {
+            continue;
+        }
+
+        let outcome = service.while_open(finish(&service, erasures)).await;
+        // The store cannot be opened again while its service is held.
+        drop(service);
+        if let Err(why) = outcome {
+            tracing::warn!("erased data is still on the disk of this view, which tries again: {why}");
+            env.sleep(FAILURE_PAUSE).await;
+        }
+    }
+}
+
+async fn finish(service: &ViewService, erasures: Vec<LogIndex>) -> Result<(), CallError> {
+    let oldest = service.store.progress().oldest;
+    erase(service, oldest).await?;
+
+    let store = service.store.clone();
+    let noted = service.env.blocking(move || erasures.into_iter().try_for_each(|index| store.finish_erasure(index)));
+    noted.await.map_err(|error| service.refuse(error.into()))?;
+    tracing::info!("this view has erased what was deleted up to entry {oldest}");
+    Ok(())
+}
 
 /// Erases in all views of a node, one after the other.
 pub async fn erase_all(instances: Vec<Arc<Instance>>, mut call: Handle<ViewErase>) -> Result<(), CallError> {
@@ -24,7 +63,7 @@ pub async fn erase_all(instances: Vec<Arc<Instance>>, mut call: Handle<ViewErase
     for service in services.ok_or(Refusal::NoData)? {
         let until = Version { index: call.request.until, ..call.request.oldest };
         service.wait_for(until, call.deadline).await?;
-        let one = service.while_open(erase(&service, call.request.oldest)).await?;
+        let one = service.while_open(erase(&service, call.request.oldest.index)).await?;
         all = Some(all.map_or(one, |all| Erased {
             needs_log_after: all.needs_log_after.min(one.needs_log_after),
             has_pins: all.has_pins || one.has_pins,
@@ -34,14 +73,14 @@ pub async fn erase_all(instances: Vec<Arc<Instance>>, mut call: Handle<ViewErase
     call.reply(&all.ok_or(Refusal::NoData)?).await
 }
 
-async fn erase(service: &ViewService, oldest: Version) -> Result<Erased, CallError> {
+async fn erase(service: &ViewService, oldest: LogIndex) -> Result<Erased, CallError> {
     let (env, store) = (&service.env, &service.store);
     let refuse = |error: StorageError| match error.is_disk_full() {
         true => CallError::later(beam_wire::Code::Storage, 1000, format!("erasing needs free disk space: {error}")),
         false => service.refuse(error.into()),
     };
     let applied = store.progress().applied;
-    prune::give_up_before(service, oldest.index).await;
+    prune::give_up_before(service, oldest).await;
     loop {
         let snapshot = store.snapshot();
         let checkpoint = service.read(move || checkpoint::version(&snapshot)).await.map_err(refuse)?;

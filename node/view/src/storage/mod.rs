@@ -44,6 +44,7 @@ mod copy;
 mod deletions;
 mod download;
 mod draft;
+mod erasures;
 mod error;
 mod files;
 mod find;

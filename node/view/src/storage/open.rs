@@ -100,6 +100,7 @@ impl Store {
             remove_if_present(&engine)?;
         }
         self.files.remove_unknown()?;
+        self.load_erasures()?;
         self.set_saved(state)
     }
 

@@ -12,8 +12,9 @@ use super::state::{Notes, State};
 use super::texts::Indexing;
 use crate::disk_space::Reserve;
 use beam_disk::budget::Budget;
+use beam_wire::LogIndex;
 use beam_wire::env::{Size, Sizes};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::File;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -42,6 +43,8 @@ pub struct OpenStore {
     pub(super) indexing: Mutex<Indexing>,
     /// The layers of each [`Draft`](super::Draft).
     pub(super) drafts: Mutex<BTreeMap<u64, State>>,
+    /// The entries of the [erasures](super::erasures) that are not finished.
+    pub(super) erasures: Mutex<BTreeSet<LogIndex>>,
     next_layer: AtomicU64,
     /// Rows and deletions since [`Store::has_rested`] was last called.
     pub(super) written_rows: AtomicU64,
@@ -84,6 +87,7 @@ impl Store {
             busy: Mutex::default(),
             indexing: Mutex::default(),
             drafts: Mutex::default(),
+            erasures: Mutex::default(),
             next_layer: AtomicU64::new(0),
             written_rows: AtomicU64::new(0),
             loaded_rows: AtomicU64::new(0),

@@ -1,5 +1,6 @@
 //! Continuous backups: their writers, pruning, drills, restores and standbys.
 
+mod erase;
 mod prune;
 mod restore;
 mod standby;

@@ -40,7 +40,7 @@ impl Site {
     }
 
     /// As [`Site::has`], for a node that may ask to be restarted.
-    async fn gets(&mut self, writes: usize) -> Result<()> {
+    pub async fn gets(&mut self, writes: usize) -> Result<()> {
         let until = self.env.now() + PATIENCE;
         loop {
             self.cluster.restart_requested().await?;
