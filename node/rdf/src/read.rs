@@ -33,6 +33,7 @@ mod jsonld;
 mod labels;
 mod lines;
 mod nesting;
+pub mod patch;
 mod plain;
 mod progress;
 mod shape;
@@ -100,6 +101,8 @@ pub struct Options {
     pub base: Option<String>,
     /// The graph of triples without one.
     pub graph: Option<Term>,
+    /// Blank nodes keep their labels, and so name the nodes that the database has exported under these labels.
+    pub keeps_labels: bool,
     /// Files that stand for JSON-LD contexts, by the URL of the context.
     pub contexts: BTreeMap<String, PathBuf>,
     /// By URL: a downloaded file, and what its response has said about it. The options above take precedence.
@@ -225,6 +228,11 @@ impl Options {
         origin: Origin,
         labels: Labels,
     ) -> Result<Quads, ReadError> {
+        if self.keeps_labels && format == Format::RdfXml {
+            let message = "RDF/XML changes the labels of blank nodes: export another format for --keep-labels";
+            return Err(failure(file, message.into()));
+        }
+        let labels = if self.keeps_labels { labels.keeping() } else { labels };
         let progress = Progress::default();
         let (path, allowance) = match origin {
             Origin::File(path) => (Some(path), Allowance::of_file()),

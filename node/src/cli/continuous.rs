@@ -95,6 +95,8 @@ enum Command {
         #[command(flatten)]
         connection: Connection,
     },
+    /// At an old site, print the changes that its successor lacks, for `beam patch`
+    Diverged(super::diverged::Args),
     /// Create a key that encrypts a continuous backup
     Key {
         /// The new file
@@ -139,6 +141,7 @@ pub fn run(args: Args) -> Result<()> {
             }
             Command::Prune { url, keep, plan, bucket } => prune(&bucket.open(&url)?, keep, plan).await,
             Command::Forget { url, connection } => forget(&Bucket::url_of(&url)?, &connection).await,
+            Command::Diverged(args) => super::diverged::run(args).await,
             Command::Key { file } => {
                 Keys::create(&offline()?, &file)?;
                 println!(

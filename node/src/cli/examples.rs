@@ -32,6 +32,7 @@ const EXAMPLES: &[(&str, &str)] = &[
          beam query --at -10m 'SELECT * { <urn:a> ?p ?o }'",
     ),
     ("update", "beam update 'INSERT DATA { <urn:a> <urn:knows> <urn:b> }'\nbeam update @changes.ru"),
+    ("patch", "beam patch diverged.rdfp"),
     (
         "export",
         "beam export all.nq.zst\n\
@@ -73,6 +74,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("backup drill", "beam backup drill s3://backups/db --scratch /var/tmp"),
     ("backup prune", "beam backup prune s3://backups/db --keep 35d"),
     ("backup forget", "beam backup forget s3://backups/db"),
+    ("backup diverged", "beam backup diverged > diverged.rdfp\nbeam backup diverged --since 1.4711"),
     ("backup key", "beam backup key backup.key"),
     ("verify-backup", "beam verify-backup /backup/db"),
     ("restore", "beam restore /backup/db --node log-va --data /var/lib/beam --to 123456"),

@@ -63,6 +63,9 @@ pub struct Args {
     /// Make the graph of --graph, or the default graph, what the files say, in one transaction
     #[arg(long, conflicts_with = "restart")]
     replace: bool,
+    /// Keep the labels of blank nodes, so that an export of this database describes the same nodes again
+    #[arg(long)]
+    keep_labels: bool,
     /// Load everything, also what an interrupted load has loaded before
     #[arg(long)]
     restart: bool,
@@ -146,6 +149,7 @@ pub async fn load_files(client: &Client, connection: &Connection, paths: &[PathB
         skip_invalid: false,
         skipped: None,
         replace: false,
+        keep_labels: false,
         restart: false,
         batch: None,
         no_wait: false,
@@ -194,7 +198,13 @@ fn options(args: &Args) -> Result<Options> {
     // A mistake is reported before the cluster is needed.
     iri_options(args)?;
     let contexts = args.context.iter().cloned().collect();
-    Ok(Options { format, encoding: encoding.transpose()?, contexts, ..Options::default() })
+    Ok(Options {
+        format,
+        encoding: encoding.transpose()?,
+        contexts,
+        keeps_labels: args.keep_labels,
+        ..Options::default()
+    })
 }
 
 /// The values of `--graph` and `--base`.

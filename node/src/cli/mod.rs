@@ -16,6 +16,7 @@ mod connect;
 mod continuous;
 mod demo;
 mod dev;
+mod diverged;
 mod erase;
 mod examples;
 mod export;
@@ -32,6 +33,7 @@ mod log;
 mod logging;
 mod man;
 mod node;
+mod patch;
 mod plan;
 mod plural;
 mod queries;
@@ -105,6 +107,8 @@ enum Command {
     Query(query::Args),
     /// Run a SPARQL update as one transaction
     Update(update::Args),
+    /// Commit the inserts and deletes of a patch file as one transaction
+    Patch(patch::Args),
     /// Run SPARQL queries and updates at a prompt, or from a pipe
     Shell(shell::Args),
     /// Write the database, or one graph, as an RDF file
@@ -173,6 +177,7 @@ pub fn run() -> ExitCode {
         Command::Load(args) => load::run(args),
         Command::Query(args) => query::run(args),
         Command::Update(args) => update::run(args),
+        Command::Patch(args) => patch::run(args),
         Command::Shell(args) => shell::run(args),
         Command::Export(args) => export::run(args),
         Command::History(args) => history::run(args),

@@ -2,6 +2,8 @@
 //!
 //! `BEAM_TEST_S3` is the endpoint of such a server on loopback, with the bucket `backups` and the keys below. `.ci/run` starts one.
 
+mod fail_over;
+
 use beam_control::telemetry::traces::plain_http;
 use beam_node::local::certify;
 use beam_node::local::ports::free_address;

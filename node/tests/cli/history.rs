@@ -51,6 +51,35 @@ fn a_dropped_graph_is_found_read_and_brought_back() {
     assert!(succeeds(&run(&format!("revert {dropped}..latest"))).contains("nothing to undo"));
 
     shapes_and_settings_come_back_for_an_admin(&home);
+    an_export_comes_back_with_its_blank_nodes(&home);
+    a_patch_needs_the_history_and_its_last_row(&home);
+}
+
+fn an_export_comes_back_with_its_blank_nodes(home: &Home) {
+    let checksum = || {
+        let report = succeeds(&home.run(&["verify", "--checksum", "--json"]));
+        serde_json::from_str::<Value>(&report).unwrap()["checksum"].clone()
+    };
+    succeeds(&home.run(&["update", "INSERT DATA { ex:bob ex:knows [ ex:age 7 ; ex:zip 1 ] }"]));
+    let original = checksum();
+    for file in ["then.nq", "then.trig", "then.jsonld"] {
+        succeeds(&home.run(&["export", file]));
+        succeeds(&home.run(&["update", "DELETE WHERE { GRAPH ?g { ?s ex:age 7 } } ; DELETE WHERE { ?s ex:age 7 }"]));
+        assert_ne!(checksum(), original);
+        succeeds(&home.run(&["load", "--keep-labels", file]));
+        assert_eq!(checksum(), original, "{file}");
+    }
+    succeeds(&home.run(&["export", "--default-graph", "then.rdf"]));
+    fails(&home.run(&["load", "--keep-labels", "then.rdf"]), 1, &["then.rdf", "another format"]);
+}
+
+fn a_patch_needs_the_history_and_its_last_row(home: &Home) {
+    succeeds(&home.run(&["erase", "--yes"]));
+    fails(&home.run(&["backup", "diverged", "--since", "1.3"]), 1, &["--follow URL --to 1.3"]);
+
+    std::fs::write(home.path().join("cut.rdfp"), "TX .\nA <urn:cut> <urn:p> <urn:o> .\n").unwrap();
+    fails(&home.run(&["patch", "cut.rdfp"]), 1, &["nothing was changed", "cut.rdfp", "incomplete"]);
+    assert_eq!(succeeds(&home.run(&["query", "ASK { <urn:cut> ?p ?o }"])), "false\n");
 }
 
 fn shapes_and_settings_come_back_for_an_admin(home: &Home) {

@@ -31,17 +31,23 @@ pub(super) struct Labels {
     number: FileNumber,
     /// The file, if its content determines the number; and what else does.
     content: Option<(PathBuf, String)>,
+    /// Only nodes without a label that a database could have are renamed.
+    keeps_labels: bool,
 }
 
 impl Labels {
     pub(super) fn new(number: FileNumber) -> Labels {
-        Labels { number, content: None }
+        Labels { number, content: None, keeps_labels: false }
     }
 
     /// Hashes the content when the first blank node is met: many large files have none. `seed`: the same file has other nodes with another
     /// seed.
     pub(super) fn of_content(path: PathBuf, seed: String) -> Labels {
-        Labels { number: FileNumber::default(), content: Some((path, seed)) }
+        Labels { number: FileNumber::default(), content: Some((path, seed)), keeps_labels: false }
+    }
+
+    pub(super) fn keeping(self) -> Labels {
+        Labels { keeps_labels: true, ..self }
     }
 
     pub(super) fn number(&self) -> FileNumber {
@@ -52,6 +58,7 @@ impl Labels {
     /// begins, and the bytes of the label in hexadecimal digits.
     pub(super) fn rename(&self, term: &mut Term) -> io::Result<()> {
         match term {
+            Term::Blank(label) if self.keeps_labels && is_label(label) => {}
             Term::Blank(label) => {
                 let number = self.load()?;
                 match label.strip_prefix('-').unwrap_or(label) {

@@ -1,7 +1,7 @@
 //! N-Triples and N-Quads: one fact per line, so an invalid line never affects others.
 
 use super::text::{Place, Text};
-use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, Parser, check, nesting, plain, too_large};
+use super::{EXCERPT_BYTES, Found, Invalid, PART_BYTES, Parser, Quad, check, nesting, plain, too_large};
 use beam_wire::env::{Size, Sizes};
 use oxrdfio::{RdfFormat, RdfParser};
 use std::io::Read;
@@ -35,8 +35,8 @@ impl Lines {
             }
             // Joined files have byte-order marks within.
             let line = line.strip_prefix(b"\xef\xbb\xbf").unwrap_or(line);
-            match self.parse_line(line) {
-                Ok(quads) => found.extend(quads),
+            match parse_line(&self.parser, line, &self.sizes) {
+                Ok(quads) => found.extend(quads.into_iter().map(Ok)),
                 Err((column, message)) => {
                     found.push(Err(Invalid::part(Place { line: number, column }, message, line)));
                 }
@@ -46,24 +46,24 @@ impl Lines {
         self.complete_bytes -= end;
         found
     }
+}
 
-    /// The fact of a line, if it has one; or the column of the first error and its message.
-    fn parse_line(&self, line: &[u8]) -> Result<Vec<Found>, (u64, String)> {
-        if nesting::is_deep(line) {
-            return Err((1, nesting::message()));
-        }
-        let mut quads = Vec::new();
-        for quad in self.parser.clone().for_slice(line) {
-            match quad {
-                Ok(quad) => quads.push(Ok(check(quad, &self.sizes).map_err(|message| (1, message))?)),
-                Err(error) => {
-                    let column = error.location().map_or(1, |at| at.start.column + 1);
-                    return Err((column, message(&error.to_string())));
-                }
+/// The fact of a line, if it has one; or the column of the first error and its message.
+pub(super) fn parse_line(parser: &RdfParser, line: &[u8], sizes: &Sizes) -> Result<Vec<Quad>, (u64, String)> {
+    if nesting::is_deep(line) {
+        return Err((1, nesting::message()));
+    }
+    let mut quads = Vec::new();
+    for quad in parser.clone().for_slice(line) {
+        match quad {
+            Ok(quad) => quads.push(check(quad, sizes).map_err(|message| (1, message))?),
+            Err(error) => {
+                let column = error.location().map_or(1, |at| at.start.column + 1);
+                return Err((column, message(&error.to_string())));
             }
         }
-        Ok(quads)
     }
+    Ok(quads)
 }
 
 /// Says what is wrong with a line where the library would speak of the file.

@@ -1,0 +1,156 @@
+//! `beam backup diverged`: writes the changes that only an old site has, as a patch for its successor.
+//!
+//! The *fork* is the newest version that both sites have. The epochs of the log and of the backup show where it is, and
+//! the views of the old site know what has changed since.
+
+use super::bucket::BucketArgs;
+use super::changes::TIMEOUT;
+use super::connect::{Connection, topology_at};
+use super::plural::count;
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use beam_backup::continuous::catalog::Catalog;
+use beam_client::{Client, ClientError, FactChange, SETTINGS_GRAPH, Subset, When};
+use beam_rdf::read::patch;
+use beam_wire::message::condition::Receipt;
+use beam_wire::message::log::{EpochStart, LogProve, shared_up_to};
+use beam_wire::{Code, Epoch, Term, Version};
+use std::io::{BufWriter, Write};
+use std::time::Duration;
+
+/// How long a log node may take to answer. Some nodes of an old site may never return.
+const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+#[derive(clap::Args)]
+pub struct Args {
+    /// The URL of the backup that the successor continues; by default the one that this cluster knows
+    url: Option<String>,
+    /// The last version that both sites have, such as 1.4711, if the backup cannot show it
+    #[arg(long, value_name = "WHEN", allow_hyphen_values = true, conflicts_with = "url")]
+    since: Option<When>,
+    #[command(flatten)]
+    bucket: BucketArgs,
+    #[command(flatten)]
+    connection: Connection,
+}
+
+pub async fn run(args: Args) -> Result<()> {
+    let export = async |client: &Client| {
+        let newest = client.named_version(When::Latest).await?;
+        let fork = match args.since {
+            Some(When::Index(epoch, index)) => Version { epoch: epoch.unwrap_or(newest.epoch), index },
+            Some(since) => client.named_version(since).await?,
+            None => find_fork(&args, newest).await?,
+        };
+        write_patch(&client.within(TIMEOUT), fork, newest).await
+    };
+    args.connection.with_client(export).await
+}
+
+/// The newest version that both this cluster and the current epoch of its backup have.
+async fn find_fork(args: &Args, newest: Version) -> Result<Version> {
+    let (log, env) = args.connection.open_log().await?;
+    let url = match &args.url {
+        Some(url) => url.clone(),
+        None => match &log.backups(env.now() + ANSWER_WITHIN).await?.backups[..] {
+            [only] => only.report.url.clone(),
+            all => bail!(
+                "the cluster has {}: name the URL of the one that its successor continues",
+                count(all.len() as u64, "continuous backup")
+            ),
+        },
+    };
+    let cluster = topology_at(&args.connection.topology)?.cluster;
+    let catalog = Catalog::of_backup(&env, &args.bucket.open(&url)?, Some(&cluster)).await?;
+    let theirs = catalog.epochs.values().next_back().with_context(|| format!("{url} has no entries yet"))?;
+
+    let (_, ours) = log.epochs(env.now() + args.connection.limit()).await?;
+    let proofs = log.ask_all(&LogProve { places: Vec::new() }, env.now() + ANSWER_WITHIN).await;
+    let lineage = proofs.into_iter().find_map(|(_, proof)| proof.ok()?.lineage);
+    let lineage = lineage.context("no log node has reported the identity of its log: see `beam status`")?;
+    ensure!(lineage.log == theirs.log, "{url} is the backup of another database: check the URL");
+    ensure!(
+        ours != theirs.epochs,
+        "{url} shows no successor: it is in epoch {}, as this cluster is. Start a writer at the new site, and run this \
+         command at the old one. If one site is a copy of the other's disks, name the last version that both have \
+         with --since",
+        theirs.epoch()
+    );
+
+    let fork = fork_of(&ours, &theirs.epochs);
+    // A site that returns with older disks may not even have the fork.
+    Ok(Version { index: fork.index.min(newest.index), ..fork })
+}
+
+/// The newest version that two different histories of one log share.
+fn fork_of(ours: &[EpochStart], theirs: &[EpochStart]) -> Version {
+    let common = ours.iter().filter(|start| theirs.contains(start)).map(|start| start.epoch);
+    let shared = |epoch| Some(Version { epoch, index: shared_up_to(ours, epoch)?.min(shared_up_to(theirs, epoch)?) });
+    let ends = [Epoch(1)].into_iter().chain(common).filter_map(shared);
+    ends.max_by_key(|end| end.index).expect("every history has the first epoch")
+}
+
+/// Writes the changes of data, shapes and settings to stdout. After an error, the patch lacks its last row.
+async fn write_patch(client: &Client, fork: Version, newest: Version) -> Result<()> {
+    let after = Version { index: fork.index, ..newest };
+    let settings = Subset { graph: Some(Term::Iri(SETTINGS_GRAPH.into())), subject: None };
+
+    let mut out = BufWriter::new(std::io::stdout().lock());
+    writeln!(out, "# The changes after version {fork}, up to version {newest}. `beam patch FILE` applies them.")?;
+    writeln!(out, "{}", patch::BEGIN)?;
+    let mut inserts = 0;
+    let mut deletes = 0;
+    for subset in [settings, Subset::default()] {
+        let mut difference = client.difference(after, newest, &subset).await.map_err(|error| explain(error, fork))?;
+        while let Some(change) = difference.next().await? {
+            if !is_receipt(&change) {
+                writeln!(out, "{}", patch::row(&change)?)?;
+                *if change.inserted { &mut inserts } else { &mut deletes } += 1;
+            }
+        }
+    }
+    writeln!(out, "{}", patch::COMMIT)?;
+    out.flush()?;
+
+    eprintln!("after version {fork}, up to {newest}: {} and {}", count(inserts, "insert"), count(deletes, "delete"));
+    Ok(())
+}
+
+/// The receipt of an idempotency key stands for a commit of this site, which the successor's log does not have.
+fn is_receipt(change: &FactChange) -> bool {
+    Receipt::has_predicate(&change.fact[1]) && change.graph == Some(Receipt::graph())
+}
+
+fn explain(error: ClientError, fork: Version) -> anyhow::Error {
+    if error.code() != Some(Code::TooOld) {
+        return error.into();
+    }
+    anyhow!(
+        "the sites have diverged after version {fork}, which the history of this site no longer has. Read that version \
+         from the backup with `beam serve --follow URL --to {fork}` in an empty directory, and compare the exports of \
+         both: docs/fail-over.md has the commands, under \"If the fork is older than the history\""
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use beam_wire::LogIndex;
+
+    fn fork(ours: &[(u64, u64)], theirs: &[(u64, u64)]) -> String {
+        let start = |&(epoch, kept): &(u64, u64)| EpochStart { epoch: Epoch(epoch), kept: LogIndex(kept) };
+        let [ours, theirs] = [ours, theirs].map(|epochs| Vec::from_iter(epochs.iter().map(start)));
+        assert_eq!(fork_of(&ours, &theirs), fork_of(&theirs, &ours));
+        fork_of(&ours, &theirs).to_string()
+    }
+
+    #[test]
+    fn the_fork_is_where_the_first_site_left_the_common_history() {
+        assert_eq!(fork(&[], &[(9, 40)]), "1.40");
+        assert_eq!(fork(&[], &[(9, 40), (12, 70)]), "1.40", "the successor was restored again");
+        assert_eq!(fork(&[(5, 10)], &[(5, 10), (9, 40)]), "5.40", "this is the second fail-over");
+        assert_eq!(fork(&[(5, 55)], &[(9, 40)]), "1.40", "the old site has recovered its log");
+        assert_eq!(fork(&[(5, 30)], &[(9, 40)]), "1.30", "that recovery has lost entries");
+        assert_eq!(fork(&[(5, 30)], &[(5, 40)]), "1.30", "both have chosen the same epoch");
+        assert_eq!(fork(&[(5, 10)], &[(5, 10), (9, 7)]), "5.7", "the successor went back before a common epoch");
+    }
+}
