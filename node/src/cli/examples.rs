@@ -93,7 +93,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("log verify-backup", "beam log verify-backup /backup/log"),
     ("log restore", "beam log restore /backup/log --node log-va --data /var/lib/beam"),
     ("log upgrade", "beam log upgrade 3 --plan"),
-    ("log recover", "beam log recover"),
+    ("log recover", "beam log recover\nbeam log recover --backup s3://backups/db"),
     ("log verify", "beam log verify --data /var/lib/beam"),
     ("log rebuild", "beam log rebuild --data /var/lib/beam"),
     ("log read", "beam log read --from 1000 --count 10\nbeam log read --follow"),

@@ -16,6 +16,7 @@
 //! | --- | --- |
 //! | [`writer`] | keeps a backup up to date: [`archive`] adds the log, [`base`] the bases, and [`progress`] tells the cluster |
 //! | [`restore`] | creates a log or a view from it |
+//! | [`recovery`] | keeps a recovery of the log from losing its entries |
 //! | [`standby`] | serves its entries to views, in place of a log |
 //! | [`drill`] | proves that it restores the live data |
 //! | [`verify`] | reads all of it |
@@ -35,6 +36,7 @@ pub mod names;
 mod pins;
 mod progress;
 pub mod prune;
+pub mod recovery;
 pub mod restore;
 pub mod standby;
 #[cfg(feature = "testing")]

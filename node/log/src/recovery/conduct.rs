@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The timeout of a log node's reply.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
+pub const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay between two questions to a node that restarts, and before a retry.
 const ASK_EVERY: Duration = Duration::from_millis(200);
 

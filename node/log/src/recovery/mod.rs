@@ -7,6 +7,7 @@
 //! - a node that has lost data never votes again under its old Raft id.
 //!
 //! It never starts by itself: an operator runs `beam log recover` or `beam log rebuild`.
+//! It reads no bucket: `beam_backup::continuous::recovery` compares a plan with the backups.
 //!
 //! **A majority is lost.** A [`survey`] lists every copy. [`plan`] chooses among the [`logs`] and the views' [`copies`],
 //! and [`text`] explains the plan. [`recover`] accepts

@@ -9,7 +9,7 @@ use std::fmt::{self, Display, Formatter};
 
 /// What is left to do when no version is whole.
 const LAST_RESORT: &str =
-    "Start every node whose disk is left, and run this again; otherwise restore a backup (beam restore)";
+    "Start every node whose disk is left, and run this again; otherwise restore a backup (--restore-from URL)";
 
 /// A plan, and what applying it means.
 impl Display for Plan {

@@ -1,16 +1,20 @@
 //! `beam log recover`: continues a database whose log has lost its majority for good, and makes log nodes voters again.
 //! It shows a plan, and with `--apply` carries it out.
 
+mod backups;
+
 use crate::cli::connect::{Connection, topology_at};
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
+use backups::BackupChoice;
 use beam_control::coverage::text::range_of;
-use beam_log::recovery::conduct::{add_voters, carry_out, survey};
+use beam_log::recovery::conduct::{REPLY_TIMEOUT, add_voters, carry_out, survey};
 use beam_log::recovery::plan;
-use beam_log::recovery::plan::NoRecovery;
+use beam_log::recovery::plan::{NoRecovery, Source};
 use beam_log::recovery::survey::{LogNodeState, Survey, ViewData};
 use beam_log::recovery::text::next_steps;
 use beam_wire::{CallError, Code, LogIndex, Name, Role};
 use comfy_table::{Table, presets};
+use futures::future::join;
 use std::collections::BTreeMap;
 
 #[derive(clap::Args)]
@@ -18,6 +22,8 @@ pub struct Args {
     /// Carry out the plan with this token, if nothing has changed since it was shown
     #[arg(long, value_name = "TOKEN")]
     apply: Option<String>,
+    #[command(flatten)]
+    backups: BackupChoice,
     #[command(flatten)]
     connection: Connection,
 }
@@ -30,23 +36,33 @@ pub async fn run(args: Args) -> Result<()> {
     let in_dns = log.nodes().into_iter().map(|node| node.node);
     let more: Vec<Name> = in_dns.filter(|node| !nodes.contains(node)).collect();
     nodes.extend(more);
-    let mut survey = survey(&env, &log, &nodes).await;
+
+    let (mut survey, known) = join(survey(&env, &log, &nodes), log.backups(env.now() + REPLY_TIMEOUT)).await;
     survey.has_views |= topology.nodes_with(Role::View).next().is_some();
     println!("{}", logs_table(&survey));
     if survey.has_views {
         println!("\n{}\n", views_table(&survey));
     }
+
     let plan = plan::plan(&topology.cluster, &survey).map_err(refused)?;
+    if plan.source != Source::Begun {
+        let known = known.context("cannot ask the log nodes for their backups")?;
+        args.backups.check(&env, known, &survey, &plan).await?;
+    }
     println!("{plan}");
+
     let token = format!("{:016x}", plan.token);
+    let how = match args.backups.is_given() {
+        true => format!("run the same command with --apply {token}"),
+        false => format!("beam log recover --apply {token}"),
+    };
     match args.apply {
         None => {
-            eprintln!("Nothing was changed. To carry out this plan: beam log recover --apply {token}");
+            eprintln!("Nothing was changed. To carry out this plan: {how}");
             Ok(())
         }
         Some(outdated) if outdated != token => bail!(
-            "the plan {outdated} is outdated: the nodes have changed since. To carry out the one above: beam log recover \
-             --apply {token}"
+            "the plan {outdated} is outdated: the nodes have changed since. To carry out the one above: {how}"
         ),
         Some(_) => {
             carry_out(&env, &log, &plan, env.now() + connection.limit(), |step| eprintln!("{step}")).await?;
