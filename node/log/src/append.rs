@@ -193,7 +193,8 @@ impl Appends {
     fn has_just_lost_majority(&self) -> bool {
         let (now, options) = (self.group.env.now(), &self.group.options);
         let answers = self.leadership.answers();
-        !answers.has_majority(now, options.unheard_after()) && answers.has_majority(now, options.election_max)
+        !answers.has_majority(now, options.unheard_after())
+            && answers.has_majority(now, self.group.timers().election_max)
     }
 
     /// Why a proposal was not answered in time.

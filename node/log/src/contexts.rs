@@ -22,9 +22,9 @@ use crate::consensus::leadership::Leadership;
 use crate::consensus::lease::{Lease, Promises};
 use crate::consensus::network::Network;
 use crate::consensus::receive::Receive;
-use crate::consensus::round_trips::TimerWarnings;
 use crate::consensus::succession::Succession;
 use crate::consensus::transfer::Transfers;
+use crate::consensus::tuning::{TimerWarnings, Tuning};
 use crate::membership::change::Changes;
 use crate::membership::rejoin::Rejoin;
 use crate::types::WatchSender;
@@ -166,6 +166,17 @@ impl Log {
             readiness: self.readiness.clone(),
             timer_warnings: self.timer_warnings.clone(),
             outage: self.outage.clone(),
+        }
+    }
+
+    pub fn tuning(&self) -> Tuning {
+        Tuning {
+            group: self.group.clone(),
+            network: self.network.clone(),
+            leadership: self.leadership.clone(),
+            promises: self.promises.clone(),
+            disk: self.disk.clone(),
+            warnings: self.timer_warnings.clone(),
         }
     }
 

@@ -1,6 +1,9 @@
 //! openraft's runtime, based on [`Env`]: tasks that end with their node, seeded random numbers, and a watch channel that
-//! wakes its waiters in the order in which they came.
+//! wakes its waiters in the order in which they came. Its time is that of the node's [`raft_clock`].
 
+#![allow(clippy::disallowed_methods, reason = "openraft passes no `Env`, and the clock of `Env` is that of tokio")]
+
+use crate::consensus::raft_clock::{self, RaftInstant};
 use beam_wire::env::Env;
 use beam_wire::env::sim::SimDns;
 use openraft_rt::{AsyncRuntime, OptionalSend, OptionalSync, watch};
@@ -25,7 +28,7 @@ impl AsyncRuntime for Runtime {
     type JoinError = tokio::task::JoinError;
     type JoinHandle<T: OptionalSend + 'static> = tokio::task::JoinHandle<T>;
     type Sleep = tokio::time::Sleep;
-    type Instant = tokio_rt::TokioInstant;
+    type Instant = RaftInstant;
     type TimeoutError = tokio::time::error::Elapsed;
     type Timeout<R, T: Future<Output = R> + OptionalSend> = tokio::time::Timeout<T>;
     type ThreadLocalRng = Random;
@@ -39,23 +42,23 @@ impl AsyncRuntime for Runtime {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        Env::current().tasks().spawn_raw(future)
+        Env::current().tasks().spawn_raw(raft_clock::inherit(future))
     }
 
     fn sleep(duration: Duration) -> Self::Sleep {
-        <tokio_rt::TokioRuntime as AsyncRuntime>::sleep(duration)
+        tokio::time::sleep(raft_clock::real_duration(duration))
     }
 
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
-        <tokio_rt::TokioRuntime as AsyncRuntime>::sleep_until(deadline)
+        tokio::time::sleep_until(raft_clock::real_deadline(deadline))
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
-        <tokio_rt::TokioRuntime as AsyncRuntime>::timeout(duration, future)
+        tokio::time::timeout(raft_clock::real_duration(duration), future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: Self::Instant, future: F) -> Self::Timeout<R, F> {
-        <tokio_rt::TokioRuntime as AsyncRuntime>::timeout_at(deadline, future)
+        tokio::time::timeout_at(raft_clock::real_deadline(deadline), future)
     }
 
     fn is_panic(error: &Self::JoinError) -> bool {
@@ -77,6 +80,17 @@ impl AsyncRuntime for Runtime {
     {
         // openraft's test suites need no names in DNS.
         self.tokio.block_on(Env::real(Arc::new(SimDns::default())).scope(future))
+    }
+}
+
+impl openraft_rt::Instant for RaftInstant {
+    fn now() -> Self {
+        raft_clock::now(tokio::time::Instant::now)
+    }
+
+    /// The age is in real time, because only metrics and their readers ask for it.
+    fn elapsed(&self) -> Duration {
+        self.real.elapsed()
     }
 }
 

@@ -18,8 +18,10 @@ use crate::consensus::lease::{Lease, Promises};
 use crate::consensus::machine::Machine;
 use crate::consensus::network::Network;
 use crate::consensus::options::LogOptions;
+use crate::consensus::raft_clock::RaftClock;
 use crate::consensus::succession;
 use crate::consensus::succession::Succession;
+use crate::consensus::timers::Timers;
 use crate::consensus::transfer::Transfers;
 use crate::consensus::{connections, election, heartbeat, hung_disk, round_trips, step_down};
 use crate::membership::removed;
@@ -42,10 +44,11 @@ use beam_wire::ids::Name;
 use beam_wire::quic::Peers;
 use beam_wire::quic::directory::Directory;
 use bytes::Bytes;
-use openraft::Raft;
 use openraft::type_config::TypeConfigExt;
+use openraft::{Config, Raft};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// Why a log node does not start.
@@ -107,20 +110,22 @@ pub(super) async fn start(
         true => BTreeMap::new(),
         false => round_trips::measure(&env, &network, &options.others()).await,
     };
-    options.fit_timers(&round_trips);
-    let config = Arc::new(options.openraft().map_err(|e| LogError::Options(e.to_string()))?);
-    let promises = Promises::after_earlier_ones(&env, &disk, &options, started, store.vote().is_some()).await?;
+    let fitting = Timers::derive(&options.timer_settings, &round_trips);
+    options.keepalive = fitting.keepalive;
+    let (config, clock) = configure_raft(&env, &options, fitting)?;
+    let promises =
+        Promises::after_earlier_ones(&env, &disk, &options, clock.timers(), started, store.vote().is_some()).await?;
     let promises = Arc::new(promises);
     let raft = Raft::new(store.raft_id(), config, network.clone(), store.clone(), machine);
-    let raft = raft.await.map_err(|e| match store.failure() {
+    let raft = clock.scope(raft).await.map_err(|e| match store.failure() {
         Some(why) => LogError::Store(std::io::Error::other(why).into()),
         None => LogError::Raft(e.to_string()),
     })?;
     let queue = Arc::new(Queue::new(env.random_u64(), options.queue_bytes_max));
-    let group = Group { env: env.clone(), options: Arc::new(options), raft, committed: store.watch_committed() };
+    let group = Group { env: env.clone(), options: Arc::new(options), raft, clock, committed: store.watch_committed() };
     let (removed, superseded) = (Arc::new(Removed::new()), Arc::new(Superseded::new()));
     let (leadership, transfers) =
-        (Arc::new(Leadership::new(env.clone(), group.options.election_max)), Arc::new(Transfers::new(group.clone())));
+        (Arc::new(Leadership::new(env.clone(), group.timers().election_max)), Arc::new(Transfers::new(group.clone())));
     let succession = Succession::new(
         group.clone(),
         network.clone(),
@@ -158,13 +163,33 @@ pub(super) async fn start(
         restart: watch::Sender::new(None),
         group,
     };
-    start_tasks(&log, first_entry, truncated, rejoins);
+    start_tasks(&log, first_entry, truncated, rejoins, round_trips);
     Ok(log)
 }
 
+/// Returns the configuration and the clock that together give openraft the `fitting` timers.
+///
+/// Long timers that may shrink later come from a slow clock. If they were configured, the clock would later have to run
+/// fast, and would cut openraft's other time limits short, such as that of a snapshot.
+fn configure_raft(env: &Env, options: &LogOptions, fitting: Timers) -> Result<(Arc<Config>, RaftClock), LogError> {
+    let may_shrink = options.timer_settings.is_automatic() && fitting.election_max > Timers::default().election_max;
+    let configured = if may_shrink { Timers::default() } else { fitting };
+    let config = options.openraft(configured).map_err(|e| LogError::Options(e.to_string()))?;
+
+    let clock = RaftClock::new(env, configured);
+    clock.set_timers(env, clock.timers_for(fitting));
+    Ok((Arc::new(config), clock))
+}
+
 /// Starts the tasks of a log node, each with the parts that it depends on.
-fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, rejoins: bool) {
-    let Log { group, network, leadership, full_disks, timer_warnings, disk, .. } = log;
+fn start_tasks(
+    log: &Log,
+    first_entry: Bytes,
+    truncated: Watch<Option<LogId>>,
+    rejoins: bool,
+    round_trips: BTreeMap<Name, Option<Duration>>,
+) {
+    let Log { group, network, leadership, full_disks, disk, .. } = log;
     let Readiness { store, removed, superseded, .. } = &log.readiness;
     let (group, network, leadership) = (|| group.clone(), || network.clone(), || leadership.clone());
     let store = || store.clone();
@@ -187,7 +212,7 @@ fn start_tasks(log: &Log, first_entry: Bytes, truncated: Watch<Option<LogId>>, r
     tasks.serve("log.leader_placement", log.leader_placement().run()).detach();
     tasks.serve("log.removed", removed::watch(group(), network(), store(), leadership(), removed.clone())).detach();
     tasks.serve("log.finish_change", change::finish(log.changes())).detach();
-    tasks.serve("log.round_trips", round_trips::watch(group(), network(), timer_warnings.clone())).detach();
+    tasks.serve("log.tuning", log.tuning().run(round_trips)).detach();
     tasks.serve("log.clocks", read_clocks(group(), network(), log.clocks.clone())).detach();
     tasks.serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone())).detach();
     tasks

@@ -8,8 +8,8 @@ use crate::consensus::group::Group;
 use crate::consensus::hung_disk;
 use crate::consensus::network::Network;
 use crate::consensus::round_trips;
-use crate::consensus::round_trips::TimerWarnings;
 use crate::consensus::timers::TimerWarning;
+use crate::consensus::tuning::TimerWarnings;
 use crate::membership::witness::Loss;
 use beam_wire::ids::Name;
 use beam_wire::message::log::LogStatusReply;
@@ -66,8 +66,8 @@ impl Status {
             drained: machine.course.drained.iter().cloned().collect(),
             free_bytes: Some(store.space().free_bytes),
             full: store.is_full(),
-            heartbeat_ms: ms(group.options.heartbeat),
-            lease_ms: ms(group.options.election_max),
+            heartbeat_ms: ms(group.timers().heartbeat),
+            lease_ms: ms(group.timers().election_max),
             round_trips: round_trips::now(group, &self.network).await,
             warnings: self.warnings().iter().map(Warning::to_string).collect(),
         }

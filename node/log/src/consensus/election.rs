@@ -24,7 +24,7 @@ pub(crate) async fn run(group: Group, leadership: Arc<Leadership>, store: LogSto
             continue;
         };
         // With jitter: two candidates at the same time split the vote.
-        let lease = options.election_max;
+        let lease = group.timers().election_max;
         let jitter = Duration::from_micros(env.random_below(lease.as_micros() as usize / 2) as u64);
         match env.timeout_at(last + lease + options.keepalive + jitter, heard.changed()).await {
             Ok(Ok(())) => continue,
@@ -46,7 +46,7 @@ pub(crate) async fn run(group: Group, leadership: Arc<Leadership>, store: LogSto
             }
             // Members that heard the leader recently refuse their votes for a while. Retry only after the answers had
             // time to arrive.
-            let pause = options.heartbeat * 2;
+            let pause = group.timers().heartbeat * 2;
             let jitter = Duration::from_micros(env.random_below(pause.as_micros() as usize) as u64);
             match env.timeout(pause + jitter, heard.changed()).await {
                 Ok(Ok(())) => break,

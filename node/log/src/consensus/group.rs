@@ -2,6 +2,8 @@
 
 use super::machine::Machine;
 use super::options::LogOptions;
+use super::raft_clock::RaftClock;
+use super::timers::Timers;
 use crate::types::{LogId, LogNode, LogTypes};
 use beam_wire::env::Env;
 use beam_wire::ids::Name;
@@ -17,6 +19,7 @@ pub(crate) struct Group {
     pub env: Env,
     pub options: Arc<LogOptions>,
     pub raft: Raft<LogTypes, Machine>,
+    pub clock: RaftClock,
     /// See [`Group::committed`].
     pub committed: watch::Receiver<Option<LogId>>,
 }
@@ -33,6 +36,11 @@ impl Group {
     /// The Raft id of this node.
     pub fn id(&self) -> u64 {
         *self.raft.node_id()
+    }
+
+    /// The timers in force. They change while the node runs.
+    pub fn timers(&self) -> Timers {
+        self.clock.timers()
     }
 
     pub fn leader(&self) -> Leader {

@@ -112,7 +112,7 @@ impl Keepalives {
         let (now, options) = (self.group.env.now(), &self.group.options);
         let mut answers = self.leadership.answers();
         if has_answered {
-            answers.add(id, now, options.election_max);
+            answers.add(id, now, self.group.timers().election_max);
         }
         let within = options.unheard_after();
         let is_heard = answers.has(id, now, within) && answers.has_majority(now, within);

@@ -104,7 +104,7 @@ impl LeaderPlacement {
         let mut lost = LostLeaders::default();
         let mut followed = None;
         loop {
-            group.env.sleep(group.options.heartbeat).await;
+            group.env.sleep(group.timers().heartbeat).await;
             if let Some(vote) = store.vote().filter(|vote| vote.committed)
                 && let Some(before) = followed.replace(vote)
                 && before.leader_id.node_id != vote.leader_id.node_id
@@ -149,8 +149,8 @@ impl LeaderPlacement {
             let matched = metrics.replication.as_ref().and_then(|r| r.get(&id)).and_then(|m| m.as_ref());
             let answered = metrics.heartbeat.as_ref().and_then(|h| h.get(&id)).and_then(|at| *at);
             let healthy = matched.is_some_and(|m| m.index + LAG_MAX >= last)
-                && answered.is_some_and(|at| at.elapsed() < self.group.options.election_max * 2)
-                && self.leadership.answers().is_steady(id, self.group.env.now(), self.group.options.election_max)
+                && answered.is_some_and(|at| at.elapsed() < self.group.timers().election_max * 2)
+                && self.leadership.answers().is_steady(id, self.group.env.now(), self.group.timers().election_max)
                 // Leaders with full disks would otherwise hand over to one another all the time.
                 && self.full_disks.of(id).map_or(!full, |full| !full);
             Some(Voter { id, datacenter: membership.get_node(&id)?.datacenter.clone(), healthy })
@@ -162,7 +162,7 @@ impl LeaderPlacement {
 /// Whether this node does not stand for election, because its datacenter is drained or its disk hangs.
 pub(crate) fn abstains(group: &Group, store: &LogStore, leadership: &Leadership) -> bool {
     let is_drained = store.machine().course.drained.contains(&group.options.datacenter);
-    store.hangs() || is_drained && leadership.silence() < group.options.election_max * ABSTAIN_LEASES
+    store.hangs() || is_drained && leadership.silence() < group.timers().election_max * ABSTAIN_LEASES
 }
 
 #[cfg(test)]

@@ -45,6 +45,11 @@ impl Leadership {
         }
     }
 
+    /// Changes for how long a leader may be silent in any case.
+    pub fn set_pause_max(&self, pause_max: Duration) {
+        self.pauses().max = pause_max;
+    }
+
     /// A message has just arrived from the leader of this vote.
     pub fn heard_leader(&self, vote: &Vote) {
         let now = self.env.now();

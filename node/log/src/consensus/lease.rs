@@ -8,6 +8,7 @@
 //!   which asks here first ([`Promises::end`]).
 //! - A leader that hands over uses its lease no more, so voters may elect its successor at once.
 //! - A voter that restarts has forgotten its promise, and joins Raft only when that must have ended ([`Promises::after_earlier_ones`]).
+//! - A voter whose timers change keeps the promises that it has given ([`super::tuning`]).
 //!
 //! This depends on clocks: those of two voters may differ in speed by [`DRIFT`] at most, and none may stand still, as in a virtual
 //! machine that is suspended. No other part of the log depends on clocks. The leader compares the speeds, and ignores the promises of
@@ -18,6 +19,7 @@ use super::leadership::Leadership;
 use super::network::{HeartbeatBody, Network, encode};
 use super::options::LogOptions;
 use super::quorum::is_majority;
+use super::timers::Timers;
 use super::transfer::Transfers;
 use crate::storage::error::StoreError;
 use crate::storage::promise_file;
@@ -55,12 +57,14 @@ pub struct Promise {
 pub(crate) struct Promises {
     env: Env,
     started: Instant,
-    lasts: Duration,
     given: Mutex<Given>,
 }
 
 #[derive(Default)]
 struct Given {
+    /// The length of new promises.
+    lasts: Duration,
+    /// The leader that got the last promise, and when all promises have ended.
     last: Option<(Vote, Instant)>,
     /// The leader to which nothing is promised any more.
     left: Option<Vote>,
@@ -73,16 +77,17 @@ impl Promises {
         env: &Env,
         disk: &Arc<dyn Disk>,
         options: &LogOptions,
+        timers: Timers,
         started: Instant,
         has_voted: bool,
     ) -> Result<Self, StoreError> {
         let files = disk.clone();
         let recorded = env.blocking(move || promise_file::read(&*files)).await?;
         if has_voted {
-            let unrecorded = if options.read_lease { options.lease().max(UNRECORDED) } else { options.lease() };
+            let unrecorded = if options.read_lease { timers.promise().max(UNRECORDED) } else { timers.promise() };
             env.sleep_until(started + recorded.unwrap_or(unrecorded)).await;
         }
-        let mut lasts = if options.read_lease { options.lease() } else { Duration::ZERO };
+        let mut lasts = if options.read_lease { timers.promise() } else { Duration::ZERO };
         if recorded != Some(lasts) {
             let files = disk.clone();
             match env.blocking(move || promise_file::write(&*files, lasts)).await {
@@ -96,7 +101,26 @@ impl Promises {
 
     fn new(env: Env, lasts: Duration) -> Self {
         let started = env.now();
-        Self { env, started, lasts, given: Mutex::default() }
+        Self { env, started, given: Mutex::new(Given { lasts, ..Given::default() }) }
+    }
+
+    /// Limits the length of new promises, and waits until all longer ones have ended.
+    pub async fn shorten(&self, limit: Duration) {
+        let before = self.given().lasts;
+        if before > limit {
+            self.given().lasts = limit;
+            self.env.sleep(before).await;
+        }
+    }
+
+    /// Saves a length for the next process, and then gives promises of that length. No longer promise may be in force.
+    pub async fn record(&self, disk: &Arc<dyn Disk>, lasts: Duration) -> Result<(), StoreError> {
+        debug_assert!(self.given().lasts <= lasts);
+        let files = disk.clone();
+        self.env.blocking(move || promise_file::write(&*files, lasts)).await?;
+        disk.settled().await?;
+        self.given().lasts = lasts;
+        Ok(())
     }
 
     fn given(&self) -> MutexGuard<'_, Given> {
@@ -110,14 +134,16 @@ impl Promises {
         if given.left == Some(vote) {
             return None;
         }
-        given.last = Some((vote, now));
-        Some(Promise { clock: now.duration_since(self.started), lasts: self.lasts })
+        // An earlier, longer promise may outlast this one.
+        let earlier_end = given.last.map_or(now, |(_, until)| until);
+        given.last = Some((vote, earlier_end.max(now + given.lasts)));
+        Some(Promise { clock: now.duration_since(self.started), lasts: given.lasts })
     }
 
     /// From now on, this node may elect another leader than that of `vote`. If it has promised otherwise: for how long.
     pub fn end(&self, vote: Vote) -> Result<(), Duration> {
         let mut given = self.given();
-        let until = given.last.filter(|(to, _)| *to == vote).map(|(_, at)| at + self.lasts);
+        let until = given.last.filter(|(to, _)| *to == vote).map(|(_, until)| until);
         match until.map(|until| until.saturating_duration_since(self.env.now())) {
             Some(left) if !left.is_zero() => Err(left),
             _ => {
@@ -194,7 +220,7 @@ impl Lease {
         let body = encode(&HeartbeatBody::Promise { vote });
         let message = RaftHeartbeat { envelope: self.network.envelope(&voter.node, id), body };
         let asked = self.group.env.now();
-        let answer = self.network.ask(&voter.node, &message, self.group.options.election_max).await?;
+        let answer = self.network.ask(&voter.node, &message, self.group.timers().election_max).await?;
         let Promise { clock, lasts } = codec::decode(&answer.0)?;
         let now = self.group.env.now();
         let mut received = self.received();
@@ -211,7 +237,7 @@ impl Lease {
             }
         }
         if !theirs.differs {
-            let lasts = if is_planted(Bug::LeaseOfOwnTimers) { self.group.options.lease() } else { lasts };
+            let lasts = if is_planted(Bug::LeaseOfOwnTimers) { self.group.timers().promise() } else { lasts };
             let until = asked + (lasts - lasts / DRIFT);
             let newest = received.until.entry(id).or_insert(until);
             *newest = until.max(*newest);
@@ -286,6 +312,26 @@ mod tests {
     }
 
     #[test]
+    fn a_promise_is_kept_when_the_length_changes() {
+        SimWorld::run(3, |world| async move {
+            let env = world.env("log");
+            let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(&env, SimDiskOptions::default()));
+            let promises = Promises::new(env.clone(), ms(100));
+            promises.record(&disk, ms(900)).await.unwrap();
+            assert_eq!(promise_file::read(&*disk).unwrap(), Some(ms(900)));
+            assert_eq!(promises.give(vote(1)).unwrap().lasts, ms(900));
+
+            let meanwhile = async {
+                env.sleep(ms(100)).await;
+                assert_eq!(promises.give(vote(1)).unwrap().lasts, ms(150));
+                assert_eq!(promises.end(vote(1)), Err(ms(800)), "the leader still trusts the longer one");
+            };
+            futures::future::join(promises.shorten(ms(150)), meanwhile).await;
+            assert_eq!(promises.end(vote(1)), Ok(()));
+        });
+    }
+
+    #[test]
     fn a_restarted_voter_waits_for_the_promises_of_the_previous_process() {
         SimWorld::run(2, |world| async move {
             let env = world.env("log");
@@ -296,9 +342,10 @@ mod tests {
             for (read_lease, timeout, waits) in
                 [(true, 9000, 4500), (true, 300, 4500), (false, 900, 150), (true, 900, 0)]
             {
-                let (options, began) =
-                    (LogOptions { read_lease, election_max: ms(timeout), ..defaults.clone() }, env.now());
-                Promises::after_earlier_ones(&env, &disk, &options, began, true).await.unwrap();
+                let options = LogOptions { read_lease, ..defaults.clone() };
+                let timers = Timers { election_max: ms(timeout), ..Timers::default() };
+                let began = env.now();
+                Promises::after_earlier_ones(&env, &disk, &options, timers, began, true).await.unwrap();
                 assert_eq!(env.now() - began, ms(waits));
             }
         });

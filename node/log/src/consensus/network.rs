@@ -9,6 +9,7 @@
 //! ([`Search`]), and that it followed this leader a moment ago ([`Client::has_accepted`]).
 
 use super::envelope::{Misdirected, Receiver, check};
+use super::raft_clock;
 use super::search::Search;
 use super::succession::Missed;
 use super::votes::Accepted;
@@ -373,6 +374,11 @@ impl Client {
     }
 }
 
+/// For how long openraft waits for a call, in real time.
+fn time_limit(option: &RPCOption) -> Duration {
+    raft_clock::real_duration(option.hard_ttl())
+}
+
 fn stopped(_: oneshot::error::RecvError) -> RPCError<LogTypes> {
     unreachable(CallError::elsewhere(Code::Unavailable, "the node is shutting down"))
 }
@@ -396,7 +402,7 @@ impl RaftNetworkV2<LogTypes> for Client {
             // openraft backs off inside `input`: failing before a request is read from it would cause a busy loop.
             let Some(mut first) = input.next().await else { return Ok(stream::empty().boxed()) };
             if self.heartbeat {
-                let answer = self.ask_heartbeat(first, option.hard_ttl()).await?;
+                let answer = self.ask_heartbeat(first, time_limit(&option)).await?;
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
             if let Some(answer) = self.search(&mut first).await.map_err(|e| RPCError::Network(NetworkError::new(&e)))? {
@@ -414,7 +420,7 @@ impl RaftNetworkV2<LogTypes> for Client {
     ) -> Result<AppendEntriesResponse<LogTypes>, RPCError<LogTypes>> {
         let body = encode(&HeartbeatBody::Ask(request));
         let call = |envelope| RaftHeartbeat { envelope, body };
-        self.ask(option.hard_ttl(), call).await.map_err(unreachable)
+        self.ask(time_limit(&option), call).await.map_err(unreachable)
     }
 
     /// openraft drops this call once a majority has elected the node. The task goes on, since [`Client::search`] needs the answer.
@@ -427,7 +433,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         network.asked().insert(raft_id, vote);
         let succeeds = request.leadership_transfer && network.shared.succeeds.load(Ordering::SeqCst);
         let body = if succeeds { VoteBody::Succession(request) } else { VoteBody::Vote(request) };
-        let (client, within, reads) = (self.copy(), option.hard_ttl(), network.accepted().reads);
+        let (client, within, reads) = (self.copy(), time_limit(&option), network.accepted().reads);
         let (done, answered) = oneshot::channel();
         let asking = async move {
             let answer = client.ask_vote(body, within).await;
@@ -452,7 +458,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         request: VoteRequest<LogTypes>,
         option: RPCOption,
     ) -> Result<VoteResponse<LogTypes>, RPCError<LogTypes>> {
-        self.ask_vote(VoteBody::PreVote(request), option.hard_ttl()).await
+        self.ask_vote(VoteBody::PreVote(request), time_limit(&option)).await
     }
 
     async fn transfer_leader(
@@ -461,7 +467,7 @@ impl RaftNetworkV2<LogTypes> for Client {
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<LogTypes>, RPCError<LogTypes>> {
         let body = encode(&request);
-        self.ask(option.hard_ttl(), |envelope| RaftTransfer { envelope, body }).await.map_err(unreachable)
+        self.ask(time_limit(&option), |envelope| RaftTransfer { envelope, body }).await.map_err(unreachable)
     }
 
     async fn full_snapshot(
@@ -473,7 +479,7 @@ impl RaftNetworkV2<LogTypes> for Client {
     ) -> Result<SnapshotResponse<LogTypes>, StreamingError<LogTypes>> {
         let body = SnapshotBody { vote, meta: snapshot.meta, data: snapshot.snapshot };
         let lineage = *self.network.shared.lineage.borrow_watched();
-        let send = |body| self.ask(option.hard_ttl(), |envelope| RaftSnapshot { envelope, body });
+        let send = |body| self.ask(time_limit(&option), |envelope| RaftSnapshot { envelope, body });
         let sending = async {
             let Some(lineage) = lineage else { return send(encode(&body)).await };
             match send(encode(&(&body, lineage))).await {

@@ -10,7 +10,6 @@ use beam_wire::ids::Name;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::LiveTopology;
 use openraft::{Config, ConfigError, SnapshotPolicy};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -40,23 +39,12 @@ pub struct LogOptions {
     pub members: Vec<LogNode>,
     /// The topology as it changes while the node runs (default: none). It replaces `members` and `preferred`: see [`super::layout`].
     pub topology: Option<LiveTopology>,
-    /// The timers that the topology sets. The others are derived from the measured round trips when the node
-    /// starts (see [`super::timers`]); until then they fit round trips of up to 130 ms.
+    /// The timers that the topology sets. The others are derived from the measured round trips: see [`super::timers`].
     pub timer_settings: TimerSettings,
-    /// The interval at which the leader sends heartbeats. An answer that takes longer is lost, so this must exceed the
-    /// longest round trip between two log nodes.
-    pub heartbeat: Duration,
     /// Whether the leader answers linearizable reads without asking the others: see [`super::lease`].
     pub read_lease: bool,
     /// The interval of one-way keepalives that this node expects of a leader. As leader it may send them more often.
     pub keepalive: Duration,
-    /// The shortest time, beyond the lease, that openraft waits before it starts an election by itself.
-    /// [`super::election`] is sooner.
-    pub election_min: Duration,
-    /// The longest such wait, and also the lease: for this long, a member that heard the leader refuses its vote to
-    /// others. It must exceed `heartbeat`, an openraft tick and a round trip together; otherwise an idle leader refuses
-    /// proposals for a moment.
-    pub election_max: Duration,
     /// Every proposal is answered within this time, if only with an error (default: 5 s).
     pub append_timeout: Duration,
     /// The limit of the append queue (default: 64 MiB; a longer queue only hides overload).
@@ -80,7 +68,6 @@ pub struct LogOptions {
 
 impl LogOptions {
     pub fn new(cluster: Name, node: Name, datacenter: Name, members: Vec<LogNode>) -> Self {
-        let Timers { heartbeat, keepalive, election_min, election_max } = Timers::default();
         Self {
             store: StoreOptions::new(cluster.clone()),
             cluster,
@@ -89,11 +76,8 @@ impl LogOptions {
             members,
             topology: None,
             timer_settings: TimerSettings::default(),
-            heartbeat,
             read_lease: false,
-            keepalive,
-            election_min,
-            election_max,
+            keepalive: Timers::default().keepalive,
             append_timeout: Duration::from_secs(5),
             queue_bytes_max: 64 << 20,
             preferred: None,
@@ -110,19 +94,6 @@ impl LogOptions {
         self.layout().log_nodes.into_iter().filter(|member| member.node != self.node).collect()
     }
 
-    /// Sets the timers that fit the measured round trips.
-    pub(crate) fn fit_timers(&mut self, round_trips: &BTreeMap<Name, Option<Duration>>) {
-        let Timers { heartbeat, keepalive, election_min, election_max } =
-            Timers::derive(&self.timer_settings, round_trips);
-        (self.heartbeat, self.keepalive) = (heartbeat, keepalive);
-        (self.election_min, self.election_max) = (election_min, election_max);
-    }
-
-    /// For how long a voter promises to elect no other leader: shorter than it takes to replace one.
-    pub(crate) fn lease(&self) -> Duration {
-        self.election_max / 2
-    }
-
     /// A follower misses a leader after this silence, unless the leader is known to pause for longer.
     pub(crate) fn missed_after(&self) -> Duration {
         self.keepalive * MISSED_AFTER_HALVES / 2
@@ -133,26 +104,20 @@ impl LogOptions {
         self.keepalive * 11 / 2
     }
 
-    /// The timers in force.
-    pub(crate) fn timers(&self) -> Timers {
-        let Self { heartbeat, keepalive, election_min, election_max, .. } = *self;
-        Timers { heartbeat, keepalive, election_min, election_max }
-    }
-
-    pub(crate) fn openraft(&self) -> Result<Config, ConfigError> {
+    pub(crate) fn openraft(&self, timers: Timers) -> Result<Config, ConfigError> {
         let ms = |d: Duration| d.as_millis() as u64;
         let mut config = Config {
             cluster_name: self.cluster.to_string(),
-            heartbeat_interval: ms(self.heartbeat),
-            election_timeout_min: ms(self.election_min),
-            election_timeout_max: ms(self.election_max),
+            heartbeat_interval: ms(timers.heartbeat),
+            election_timeout_min: ms(timers.election_min),
+            election_timeout_max: ms(timers.election_max),
             // A restarted leader that lost its unflushed tail would write other entries at the indexes of acknowledged
             // ones.
             enable_leader_restore: Some(false),
             // A node that comes back does not disturb a healthy leader.
             enable_pre_vote: Some(true),
             // A snapshot takes a round trip, and a flush at the member.
-            install_snapshot_timeout: ms(SNAPSHOT_WITHIN.max(self.election_max * 4)),
+            install_snapshot_timeout: ms(SNAPSHOT_WITHIN.max(timers.election_max * 4)),
             // A leader steps down when it has lost its quorum, but not as soon as one answer times out,
             // which is what openraft would do: see `step_down`.
             quorum_loss_probe_interval: None,
@@ -185,21 +150,21 @@ mod tests {
 
     #[test]
     fn defaults_are_consistent_and_safe() {
-        let options = options();
-        let config = options.openraft().unwrap();
+        let timers = Timers::default();
+        let config = options().openraft(timers).unwrap();
         assert_eq!(config.enable_leader_restore, Some(false));
         assert_eq!(config.enable_pre_vote, Some(true));
         assert_eq!(config.snapshot_policy, SnapshotPolicy::Never);
         // An idle leader's newest answer is as old as a heartbeat, an openraft tick, and a round trip.
         let longest_round_trip = Duration::from_millis(130);
-        let tick = options.heartbeat * 13 / 64;
-        assert!(options.heartbeat > longest_round_trip);
-        assert!(options.election_max > options.heartbeat + tick + longest_round_trip);
+        let tick = timers.heartbeat * 13 / 64;
+        assert!(timers.heartbeat > longest_round_trip);
+        assert!(timers.election_max > timers.heartbeat + tick + longest_round_trip);
     }
 
     #[test]
     fn contradicting_options_are_refused() {
-        let options = LogOptions { heartbeat: Duration::from_millis(500), ..options() };
-        assert!(options.openraft().is_err());
+        let timers = Timers { heartbeat: Duration::from_millis(500), ..Timers::default() };
+        assert!(options().openraft(timers).is_err());
     }
 }

@@ -26,7 +26,7 @@ pub(super) struct Pauses {
     /// When the newest leader was heard first, or again after a long silence. It may still connect.
     first: Instant,
     /// Longer ones are not counted: after them, a leader is replaced in any case.
-    max: Duration,
+    pub max: Duration,
     harmless: Longest,
     costly: Longest,
     /// Since when the messages of the newest leader have arrived without a [`GAP`].

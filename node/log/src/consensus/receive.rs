@@ -112,7 +112,7 @@ impl Receive {
         let request: TransferLeaderRequest<LogTypes> = codec::decode(&call.request.body.0)?;
         self.transfers.begin(*request.to_node_id());
         self.network.set_succeeds(false);
-        let answer = self.group.raft.handle_transfer_leader(request).await;
+        let answer = self.group.clock.scope(self.group.raft.handle_transfer_leader(request)).await;
         call.reply(&encode(&answer.map_err(stopped)?)).await
     }
 

@@ -12,18 +12,18 @@ const LEASES_LOST: u32 = 4;
 const SILENT_LEASES: u32 = 4;
 
 pub(crate) async fn run(group: Group, leadership: Arc<Leadership>) {
-    let lease = group.options.election_max;
-    let mut leads_since: Option<openraft_rt_tokio::TokioInstant> = None;
+    let mut leads_since = None;
     loop {
+        let lease = group.timers().election_max;
         group.env.sleep(lease).await;
         // A single voter is its own quorum.
         if !group.is_leader() || group.other_voters().is_empty() {
             leads_since = None;
             continue;
         }
-        let since = *leads_since.get_or_insert_with(openraft::Instant::now);
-        let acked = group.raft.data_metrics().borrow_watched().last_quorum_acked.map(|at| *at);
-        if openraft::Instant::elapsed(&acked.unwrap_or(since).max(since)) < lease * LEASES_LOST {
+        let since = *leads_since.get_or_insert(group.env.now());
+        let acked = group.raft.data_metrics().borrow_watched().last_quorum_acked.map(|at| at.real);
+        if group.env.now() - acked.unwrap_or(since).max(since) < lease * LEASES_LOST {
             continue;
         }
         tracing::warn!("quorum lost: this leader steps down, so that another can be elected");

@@ -111,14 +111,15 @@ impl Succession {
             tracing::info!(
                 "a majority of the voters misses the leader, this node after {patience:.0?}: it stands for election"
             );
-            let (env, raft, promises) = (self.group.env.clone(), self.group.raft.clone(), self.promises.clone());
+            let Group { env, raft, clock, .. } = self.group.clone();
+            let promises = self.promises.clone();
             self.network.set_succeeds(true);
             let stand = async move {
                 while let Err(left) = promises.end(own.vote) {
                     env.sleep(left).await;
                 }
                 let transfer = TransferLeaderRequest::new(own.vote, chosen, own.last);
-                if let Err(e) = raft.handle_transfer_leader(transfer).await {
+                if let Err(e) = clock.scope(raft.handle_transfer_leader(transfer)).await {
                     tracing::debug!("no election: {e}");
                 }
             };
@@ -137,7 +138,7 @@ impl Succession {
     fn patience(&self) -> Duration {
         let options = &self.group.options;
         let pause = self.leadership.longest_pause();
-        options.missed_after().max(pause * 3 / 2).min(options.election_max)
+        options.missed_after().max(pause * 3 / 2).min(self.group.timers().election_max)
     }
 
     /// The vote of the leader that this voter follows.
@@ -155,7 +156,7 @@ impl Succession {
         let body = encode(&HeartbeatBody::Missed(report.clone()));
         for (id, voter) in self.group.other_voters().into_iter().filter(|(id, _)| *id != vote.leader_id.node_id) {
             let message = RaftHeartbeat { envelope: self.network.envelope(&voter.node, id), body: body.clone() };
-            let (network, within) = (self.network.clone(), self.group.options.election_max);
+            let (network, within) = (self.network.clone(), self.group.timers().election_max);
             let tell = async move {
                 if let Err(e) = network.ask(&voter.node, &message, within).await {
                     tracing::debug!("{voter} was not told that the leader is missed: {e}");
@@ -174,7 +175,7 @@ pub(crate) async fn run(succession: Arc<Succession>) {
     loop {
         let heard = leadership.last_heard();
         let (Some(last), Some(vote)) = (heard, succession.followed()) else {
-            env.sleep(options.election_min).await;
+            env.sleep(group.timers().election_min).await;
             continue;
         };
         let due = last + succession.patience();
@@ -185,8 +186,8 @@ pub(crate) async fn run(succession: Arc<Succession>) {
         if leadership.last_heard() != heard || succession.store.vote() != Some(vote) {
             continue;
         }
-        if leadership.silence() > options.election_max * LEASES {
-            env.sleep(options.election_max).await;
+        if leadership.silence() > group.timers().election_max * LEASES {
+            env.sleep(group.timers().election_max).await;
             continue;
         }
         succession.report(vote);

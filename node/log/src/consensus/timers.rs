@@ -15,7 +15,8 @@
 //!   but as leader it still sends them each [`KEEPALIVE`].
 //!
 //! Within one building these times would be a few milliseconds, less than the pauses of a busy machine: hence the
-//! minimums. Timers that the topology sets are used as they are, with a warning when they do not fit.
+//! minimums. Timers that the topology sets are used as they are, with a warning when they do not fit. If it sets none,
+//! they follow the round trips while the node runs ([`super::tuning`]).
 
 use beam_wire::ids::Name;
 use std::collections::BTreeMap;
@@ -53,6 +54,16 @@ impl TimerSettings {
     /// Whether all timers are set, so that nothing need be measured.
     pub fn is_complete(&self) -> bool {
         self.heartbeat.is_some() && self.election.is_some()
+    }
+
+    /// Whether no timer is set, so that all follow the round trips.
+    pub(crate) fn is_automatic(&self) -> bool {
+        self.heartbeat.is_none() && self.election.is_none()
+    }
+
+    /// The round trip to a node that cannot be measured.
+    pub(super) fn assumed_round_trip(&self, node: &Name) -> Duration {
+        self.round_trips.get(node).copied().unwrap_or(UNKNOWN)
     }
 }
 
@@ -126,12 +137,13 @@ impl Default for Timers {
 impl Timers {
     /// `others` are the other log nodes, with the round trips that were measured.
     pub fn derive(settings: &TimerSettings, others: &BTreeMap<Name, Option<Duration>>) -> Self {
-        let known = |(node, measured): (&Name, &Option<Duration>)| measured.or(settings.round_trips.get(node).copied());
-        let longest = others.iter().map(|other| known(other).unwrap_or(UNKNOWN)).max().unwrap_or_default();
+        let known =
+            |(node, measured): (&Name, &Option<Duration>)| measured.unwrap_or(settings.assumed_round_trip(node));
+        let longest = others.iter().map(known).max().unwrap_or_default();
         Self::for_round_trip(longest, settings)
     }
 
-    fn for_round_trip(round_trip: Duration, settings: &TimerSettings) -> Self {
+    pub(super) fn for_round_trip(round_trip: Duration, settings: &TimerSettings) -> Self {
         let derived = whole(round_trip + (round_trip / 8).max(MARGIN * 2)).max(HEARTBEAT_MIN);
         // openraft does not start with an election_min that is no longer than the heartbeat.
         let at_most = settings.election.map_or(derived, |(min, _)| min.saturating_sub(MARGIN).max(MARGIN));
@@ -144,6 +156,25 @@ impl Timers {
         let wanted = settings.election.map_or(KEEPALIVE, |(_, max)| KEEPALIVE.max(max / 14));
         let keepalive = wanted.min(election_max / 4);
         Self { heartbeat, keepalive, election_min, election_max }
+    }
+
+    /// Multiplies these timers by the lowest factor that gives the heartbeat and the lease of `needed`, or longer ones.
+    pub(super) fn scaled_to(self, needed: Timers) -> Timers {
+        let scale = |timer: Duration, to: Duration, from: Duration| {
+            Duration::from_micros((timer.as_micros() * to.as_micros()).div_ceil(from.as_micros()) as u64)
+        };
+        let lease = needed.election_max.max(scale(self.election_max, needed.heartbeat, self.heartbeat));
+        Timers {
+            heartbeat: scale(self.heartbeat, lease, self.election_max),
+            keepalive: self.keepalive,
+            election_min: scale(self.election_min, lease, self.election_max),
+            election_max: lease,
+        }
+    }
+
+    /// For how long a voter promises to elect no other leader: shorter than it takes to replace one.
+    pub(super) fn promise(&self) -> Duration {
+        self.election_max / 2
     }
 
     /// The timers that do not fit the round trips to the voters.
@@ -251,6 +282,18 @@ mod tests {
             assert!(t.election_max >= t.heartbeat + tick(t.heartbeat) + ms(rtt), "{t:?}");
             assert!(t.keepalive * 4 <= t.election_max, "{t:?}");
             assert_eq!(t.warnings(&[(name("other"), ms(rtt))].into()), [], "{rtt} ms");
+        }
+    }
+
+    #[test]
+    fn scaled_timers_fit_any_other_round_trip() {
+        let fitting = |round_trip| Timers::for_round_trip(ms(round_trip), &TimerSettings::default());
+        for at_start in (0..=130).step_by(5) {
+            for later in 0..=1000 {
+                let scaled = fitting(at_start).scaled_to(fitting(later));
+                assert_eq!(scaled.warnings(&[(name("other"), ms(later))].into()), [], "{at_start} ms, then {later} ms");
+                assert!(scaled.election_max <= fitting(later).election_max * 3 / 2, "{scaled:?} for {later} ms");
+            }
         }
     }
 

@@ -61,9 +61,9 @@ pub async fn run(args: Args) -> Result<()> {
             eprintln!("Nothing was changed. To carry out this plan: {how}");
             Ok(())
         }
-        Some(outdated) if outdated != token => bail!(
-            "the plan {outdated} is outdated: the nodes have changed since. To carry out the one above: {how}"
-        ),
+        Some(outdated) if outdated != token => {
+            bail!("the plan {outdated} is outdated: the nodes have changed since. To carry out the one above: {how}")
+        }
         Some(_) => {
             carry_out(&env, &log, &plan, env.now() + connection.limit(), |step| eprintln!("{step}")).await?;
             add_voters(&env, &log, &plan, connection.limit(), |step| eprintln!("{step}")).await?;

@@ -8,7 +8,7 @@ use beam_remote::log::RemoteLog;
 use beam_testbed::name;
 use beam_tests::seeds;
 use beam_wire::env::Task;
-use beam_wire::env::sim::{Link, SimWorld};
+use beam_wire::env::sim::SimWorld;
 use beam_wire::message::log::{Apply, Change, Member, MemberName, Plan};
 use beam_wire::{CallError, Code, LogIndex, Version};
 use bytes::Bytes;
@@ -523,49 +523,6 @@ fn leadership_returns_to_a_stable_voter_of_the_preferred_datacenter() {
         let stable = if leader == "a" { "b" } else { "a" };
         cluster.start(stable).await;
         assert_eq!(cluster.wait(home).await, stable);
-    });
-}
-
-#[test]
-fn timers_derive_from_round_trips_and_mismatches_are_reported() {
-    story(295, async |mut cluster| {
-        let operator = cluster.operator("va");
-        operator.append(vec!["first".into()], cluster.deadline_in(20)).await.unwrap();
-        // Nodes measure round trips at their start. The first one found no other node.
-        let [va, or] = ["log-va", "log-or"].map(name);
-        let first = operator.status(&name("log-ie"), cluster.deadline_in(5)).await.unwrap();
-        assert_eq!(
-            (first.heartbeat_ms, first.lease_ms),
-            (150, 350),
-            "ie started first, and assumes an intercontinental link"
-        );
-        cluster.kill("log-va", Loss::Unsynced);
-        cluster.start("log-va").await;
-        cluster.env.sleep(ms(2000)).await;
-        let status = operator.status(&va, cluster.deadline_in(5)).await.unwrap();
-        assert_eq!((status.heartbeat_ms, status.lease_ms), (100, 300), "76 ms to ie: the minimum");
-        assert_eq!(status.warnings, [""; 0]);
-        // The round trip to ie grows beyond the heartbeat interval.
-        let (at, far) = (cluster.machines["log-va"].address, cluster.machines["log-ie"].address);
-        cluster.world.net().set_link(at, far, Link { latency: ms(60), ..wan() });
-        cluster.env.sleep(ms(30_000)).await;
-        let status = operator.status(&va, cluster.deadline_in(5)).await.unwrap();
-        assert_eq!(status.warnings, [""; 0], "a busy moment delays answers, too");
-        cluster.env.sleep(ms(60_000)).await;
-        let status = operator.status(&va, cluster.deadline_in(5)).await.unwrap();
-        let [heartbeat] = &status.warnings[..] else { panic!("one warning: {:?}", status.warnings) };
-        assert!(
-            heartbeat.starts_with("the heartbeat of 100ms is shorter than the round trip to log-ie (1"),
-            "{heartbeat}"
-        );
-        let or = operator.status(&or, cluster.deadline_in(5)).await.unwrap();
-        assert_eq!(or.warnings, [""; 0], "its own round trips have not changed");
-        // A restart corrects it, as the warning says.
-        cluster.kill("log-va", Loss::Unsynced);
-        cluster.start("log-va").await;
-        cluster.env.sleep(ms(30_000)).await;
-        let status = operator.status(&va, cluster.deadline_in(5)).await.unwrap();
-        assert!(status.heartbeat_ms > 125 && status.warnings.is_empty(), "{status:?}");
     });
 }
 

@@ -15,6 +15,7 @@ mod readers;
 mod recovery;
 mod rejoin;
 mod round_trips;
+mod timers;
 mod transfer;
 
 use beam_disk::sim::SimDiskOptions;
