@@ -165,6 +165,7 @@ impl Log {
             network: self.network.clone(),
             readiness: self.readiness.clone(),
             timer_warnings: self.timer_warnings.clone(),
+            clocks: self.clocks.clone(),
             outage: self.outage.clone(),
         }
     }

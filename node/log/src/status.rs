@@ -3,6 +3,7 @@
 use super::info::info;
 use super::outage::Outage;
 use super::readiness::Readiness;
+use super::time::{ClockSkew, Clocks};
 use crate::consensus::bootstrap::Blocker;
 use crate::consensus::group::Group;
 use crate::consensus::hung_disk;
@@ -24,6 +25,7 @@ pub(super) struct Status {
     pub network: Network,
     pub readiness: Readiness,
     pub timer_warnings: Arc<TimerWarnings>,
+    pub clocks: Arc<Clocks>,
     pub outage: Arc<Outage>,
 }
 
@@ -34,6 +36,7 @@ enum Warning {
     OlderDisk(Loss),
     Removed { me: Name },
     Timer(TimerWarning),
+    Clock(ClockSkew),
     Disk(String),
 }
 
@@ -46,6 +49,7 @@ impl fmt::Display for Warning {
                 write!(f, "no longer a member: run beam log add {me}, or stop the node and remove it from DNS")
             }
             Self::Timer(warning) => warning.fmt(f),
+            Self::Clock(skew) => skew.fmt(f),
             Self::Disk(warning) => warning.fmt(f),
         }
     }
@@ -78,8 +82,16 @@ impl Status {
         let older_disk = self.network.witness().loss().map(Warning::OlderDisk);
         let removed = self.readiness.removed.is_so().then(|| Warning::Removed { me: self.group.options.node.clone() });
         let timers = self.timer_warnings.get().into_iter().map(Warning::Timer);
+        let clock = self.clocks.skew(&self.group.env).map(Warning::Clock);
         let store = &self.readiness.store;
         let disk = self.outage.failure().or_else(|| hung_disk::warning(store)).or_else(|| store.scan_warning());
-        disk.map(Warning::Disk).into_iter().chain(blocker).chain(older_disk).chain(removed).chain(timers).collect()
+        disk.map(Warning::Disk)
+            .into_iter()
+            .chain(blocker)
+            .chain(older_disk)
+            .chain(removed)
+            .chain(timers)
+            .chain(clock)
+            .collect()
     }
 }

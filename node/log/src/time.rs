@@ -1,7 +1,8 @@
 //! The time of the log: the leader sets it in the [stamp](Stamp) of each transaction.
 //!
 //! The timeline of a view never goes back, so a single clock that is a year ahead would spoil it for a year. Each member therefore knows
-//! the clocks of the voters, and a leader whose own clock is far from their median takes the median.
+//! the clocks of the voters, and a leader whose own clock is far from their median takes the median. A member whose
+//! clock is far from those of most other voters reports that in its status.
 
 use crate::consensus::group::Group;
 use crate::consensus::network::{Network, QUICK};
@@ -13,6 +14,7 @@ use beam_wire::message::log::{LogClock, LogStamps, STAMPS_MAX, Stamps};
 use beam_wire::{CallError, Code, Name, Timestamp};
 use futures::future::join_all;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::io::ErrorKind;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -34,8 +36,12 @@ pub(crate) struct Clocks(Mutex<BTreeMap<Name, (Timestamp, Instant)>>);
 impl Clocks {
     /// The time by this node's clock, unless that is wrong.
     pub fn now(&self, env: &Env) -> Timestamp {
-        let others = self.readings().values().map(|(time, read)| time.after(env.now() - *read)).collect();
-        trusted(Timestamp::from_unix(env.unix_time()), others)
+        trusted(Timestamp::from_unix(env.unix_time()), self.others(env))
+    }
+
+    /// How this node's clock differs, if it is far from those of most other voters.
+    pub fn skew(&self, env: &Env) -> Option<ClockSkew> {
+        ClockSkew::of(Timestamp::from_unix(env.unix_time()), self.others(env))
     }
 
     /// Refuses a body whose stamp has a time in the future: views would take their whole history for expired.
@@ -52,6 +58,11 @@ impl Clocks {
         }
     }
 
+    /// What the clocks of the other voters show now.
+    fn others(&self, env: &Env) -> Vec<Timestamp> {
+        self.readings().values().map(|(time, read)| time.after(env.now() - *read)).collect()
+    }
+
     fn readings(&self) -> MutexGuard<'_, BTreeMap<Name, (Timestamp, Instant)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -65,6 +76,35 @@ fn trusted(own: Timestamp, mut times: Vec<Timestamp>) -> Timestamp {
     if (median.before(SKEW_MAX)..=median.after(SKEW_MAX)).contains(&own) { own } else { median }
 }
 
+/// The clock of this node is far from those of most other voters. Two voters that disagree both report it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ClockSkew {
+    own: Timestamp,
+    /// The median of the clocks that it is far from.
+    theirs: Timestamp,
+}
+
+impl ClockSkew {
+    fn of(own: Timestamp, others: Vec<Timestamp>) -> Option<ClockSkew> {
+        let tolerated = own.before(SKEW_MAX)..=own.after(SKEW_MAX);
+        let (near, mut far): (Vec<_>, Vec<_>) = others.into_iter().partition(|time| tolerated.contains(time));
+        far.sort_unstable();
+        (far.len() > near.len()).then(|| ClockSkew { own, theirs: far[far.len() / 2] })
+    }
+}
+
+impl fmt::Display for ClockSkew {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let ClockSkew { own, theirs } = self;
+        let direction = if own > theirs { "ahead of" } else { "behind" };
+        write!(
+            f,
+            "its clock is {direction} the other voters: it shows {own}, and theirs {theirs}. If most clocks are wrong, \
+             so are the times in the history and in backups. Correct the wrong clock, and run NTP"
+        )
+    }
+}
+
 /// Reads the clocks of the other voters, for as long as the node runs.
 pub(crate) async fn read_clocks(group: Group, network: Network, clocks: Arc<Clocks>) {
     let env = &group.env;
@@ -74,7 +114,8 @@ pub(crate) async fn read_clocks(group: Group, network: Network, clocks: Arc<Cloc
         let read = async |voter: &Name| {
             let peer = env.timeout(CONNECTED_WITHIN, network.peer(voter, QUICK)).await.ok()?.ok()?;
             let time = env.timeout_at(deadline, peer.ask(&LogClock, deadline)).await.ok()?.ok()?;
-            Some((voter.clone(), (time, env.now())))
+            // If this process was paused meanwhile, the answer is old, and the clock would seem to be behind.
+            (env.now() <= deadline).then(|| (voter.clone(), (time, env.now())))
         };
         let answers = join_all(voters.iter().map(read)).await;
         let knows_all = {
@@ -118,6 +159,26 @@ pub(crate) async fn stamps(readiness: &Readiness, request: &LogStamps) -> Result
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_clock_far_from_most_others_is_reported() {
+        // Seconds on this node's clock and on those of the other voters, and whether this node reports its clock.
+        let cases: [(u64, &[u64], bool); 8] = [
+            (100, &[], false),
+            (105, &[100, 100], false),
+            (106, &[100, 100], true),
+            (94, &[100, 100], true),
+            (100, &[100, 9000], false),
+            (100, &[9000], true),
+            (100, &[100, 100, 9000, 9000], false),
+            (9000, &[100, 100, 100, 9000], true),
+        ];
+        let time = |seconds: u64| Timestamp(seconds * 1000);
+        for (own, others, is_reported) in cases {
+            let skew = ClockSkew::of(time(own), others.iter().copied().map(time).collect());
+            assert_eq!(skew.is_some(), is_reported, "{own} {others:?}");
+        }
+    }
 
     #[test]
     fn a_clock_far_from_the_median_is_replaced_by_it() {

@@ -151,7 +151,7 @@ fn the_history_names_writers_and_counts_only_real_changes() {
 const INTEGER: &str = "http://www.w3.org/2001/XMLSchema#integer";
 
 #[test]
-fn one_wrong_clock_does_not_move_the_time_of_the_log() {
+fn one_wrong_clock_is_reported_and_does_not_move_the_time_of_the_log() {
     run(
         Sizes::default(),
         |_| {},
@@ -171,6 +171,12 @@ fn one_wrong_clock_does_not_move_the_time_of_the_log() {
                         "{version} has {time} at {sent}, with a wrong clock on {}",
                         node.name
                     );
+
+                    for status in client.health().await?.log {
+                        let direction = if shift_ms > 0 { "its clock is ahead" } else { "its clock is behind" };
+                        let is_reported = status.warnings.iter().any(|warning| warning.starts_with(direction));
+                        ensure!(is_reported == (status.info.node == node.name), "{} is wrong: {status:?}", node.name);
+                    }
                     cluster.world.host(node.name.as_str()).shift_clock(-shift_ms);
                 }
             }
