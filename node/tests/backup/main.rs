@@ -3,6 +3,7 @@
 //! `BEAM_TEST_S3` is the endpoint of such a server on loopback, with the bucket `backups` and the keys below. `.ci/run` starts one.
 
 mod fail_over;
+mod recover;
 
 use beam_control::telemetry::traces::plain_http;
 use beam_node::local::certify;

@@ -2,6 +2,7 @@
 
 mod erase;
 mod prune;
+mod recovery;
 mod restore;
 mod standby;
 mod writer;
