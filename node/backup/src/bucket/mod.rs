@@ -9,38 +9,64 @@ mod keys;
 #[cfg(any(test, feature = "testing"))]
 pub mod memory;
 mod meter;
+mod requests;
 mod store;
+#[cfg(test)]
+mod tests;
 
 pub use keys::Keys;
 pub use meter::Meter;
 pub use store::{Credentials, is_url};
 
 use beam_wire::codec;
-use beam_wire::env::Env;
-use beam_wire::resilience::Backoff;
+use beam_wire::env::{Env, Watched};
 use bytes::Bytes;
 use envelope::OpenError;
 use futures::future::BoxFuture;
+use futures::stream::BoxStream;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Attempts of one request. With the pauses, they bridge some three seconds.
-const ATTEMPTS: u32 = 6;
-const PAUSE: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
+/// The default of [`Bucket::polled_every`]: twice for each chunk of a busy writer.
+const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// What a store of objects does. Names are relative to the bucket's URL.
+/// What a store of objects does, in one attempt. Names are relative to the bucket's URL.
 pub trait Objects: Send + Sync + 'static {
-    /// Creates an object, durably.
-    fn put<'a>(&'a self, name: &'a str, bytes: Bytes) -> BoxFuture<'a, Result<(), RequestError>>;
-    /// Reads an object.
-    fn get<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<Bytes, RequestError>>;
-    /// The objects in a folder, in any order; with `after`, those whose names sort after that one.
-    fn list<'a>(&'a self, folder: &'a str, after: Option<&'a str>) -> BoxFuture<'a, Result<Vec<Listed>, RequestError>>;
-    /// Deletes the objects that exist of some.
-    fn delete<'a>(&'a self, names: &'a [String]) -> BoxFuture<'a, Result<(), RequestError>>;
+    /// Creates an object, durably. The caller ends the attempt if `sent` stands still.
+    fn put<'a>(&'a self, name: &'a str, bytes: Bytes, sent: Sent) -> BoxFuture<'a, Result<(), RequestError>>;
+    /// Reads an object from a byte on, in pieces as they arrive.
+    fn get<'a>(&'a self, name: &'a str, from: u64) -> BoxStream<'a, Result<Bytes, RequestError>>;
+    /// A page of the objects in a folder; with `after`, of those whose names sort after that one.
+    fn list<'a>(
+        &'a self,
+        folder: &'a str,
+        after: Option<&'a str>,
+        token: Option<String>,
+    ) -> BoxFuture<'a, Result<Page, RequestError>>;
+    /// Deletes objects. After an error, `names` has those that may still exist.
+    fn delete<'a>(&'a self, names: &'a mut Vec<String>) -> BoxFuture<'a, Result<(), RequestError>>;
+}
+
+/// The bytes of an upload that its connection has taken. Clones share the count.
+#[derive(Clone, Default)]
+pub struct Sent(Arc<Watched<usize>>);
+
+impl Sent {
+    /// Counts more bytes.
+    pub fn add(&self, bytes: usize) {
+        self.0.update(|position| *position += bytes);
+    }
+}
+
+/// The answer to one request for a list.
+#[derive(Debug, Default)]
+pub struct Page {
+    /// The objects, in any order.
+    pub objects: Vec<Listed>,
+    /// The token that asks for the next page; none on the last page.
+    pub next: Option<String>,
 }
 
 /// An object in a list.
@@ -61,6 +87,8 @@ pub enum RequestError {
     Refused(String),
     /// It may succeed later, and may have taken effect.
     Failed(String),
+    /// The store is busy, and asks for fewer requests.
+    Throttled(String),
 }
 
 /// Why a bucket cannot be used.
@@ -112,6 +140,7 @@ pub struct Bucket {
     objects: Arc<dyn Objects>,
     keys: Arc<Keys>,
     meter: Arc<Meter>,
+    poll_every: Duration,
 }
 
 impl Bucket {
@@ -123,12 +152,22 @@ impl Bucket {
 
     /// A bucket in any store.
     pub fn new(url: &str, objects: Arc<dyn Objects>, keys: Keys) -> Bucket {
-        Bucket { url: url.into(), objects, keys: Arc::new(keys), meter: Arc::default() }
+        Bucket { url: url.into(), objects, keys: Arc::new(keys), meter: Arc::default(), poll_every: POLL_EVERY }
     }
 
     /// The same bucket. `meter` counts what the returned handle and its clones move.
     pub fn metered(&self, meter: Arc<Meter>) -> Bucket {
         Bucket { meter, ..self.clone() }
+    }
+
+    /// The same bucket, in which a standby looks for new objects at most this often. Stores bill each look.
+    pub fn polled_every(self, poll_every: Duration) -> Bucket {
+        Bucket { poll_every, ..self }
+    }
+
+    /// See [`Bucket::polled_every`].
+    pub fn poll_every(&self) -> Duration {
+        self.poll_every
     }
 
     /// Its URL, without a slash at the end; for a directory, the absolute path.
@@ -149,8 +188,7 @@ impl Bucket {
     pub(crate) async fn put(&self, env: &Env, name: &str, content: Vec<u8>) -> Result<u64, BucketError> {
         let (keys, of, random) = (self.keys.clone(), name.to_owned(), env.random());
         let bytes = Bytes::from(env.blocking(move || envelope::seal(&keys, &of, &content, random)).await);
-        self.request(env, "write", name, || self.objects.put(name, bytes.clone())).await?;
-        self.meter.sent.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        self.upload(env, name, bytes.clone()).await?;
         Ok(bytes.len() as u64)
     }
 
@@ -161,8 +199,7 @@ impl Bucket {
 
     /// Reads and checks an object.
     pub(crate) async fn get(&self, env: &Env, name: &str) -> Result<Vec<u8>, BucketError> {
-        let bytes = self.request(env, "read", name, || self.objects.get(name)).await?;
-        self.meter.received.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        let bytes = self.download(env, name).await?;
         let (keys, of) = (self.keys.clone(), name.to_owned());
         let opened = env.blocking(move || envelope::open(&keys, &of, &bytes)).await;
         opened.map_err(|error| match error {
@@ -176,19 +213,6 @@ impl Bucket {
         codec::decode(&self.get(env, name).await?).map_err(|why| self.unreadable(name, format!("is damaged: {why}")))
     }
 
-    /// As [`Objects::list`], by name.
-    pub(crate) async fn list(&self, env: &Env, folder: &str, after: Option<&str>) -> Result<Vec<Listed>, BucketError> {
-        let mut listed = self.request(env, "list", folder, || self.objects.list(folder, after)).await?;
-        listed.sort_unstable();
-        Ok(listed)
-    }
-
-    /// As [`Objects::delete`].
-    pub(crate) async fn delete(&self, env: &Env, names: &[String]) -> Result<(), BucketError> {
-        let Some(first) = names.first() else { return Ok(()) };
-        self.request(env, "delete", first, || self.objects.delete(names)).await
-    }
-
     /// The error for an object whose content is wrong.
     pub(crate) fn unreadable(&self, name: &str, why: impl Into<String>) -> BucketError {
         BucketError::Unreadable { object: format!("{}/{name}", self.url), why: why.into() }
@@ -197,26 +221,5 @@ impl Bucket {
     /// The error for an object that does not exist.
     pub(crate) fn missing(&self, name: &str) -> BucketError {
         BucketError::Missing { object: format!("{}/{name}", self.url) }
-    }
-
-    async fn request<'a, T>(
-        &self,
-        env: &Env,
-        action: &'static str,
-        name: &str,
-        send: impl Fn() -> BoxFuture<'a, Result<T, RequestError>>,
-    ) -> Result<T, BucketError> {
-        let (mut pause, mut attempt) = (PAUSE, 0);
-        let (why, is_transient) = loop {
-            attempt += 1;
-            match send().await {
-                Ok(answer) => return Ok(answer),
-                Err(RequestError::NotFound) => return Err(self.missing(name)),
-                Err(RequestError::Refused(why)) => break (why, false),
-                Err(RequestError::Failed(why)) if attempt == ATTEMPTS => break (why, true),
-                Err(RequestError::Failed(_)) => env.sleep(pause.jittered(|n| env.random_below(n))).await,
-            }
-        };
-        Err(BucketError::Request { action, object: format!("{}/{name}", self.url), why, is_transient })
     }
 }
