@@ -15,7 +15,7 @@ doc=$root/usr/share/doc/beam
 # The symbols stay, for backtraces.
 strip --strip-debug -o "$work/beam" "$binary"
 deploy/install.sh "$work/beam" "$root/usr"
-install -D -m 644 -t "$root/usr/lib/systemd/system" deploy/systemd/*.service
+install -D -m 644 -t "$root/usr/lib/systemd/system" deploy/systemd/*.service deploy/systemd/*.timer
 install -D -m 644 -t "$root/etc/beam" deploy/systemd/*.env
 install -D -m 644 -t "$root/usr/lib/sysctl.d" deploy/systemd/30-beam.conf
 install -D -m 644 -t "$root/usr/share/beam" deploy/monitoring/{alerts.yml,dashboard.json}

@@ -22,5 +22,10 @@ for unit in root/usr/lib/systemd/system/beam-{node@,http}.service; do
     refuses missing.toml env -i BEAM_TOPOLOGY=missing.toml sh -c "$command"
 done
 
+prune=root/usr/lib/systemd/system/beam-prune
+sed -i "s|=/usr/bin/|=$work/root/usr/bin/|" "$prune.service"
+command=$(sed -n 's/^ExecStart=//p' "$prune.service")
+refuses no-backup env -i BEAM_BACKUP_URL=no-backup BEAM_BACKUP_KEEP=35d sh -c "$command"
+
 needs systemd-analyze
-systemd-analyze verify --man=no root/usr/lib/systemd/system/beam-{node@,http}.service
+systemd-analyze verify --man=no root/usr/lib/systemd/system/beam-{node@,http}.service "$prune".{service,timer}
