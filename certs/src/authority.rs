@@ -135,7 +135,12 @@ impl Authority {
     /// # Errors
     /// If the certificate would outlive the authority, or is for another cluster.
     pub fn issue(&self, env: &Env, identity: &Identity, lifetime: Duration) -> Result<Credentials, CertError> {
-        let not_after = whole_seconds(env.unix_time() + lifetime);
+        self.issue_until(env, identity, env.unix_time() + lifetime)
+    }
+
+    /// As [`Authority::issue`], for a certificate that expires at this Unix time.
+    pub(crate) fn issue_until(&self, env: &Env, identity: &Identity, end: Duration) -> Result<Credentials, CertError> {
+        let not_after = whole_seconds(end);
         if not_after > self.not_after {
             return Err(CertError::OutlivesAuthority { until: not_after, authority: self.not_after });
         }

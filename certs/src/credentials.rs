@@ -179,6 +179,12 @@ impl Credentials {
         self.not_after
     }
 
+    /// When the last of the trusted root certificates expires, in Unix time. A malformed one does not count.
+    pub fn authority_expiry(&self) -> Duration {
+        let roots = self.roots.iter().filter_map(|root| Certificate::read(root, CA_PEM).ok());
+        roots.map(|root| root.not_after).max().unwrap_or_default()
+    }
+
     /// The certificate.
     pub fn certificate(&self) -> &CertificateDer<'static> {
         &self.certificate

@@ -42,7 +42,11 @@ pub enum CertError {
     NotANode { what: String },
     #[error("{what} does not match its private key")]
     KeyMismatch { what: String },
-    #[error("the certificate would be valid until {}, but its certificate authority expires at {}", utc(*until), utc(*authority))]
+    #[error(
+        "the certificate would be valid until {}, but its certificate authority expires at {}. Choose a shorter \
+         lifetime with --days, or first replace the authority: {}",
+        utc(*until), utc(*authority), crate::ROLL_AUTHORITY
+    )]
     OutlivesAuthority { until: Duration, authority: Duration },
     #[error(
         "{name} is the name of several nodes or clients, and their certificates would replace one another: rename the node"

@@ -57,9 +57,9 @@ pub use ensure::ensure;
 pub use error::CertError;
 pub use inspect::{CertificateReport, identity_in, inspect};
 pub use place::directory_for;
-pub use reload::{RELOAD_INTERVAL, watch, watch_credentials};
+pub use reload::{RELOAD_INTERVAL, keep_current, watch, watch_credentials};
 pub use revocations::{Revocation, Revocations, Revoked, serial_number};
-pub use validity::Validity;
+pub use validity::{ROLL_AUTHORITY, Validity, authority_days_left};
 
 #[allow(deprecated, reason = "released programs use the old names")]
 pub use self::{

@@ -4,6 +4,21 @@ use crate::authority::BACKDATED;
 use crate::{CertificateReport, Credentials};
 use std::time::Duration;
 
+/// A certificate authority should be replaced in its last 180 days. That leaves 90 days until it can no longer issue
+/// certificates of the default lifetime.
+const AUTHORITY_WARNING_DAYS: u64 = 180;
+
+const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
+
+/// What an operator does about a certificate authority that nears its end.
+pub const ROLL_AUTHORITY: &str =
+    "run `beam cert ca --roll` where ca.key is, and copy the new ca.pem to all nodes and clients";
+
+/// The whole days that a certificate authority has left, if it is time to replace it. Both arguments are Unix times.
+pub fn authority_days_left(expiry: Duration, now: Duration) -> Option<u64> {
+    Some(expiry.saturating_sub(now).as_secs() / SECONDS_PER_DAY).filter(|days| *days < AUTHORITY_WARNING_DAYS)
+}
+
 /// The time in which a certificate is valid, in Unix time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
@@ -37,7 +52,7 @@ impl Validity {
 
     /// Whole days until it expires.
     pub fn days_left(&self, now: Duration) -> u64 {
-        self.left(now).as_secs() / (24 * 60 * 60)
+        self.left(now).as_secs() / SECONDS_PER_DAY
     }
 
     fn left(&self, now: Duration) -> Duration {

@@ -5,7 +5,6 @@ use crate::error::{ClientError, ConfigError};
 use crate::nodes::ApiNodes;
 use crate::pace::Pace;
 use crate::request::{Request, Requests};
-use beam_certs::{CertError, Credentials};
 use beam_wire::env::{Env, Task};
 use beam_wire::message::Kind;
 use beam_wire::message::contain::ClientClaim;
@@ -257,20 +256,24 @@ impl Client {
     /// # Errors
     /// [`ClientError::Config`] if the files are missing or invalid now. Later, the old certificate stays in use.
     pub fn watch_certificate(&self, directory: impl Into<PathBuf>, name: &str) -> Result<(), ClientError> {
-        let (directory, env) = (directory.into(), self.env());
-        let current = Credentials::load(&directory, name).map_err(ConfigError::from)?;
+        let env = self.env();
         let endpoint = self.inner.endpoint.clone();
-        // What cannot be used may be complete at the next look. If not, calls fail with the reason once the old one expires.
-        let found = move |found: Result<Tls, CertError>| drop(found.map(|tls| endpoint.set_tls(tls)));
-        let watching = beam_certs::watch(env.clone(), directory, name.to_owned(), current, found);
+        let watching = beam_certs::keep_current(env, directory.into(), name, endpoint).map_err(ConfigError::from)?;
         *lock(&self.inner.certificate) = Some(env.tasks().serve("client.certificate", watching));
         Ok(())
     }
 
+    /// Logs a warning with `tracing` when attempts to connect to a node have failed for 3 s, and then every 10 minutes.
+    pub fn log_connection_failures(&self) {
+        self.inner.peers.log_failures();
+    }
+
     /// Uses the api nodes of all datacenters that this topology has after each of its changes. Datacenters that the client's options do
     /// not name are tried last. [`Client::open`] and [`crate::ClientBuilder::open`] follow their topology file by themselves.
+    ///
+    /// The client keeps its api nodes until one of the changed topology answers.
     pub fn follow_topology(&self, topology: &LiveTopology) {
-        self.inner.directory.follow(topology);
+        self.inner.directory.follow_checked(topology, &self.inner.peers);
     }
 
     /// The topology that the client follows, as it is now; none if it follows none.

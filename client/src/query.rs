@@ -7,6 +7,7 @@ use crate::exposure::End;
 use crate::reach::Changes;
 use crate::statement::Statement;
 use beam_wire::message::api::{ApiGraph, ApiLoad, ApiLoadReply, ApiQuery, ApiStatus, ApiStatusReply};
+use beam_wire::message::config::{ConfigReport, NodeConfig};
 use beam_wire::message::contain::{ApiQuarantine, Suspect};
 use beam_wire::message::health::{ApiHealth, ApiHealthReply};
 use beam_wire::message::metrics::{ApiMetrics, ApiMetricsReply};
@@ -219,6 +220,18 @@ impl Client {
             Box::pin(async move { peer.ask(&ApiMetrics, deadline).await })
         })
         .await
+    }
+
+    /// What each node knows of its topology file and of certificates. Nodes that do not respond are missing, and so are
+    /// those of a release without such reports.
+    ///
+    /// # Errors
+    /// [`ClientError::Unavailable`] if no api node answers within the timeout.
+    pub async fn config_reports(&self) -> Result<Vec<ConfigReport>, ClientError> {
+        match self.ask_any(&NodeConfig::All).await {
+            Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
+            reply => Ok(reply?.reports),
+        }
     }
 
     /// The load of an api node, its counters, and the views that it has ejected, with the name of the node that answered.

@@ -171,7 +171,15 @@ groups:
         expr: |
           max by (cluster, datacenter, node) (beam_node_certificate_expiry_time_seconds) - time() < 14 * 86400
           or max by (cluster, instance, certificate) (beam_http_certificate_expiry_time_seconds) - time() < 14 * 86400
+          or min by (cluster, client) (beam_client_certificate_expiry_time_seconds) - time() < 14 * 86400
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: A certificate of {{ or $labels.node $labels.instance }} expires within 14 days. Renew it, and copy it there.
+          summary: A certificate of {{ or $labels.node $labels.client $labels.instance }} expires within 14 days. Renew it, and copy it there.
+
+      - alert: BeamAuthorityExpires
+        expr: min by (cluster) (beam_cluster_authority_expiry_time_seconds) - time() < 180 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate authority expires within 180 days. Run `beam cert ca --roll`, and distribute ca.pem.

@@ -4,6 +4,7 @@
 //! same node. If a task that owns state ends, the whole node stops, and its replicas take over. A log disk that fails takes
 //! only the log role out of service.
 
+mod config;
 mod restore;
 mod roles;
 mod spare;
@@ -31,6 +32,7 @@ use beam_wire::message::metrics::NodeMetricsReply;
 use beam_wire::quic::{Directory, DirectoryOptions, Endpoint, EndpointOptions, Peers};
 use beam_wire::topology::{self, LiveTopology, Topology};
 use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Role};
+use config::ConfigChecks;
 use futures::future::{BoxFuture, FutureExt};
 use roles::Roles;
 use start::Start;
@@ -189,7 +191,7 @@ impl Node {
         let roles = Arc::new(Roles::new(&env, &topology, node, options.format, trust.clone(), guard.clone()));
         let peers = Peers::start(env.clone(), endpoint.clone(), roles.clone());
         roles.start(|running| running.peers = Some(peers.clone()));
-        env.tasks().serve("trust.spread", trust.spread(peers.clone())).detach();
+        env.tasks().serve("trust.spread", trust.clone().spread(peers.clone())).detach();
         if topology.nodes.len() == 1 {
             guard.quarantine.stop_waiting();
         }
@@ -202,6 +204,16 @@ impl Node {
         let directory = Directory::start(&env, &topology.zone, datacenters, known, DirectoryOptions::default());
         directory.follow(&live);
         peers.report_failures_to(&directory);
+        let checks = Arc::new(ConfigChecks {
+            env: env.clone(),
+            node: node.name.clone(),
+            topology: live.clone(),
+            trust,
+            peers: peers.clone(),
+            directory: directory.clone(),
+        });
+        roles.start(|running| running.config = Some(checks.clone()));
+        env.tasks().serve("config.addresses", checks.try_changed_addresses()).detach();
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), node.datacenter.clone());
         if node.has_role(Role::View) || node.has_role(Role::Api) {
             env.tasks().serve("remote.log.connect", log.clone().stay_connected()).detach();

@@ -5,7 +5,10 @@
 //! certificate directory has `ca.key`, as on a machine that runs a whole cluster, the node renews its own certificate.
 
 use anyhow::Result;
-use beam_certs::{Authority, CertError, Credentials, RELOAD_INTERVAL, Revocations, Validity};
+use beam_certs::{
+    Authority, CertError, Credentials, RELOAD_INTERVAL, ROLL_AUTHORITY, Revocations, Validity, authority_days_left,
+    days,
+};
 use beam_wire::env::Env;
 use beam_wire::message::node::{NodeRevocations, NodeRevocationsReply};
 use beam_wire::probe::{Branch, reached};
@@ -55,12 +58,28 @@ impl Trust {
             });
             env.tasks().serve("trust.watch", watching).detach();
             env.tasks().serve("trust.renew", trust.clone().renew(certs)).detach();
+            env.tasks().serve("trust.authority", trust.clone().warn_of_authority()).detach();
         }
         trust
     }
 
     fn credentials(&self) -> MutexGuard<'_, Credentials> {
         self.credentials.lock().expect("nothing panics while it holds this")
+    }
+
+    /// When the last trusted certificate authority expires, in Unix time.
+    pub fn authority_expiry(&self) -> Duration {
+        self.credentials().authority_expiry()
+    }
+
+    /// Logs a warning once a day while the certificate authority nears its end.
+    async fn warn_of_authority(self: Arc<Self>) {
+        loop {
+            if let Some(left) = authority_days_left(self.authority_expiry(), self.env.unix_time()) {
+                tracing::warn!("the certificate authority expires in {left} days: {ROLL_AUTHORITY}");
+            }
+            self.env.sleep(days(1)).await;
+        }
     }
 
     /// Uses new files, and keeps the revocations.

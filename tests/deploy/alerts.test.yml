@@ -231,6 +231,8 @@ tests:
       - { series: 'beam_node_certificate_expiry_time_seconds{cluster="c",instance="g1",node="a"}', values: 1123200x9 7776000x5 }
       - { series: 'beam_node_certificate_expiry_time_seconds{cluster="c",instance="g2",node="a"}', values: 1123200x9 7776000x5 }
       - { series: 'beam_http_certificate_expiry_time_seconds{cluster="c",instance="g1",certificate="https"}', values: 1123200x9 7776000x5 }
+      - { series: 'beam_client_certificate_expiry_time_seconds{cluster="c",instance="g1",client="backup"}', values: 1123200x9 7776000x5 }
+      - { series: 'beam_cluster_authority_expiry_time_seconds{cluster="c",instance="g1"}', values: 8208000x9 315360000x5 }
     alert_rule_test:
       - alertname: BeamCertificateExpires
         eval_time: 9m
@@ -239,6 +241,14 @@ tests:
             exp_annotations: { summary: "A certificate of a expires within 14 days. Renew it, and copy it there." }
           - exp_labels: { severity: warning, cluster: c, instance: g1, certificate: https }
             exp_annotations: { summary: "A certificate of g1 expires within 14 days. Renew it, and copy it there." }
+          - exp_labels: { severity: warning, cluster: c, client: backup }
+            exp_annotations: { summary: "A certificate of backup expires within 14 days. Renew it, and copy it there." }
+      - alertname: BeamAuthorityExpires
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: warning, cluster: c }
+            exp_annotations: { summary: "The certificate authority expires within 180 days. Run `beam cert ca --roll`, and distribute ca.pem." }
+      - { alertname: BeamAuthorityExpires, eval_time: 10m, exp_alerts: [] }
       - { alertname: BeamCertificateExpires, eval_time: 10m, exp_alerts: [] }
 
   - name: a backup has never been drilled

@@ -235,6 +235,12 @@ impl SimCluster {
         &self.authority
     }
 
+    /// Issues all further certificates with a new authority of this lifetime, which running nodes do not trust.
+    pub fn replace_authority(&mut self, lifetime: Duration) -> Result<()> {
+        self.authority = Authority::create(&self.env(), &self.topology.cluster, lifetime)?;
+        Ok(())
+    }
+
     /// The disk of a log node.
     pub fn disk(&self, name: &Name) -> Option<Arc<SimDisk>> {
         self.disks.get(name).cloned()
@@ -315,6 +321,15 @@ impl SimCluster {
             let reloaded = node.topology().get().reload(&self.topology, std::slice::from_ref(name))?;
             node.topology().set(reloaded.topology);
         }
+        Ok(())
+    }
+
+    /// Lets a running node follow a topology file, as `beam node` does.
+    pub fn follow_file(&self, name: &Name, path: PathBuf) -> Result<()> {
+        let node = self.running.get(name).with_context(|| format!("{name} does not run"))?;
+        let file = topology::TopologyFile { path, topology: node.topology().clone(), own: vec![name.clone()] };
+        let env = self.env();
+        env.tasks().serve("topology.follow", file.follow(env.clone(), futures::stream::empty())).detach();
         Ok(())
     }
 

@@ -145,6 +145,7 @@ impl Cluster {
             checks: None,
             log: &[],
             expiring: &[],
+            configs: &[],
             quarantined: &[],
             topology: &self.topology,
         };

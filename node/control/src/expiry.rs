@@ -1,11 +1,10 @@
 //! Which nodes have certificates that were not renewed in time.
 
 use beam_certs::Validity;
+use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::quic::{Directory, Lane, Peers};
-use beam_wire::{Name, Role};
 use futures::future::join_all;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long a node may take to connect. Others report it if it does not respond.
@@ -31,9 +30,7 @@ impl Expiring {
 /// Connects to every node that DNS names, and looks at its certificate. That needs no permission. `peers` must be new: an existing
 /// connection shows the certificate that the node had when it was opened.
 pub async fn survey(env: &Env, peers: &Peers, directory: &Directory) -> Vec<Expiring> {
-    let nodes = [Role::Log, Role::View, Role::Api].into_iter().flat_map(|role| directory.nodes_everywhere(role));
-    let nodes: BTreeMap<Name, _> = nodes.map(|node| (node.node.clone(), node)).collect();
-    let looking = nodes.into_values().map(|node| async move {
+    let looking = directory.all_nodes().into_iter().map(|node| async move {
         let peer = env.timeout(CONNECT_TIMEOUT, peers.peer(&node.target(), Lane::Calls)).await.ok()?.ok()?;
         Expiring::of(&node.node, peer.info().not_before, peer.info().not_after, env.unix_time())
     });

@@ -16,6 +16,7 @@ use beam_control::telemetry::{activity, metrics};
 use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::message::api::NodeStatus;
+use beam_wire::message::config::ConfigReport;
 use beam_wire::message::metrics::{ApiMetricsReply, Histogram};
 use beam_wire::topology::{Node, Topology};
 use serde_json::Value;
@@ -40,6 +41,7 @@ pub struct Monitor {
     /// The topology at the start.
     pub topology: Arc<Topology>,
     status: Latest<Status>,
+    configs: Latest<Vec<ConfigReport>>,
     /// With the Unix time at which they were read.
     metrics: Latest<(Duration, ApiMetricsReply)>,
     /// The gateway's own responses, by route and status.
@@ -82,6 +84,7 @@ impl Monitor {
             topology: Arc::new(topology),
             status,
             metrics,
+            configs: Latest::default(),
             responses: Mutex::default(),
             errors: Arc::default(),
         }
@@ -167,7 +170,9 @@ impl Monitor {
         let asking = async {
             Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined, past, backups)?)
         };
-        let (status, metrics) = futures::join!(self.status.get(self.client.env(), asking), self.metrics());
+        let configs = self.configs.get(self.client.env(), async { Ok(self.client.config_reports().await?) });
+        let (status, metrics, configs) =
+            futures::join!(self.status.get(self.client.env(), asking), self.metrics(), configs);
         let (status, (node, load), checks, quarantined, past, backups) = &*status?;
         // Api nodes of earlier releases have no metrics. Findings about disks and certificates are missing then.
         let nodes = metrics.iter().flat_map(|metrics| &metrics.1.nodes);
@@ -188,6 +193,7 @@ impl Monitor {
             checks: checks.as_ref(),
             log: &log,
             expiring: &expiring,
+            configs: &configs?,
             quarantined: &quarantined,
             topology: &self.current_topology(),
         };

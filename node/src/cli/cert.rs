@@ -6,7 +6,8 @@ use super::Output;
 use super::connect::default_node_certs;
 use anyhow::{Context, bail};
 use beam_certs::{
-    Authority, CertificateReport, Revocations, Revoked, Validity, days, identity_in, inspect, serial_number,
+    Authority, CertificateReport, ROLL_AUTHORITY, Revocations, Revoked, Validity, authority_days_left, days,
+    identity_in, inspect, serial_number,
 };
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
@@ -260,6 +261,10 @@ fn renew(env: &Env, args: Renew) -> anyhow::Result<()> {
     let authority = Authority::load(dir)?;
     let found = inspect(env, dir)?;
     let now = env.unix_time();
+    if let Some(left) = authority_days_left(authority.not_after(), now) {
+        eprintln!("warning: the certificate authority expires in {left} days: {ROLL_AUTHORITY}");
+    }
+
     let mut renewed = 0;
     for report in found.iter().filter(|report| !report.is_authority) {
         let identity: Identity = report.names.parse().with_context(|| report.file.clone())?;
@@ -277,7 +282,7 @@ fn renew(env: &Env, args: Renew) -> anyhow::Result<()> {
     }
     match renewed {
         0 => eprintln!("no certificate is due for renewal"),
-        _ => eprintln!("copy these files to the nodes and clients: running nodes use them within 30 s"),
+        _ => eprintln!("copy these files to the nodes and clients, which use them within 30 s"),
     }
     Ok(())
 }

@@ -86,7 +86,7 @@ impl Connection {
         Duration::from_secs_f64(self.timeout.clamp(0.001, 1e9))
     }
 
-    /// Connects to api nodes with the client certificate. The client follows the changes of the topology file.
+    /// Connects to api nodes. The client follows the changes of its certificate and of the topology file.
     pub async fn open(&self) -> Result<(Client, Topology)> {
         let (client, topology) = self.open_fixed().await?;
         client.follow_topology(&self.follow(client.env(), &topology));
@@ -101,10 +101,12 @@ impl Connection {
         topology
     }
 
-    /// As [`Connection::open`], for a caller that watches the file itself.
+    /// As [`Connection::open`], for a caller that watches the topology file itself.
     pub async fn open_fixed(&self) -> Result<(Client, Topology)> {
         let ClientConfig { topology, env, options, .. } = self.config()?;
         let client = Client::connect(env, options).await?;
+        client.watch_certificate(self.certs(), &self.client)?;
+        client.log_connection_failures();
         if let Err(error) = self.check_folder(&topology, &client).await {
             client.close().await;
             return Err(error);
@@ -205,10 +207,14 @@ impl Connection {
         let local = if topology.nodes.iter().any(|n| n.address.is_ipv6()) { "[::]:0" } else { "0.0.0.0:0" };
         let options = EndpointOptions::wan(env.random());
         let endpoint = Endpoint::open(&env, local.parse().expect("an address"), tls, options)?;
+        let renewing = beam_certs::keep_current(&env, self.certs(), &self.client, endpoint.clone())?;
+        env.tasks().serve("cli.certificate", renewing).detach();
+
         let peers = crate::caller::peers(&env, endpoint);
+        peers.log_failures();
         let datacenters = topology.datacenters.clone();
         let directory = Directory::start(&env, &topology.zone, datacenters, roles, DirectoryOptions::default());
-        directory.follow(&self.follow(&env, &topology));
+        directory.follow_checked(&self.follow(&env, &topology), &peers);
         peers.report_failures_to(&directory);
         directory.ready(&env, self.limit()).await?;
         let log = RemoteLog::new(&env, peers.clone(), directory.clone(), self.near(&topology)?);

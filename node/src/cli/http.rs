@@ -137,7 +137,6 @@ pub fn run(args: Args) -> Result<()> {
         let topology = LiveTopology::new(topology_at(&connection.topology)?);
         let open = async || {
             let (client, _) = connection.open_fixed().await?;
-            client.watch_certificate(connection.certs(), &connection.client)?;
             client.follow_topology(&topology);
             anyhow::Ok(client)
         };

@@ -40,22 +40,24 @@ pub fn run(args: Args) -> Result<()> {
     if args.queries {
         return super::queries::list(&args.connection, args.output);
     }
-    let (status, load, checks, quarantined, past, backups, topology, (log, expiring)) = runtime()?.block_on(async {
+    let (status, load, checks, quarantined, past, backups, topology, of_nodes) = runtime()?.block_on(async {
         let (client, topology) = args.connection.open().await?;
-        let (status, load, checks, quarantined, past, backups) = tokio::join!(
+        let (status, load, checks, quarantined, past, backups, configs) = tokio::join!(
             client.status(),
             load(&client),
             checks(&client),
             quarantined(&client),
             client.past(),
-            client.backups()
+            client.backups(),
+            client.config_reports()
         );
         // The findings say why it is unknown.
         let past = past.inspect_err(|error| tracing::debug!("the history is unknown: {error}")).ok();
         let (status, checks) = (status?, checks?);
-        let node_reports = node_reports(&args.connection, checks.is_none()).await?;
-        anyhow::Ok((status, load?, checks, quarantined?, past, backups, topology, node_reports))
+        let (log, expiring) = node_reports(&args.connection, checks.is_none()).await?;
+        anyhow::Ok((status, load?, checks, quarantined?, past, backups, topology, (log, expiring, configs?)))
     })?;
+    let (log, expiring, configs) = of_nodes;
     let reported_load = load.as_ref().map(|(node, load)| (node, load));
     let reports = Reports {
         status: &status,
@@ -63,6 +65,7 @@ pub fn run(args: Args) -> Result<()> {
         checks: checks.as_ref(),
         log: &log,
         expiring: &expiring,
+        configs: &configs,
         quarantined: &quarantined,
         past,
         backups: backups.as_deref().map_err(|error| error as _),

@@ -34,7 +34,7 @@ pub const CLIENTS: [(&str, ClientRole); 3] =
 /// The directory of certificates and data, beside the topology.
 pub const DATA: &str = "beam-data";
 
-/// How often certificates are checked. They are renewed a week before they expire.
+/// How often certificates are checked. An authority is replaced in its last two hours, so this must be shorter.
 const CERTIFY_EVERY: Duration = Duration::from_secs(3600);
 
 /// A running cluster, or its part in this process.

@@ -1,5 +1,6 @@
 //! The roles that a node runs: which of them serves a call, and what they report together.
 
+use super::config::ConfigChecks;
 use crate::trust::Trust;
 use beam_api::ApiRole;
 use beam_backup::continuous::standby::StandbyLog;
@@ -40,6 +41,7 @@ pub struct Roles {
 #[derive(Clone, Default)]
 pub struct Running {
     pub peers: Option<Peers>,
+    pub config: Option<Arc<ConfigChecks>>,
     pub log: Option<Arc<LogRole>>,
     /// The answer to all calls of a log role that its disk has kept from starting.
     pub log_outage: Option<CallError>,
@@ -174,6 +176,7 @@ impl Service for Roles {
                 let trust = self.trust.clone();
                 return async move { trust.serve(call).await }.boxed();
             }
+            NodeConfig => self.running().config.clone().map(|checks| checks.serve(call).boxed()),
             NodeSuspects => {
                 let (env, quarantine) = (self.env.clone(), self.guard.quarantine.clone());
                 return async move { quarantine.serve(&env, call).await }.boxed();

@@ -7,7 +7,9 @@ mod files;
 mod growing;
 mod history;
 mod iris;
+mod mistakes;
 mod queries;
+mod renewal;
 mod serve;
 
 use beam_testbed::output::{fails, succeeds, text};

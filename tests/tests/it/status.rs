@@ -21,6 +21,7 @@ async fn findings(cluster: &SimCluster, client: &Client) -> Result<Vec<Finding>>
         checks: None,
         log: &[],
         expiring: &[],
+        configs: &[],
         quarantined: &[],
         topology: &cluster.topology,
     })

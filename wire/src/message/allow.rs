@@ -70,6 +70,8 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // Each entry has the signature of the certificate authority, so it does not matter who passes it on.
         NodeRevocations => (&[Log, View, Api], Some(ClientRole::Admin)),
         NodeMetrics => (&[Api], Some(ClientRole::Admin)),
+        // The reports are a part of the status, which every client may read.
+        NodeConfig => (&[Api], Some(ClientRole::Reader)),
         // No node is a client: the key of a node must not read or write data.
         ApiQuery | ApiQueryScoped | ApiExplain | ApiGraph | ApiMetrics | ApiStatus | ApiLoad | ApiRead | ApiWatch => {
             (&[], Some(ClientRole::Reader))
@@ -198,6 +200,7 @@ mod tests {
         ApiIndexes     - - -  r w a
         LogAppendMarked L - A  - - a
         ViewLastWrite  - - A  - - a
+        NodeConfig     - - A  r w a
     ";
 
     fn identity(uri: &str) -> Identity {

@@ -22,6 +22,7 @@ pub mod allow;
 pub mod api;
 pub mod backup;
 pub mod condition;
+pub mod config;
 pub mod contain;
 pub mod fragment;
 pub mod health;
@@ -161,6 +162,7 @@ kinds! {
     ApiIndexes = 159,
     LogAppendMarked = 160,
     ViewLastWrite = 161,
+    NodeConfig = 164,
 }
 
 impl Kind {

@@ -149,7 +149,7 @@ struct Table {
 }
 
 /// The state of one SRV name.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Service {
     nodes: Vec<NodeAddress>,
     /// The nodes are those of the topology: DNS has never named any.
@@ -207,6 +207,14 @@ impl Directory {
         let table = self.known.table();
         let services = table.services.iter().filter(|((of, _), _)| *of == role);
         services.flat_map(|(_, service)| service.nodes.iter().cloned()).collect()
+    }
+
+    /// All nodes, ordered by name. A node with several roles is returned once.
+    pub fn all_nodes(&self) -> Vec<NodeAddress> {
+        let table = self.known.table();
+        let nodes = table.services.values().flat_map(|service| &service.nodes);
+        let by_name: BTreeMap<_, _> = nodes.map(|node| (&node.node, node)).collect();
+        by_name.into_values().cloned().collect()
     }
 
     /// The node with this name.

@@ -3,6 +3,7 @@
 mod handshake;
 mod lifetime;
 mod opened;
+mod outages;
 mod places;
 
 pub(super) use lifetime::Lifetime;
@@ -21,6 +22,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, Shared};
 use futures::stream::{FuturesUnordered, StreamExt};
 use opened::{Counted, Opened};
+use outages::Outages;
 use places::{Admission, Place, Places};
 use quinn::{Connection, VarInt};
 use std::collections::BTreeMap;
@@ -98,6 +100,8 @@ struct State {
     dials: BTreeMap<DialKey, Dial>,
     /// See [`Peers::report_failures_to`].
     failed_dials: Arc<Watched<()>>,
+    /// See [`Peers::log_failures`].
+    outages: Option<Outages>,
     /// The memory for incomplete requests of each connected peer.
     budgets: BTreeMap<Identity, Weak<Budget>>,
 }
@@ -127,6 +131,25 @@ impl Peers {
         self.inner.state().failed_dials = directory.failed_dials();
     }
 
+    /// From now on, logs a warning with the reason when attempts to connect to a node have failed for 3 s. The warning
+    /// is repeated every 10 minutes, and the end of the outage is logged, too.
+    pub fn log_failures(&self) {
+        self.inner.state().outages.get_or_insert_default();
+    }
+
+    /// Checks that a node answers at one of the target's addresses. [`Peers::peer`] does not show that, because it also
+    /// returns a connection to an address that the node had before.
+    ///
+    /// # Errors
+    /// If no node answers there, or another one.
+    pub async fn check_address(&self, target: &Target) -> Result<(), CallError> {
+        let any_node = Target { node: None, datacenter: None, role: None, addresses: target.addresses.clone() };
+        let peer = self.peer(&any_node, Lane::Calls).await?;
+        let PeerInfo { identity, remote, .. } = peer.info();
+        let other_node = |refusal: Refusal| CallError::elsewhere(Code::Unavailable, format!("{remote}: {refusal}"));
+        target.check(identity).map_err(other_node)
+    }
+
     /// Returns a connection to the target: an existing one, or a new one. Concurrent callers share one connection attempt, which
     /// takes at most 2 s per address.
     ///
@@ -137,7 +160,7 @@ impl Peers {
             let mut state = self.inner.state();
             if let Some(peer) = state.find(target, lane) {
                 if peer.lifetime().take_attempt(self.inner.env.unix_time()) {
-                    self.replace(&peer, target.clone());
+                    self.replace(target.clone(), lane, Some(peer.lifetime().ends()));
                 }
                 return Ok(peer);
             }
@@ -199,6 +222,7 @@ impl Peers {
         let peers = self.clone();
         let task = async move {
             let dialled = peers.dial(&key.0, key.1, None).await;
+            peers.log_dial(&key.0, &dialled);
             let mut state = peers.inner.state();
             let now = peers.inner.env.now();
             state.dials.retain(|_, dial| !matches!(dial, Dial::Failed { until, .. } if *until <= now));
@@ -218,12 +242,37 @@ impl Peers {
         outcome.map(move |outcome| outcome.unwrap_or_else(|_| Err(stopped()))).boxed().shared()
     }
 
-    /// Opens a connection that lasts longer than an existing one. New calls use it as soon as it is open; those under way stay where
-    /// they are.
-    fn replace(&self, old: &Peer, target: Target) {
-        let (peers, lane, ends) = (self.clone(), old.info().lane, old.lifetime().ends());
+    fn log_dial(&self, target: &Target, dialled: &Result<Peer, CallError>) {
+        let Some(node) = &target.node else { return };
+        let is_logged = self.inner.state().outages.as_mut().is_some_and(|outages| match dialled {
+            Ok(_) => outages.connected(node),
+            Err(_) => outages.failed(node, self.inner.env.now()),
+        });
+        match dialled {
+            _ if !is_logged => {}
+            // `beam` prints the events of this target whatever the log level.
+            Ok(_) => tracing::info!(target: "beam::process", "connected to {node} again"),
+            Err(error) => tracing::warn!("{}", error.message),
+        }
+    }
+
+    /// Replaces the connection of a client that has a new certificate, even if the connection is idle. Nodes would
+    /// otherwise report that the client's certificate was not renewed.
+    fn show_new_certificate(&self, old: &Peer) {
+        let PeerInfo { hello, remote, lane, .. } = old.info();
+        let target = Target { node: Some(hello.name.clone()), datacenter: None, role: None, addresses: vec![*remote] };
+        let newest = self.inner.state().find(&target, *lane);
+        if newest.is_some_and(|newest| Arc::ptr_eq(newest.shared_info(), old.shared_info())) {
+            self.replace(target, *lane, None);
+        }
+    }
+
+    /// Opens a further connection; with `after`, only if it lasts longer than that. New calls use it as soon as it is
+    /// open, and those under way stay where they are.
+    fn replace(&self, target: Target, lane: Lane, after: Option<Duration>) {
+        let peers = self.clone();
         let task = async move {
-            if let Err(e) = peers.dial(&target, lane, Some(ends)).await {
+            if let Err(e) = peers.dial(&target, lane, after).await {
                 tracing::debug!("a connection is not replaced yet: {e}");
             }
         };
@@ -331,7 +380,7 @@ impl Peers {
                 biased;
                 () = peers.serve(&served) => {}
                 () = peers.inner.endpoint.watch_losses(served.connection()) => {}
-                (code, why) = peers.invalid(&served) => served.connection().close(code, why.as_bytes()),
+                (code, why) = peers.invalid(&served, our_end) => served.connection().close(code, why.as_bytes()),
             }
             peers.inner.state().remove(id);
         };
@@ -340,7 +389,7 @@ impl Peers {
     }
 
     /// Waits until a certificate of the connection is no longer valid, and returns the reason.
-    async fn invalid(&self, peer: &Peer) -> (VarInt, String) {
+    async fn invalid(&self, peer: &Peer, our_end: Duration) -> (VarInt, String) {
         let Inner { env, endpoint, .. } = &*self.inner;
         let mut seen = endpoint.changes().version();
         let certificate = match certificate(peer.connection()) {
@@ -361,7 +410,10 @@ impl Peers {
                 biased;
                 () = endpoint.changes().changed_since(seen) => {
                     seen = endpoint.changes().version();
-                    if endpoint.certified().1 > peer.lifetime().ends() {
+                    let (identity, new_end) = endpoint.certified();
+                    if identity.client_role().is_some() && new_end > our_end {
+                        self.show_new_certificate(peer);
+                    } else if new_end > peer.lifetime().ends() {
                         peer.lifetime().renewed(env.unix_time());
                     }
                     is_changed = true;

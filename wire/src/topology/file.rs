@@ -3,6 +3,7 @@
 use super::{LiveTopology, Reloaded, Topology};
 use crate::env::Env;
 use crate::ids::Name;
+use crate::message::config::UnappliedTopology;
 use futures::{Stream, StreamExt};
 use std::path::PathBuf;
 use std::pin::pin;
@@ -38,6 +39,7 @@ impl TopologyFile {
             if is_requested || is_new {
                 if let Err(why) = self.take_over(&content, is_requested) {
                     tracing::warn!("{} is not reloaded, and the topology stays as it was: {why}", self.path.display());
+                    self.topology.set_unapplied(Some(UnappliedTopology::Refused(why)));
                 }
                 taken = Some(content.clone());
             }
@@ -68,6 +70,9 @@ impl TopologyFile {
                 need_restart.join(", ")
             );
         }
+
+        let deferred: Vec<String> = need_restart.into_iter().map(String::from).collect();
+        self.topology.set_unapplied((!deferred.is_empty()).then_some(UnappliedTopology::Deferred(deferred)));
         Ok(())
     }
 }

@@ -42,6 +42,7 @@ pub fn of_kind(samples: &mut Samples, kind: Kind) -> [&'static str; 3] {
             );
             names::<Greeting>(kind)
         }
+        Kind::NodeConfig => names::<beam_wire::message::config::NodeConfig>(kind),
         Kind::NodeRevocations => {
             samples.add("one", NodeRevocations { list: "name=alice 1767225600 00\n".into() });
             samples.add("none", NodeRevocationsReply { list: String::new() });

@@ -5,6 +5,7 @@
 
 mod backups;
 mod calls;
+mod config;
 mod nouns;
 mod past;
 mod search;
@@ -64,6 +65,7 @@ fn lines(text: &str) -> Vec<(&str, &str)> {
 fn encodings_have_not_changed() {
     let mut samples = Samples::default();
     nouns::nouns(&mut samples);
+    config::add(&mut samples);
     past::add(&mut samples);
     backups::add(&mut samples);
     search::add(&mut samples, calls::query_text());

@@ -1,5 +1,6 @@
 //! From reports to findings.
 
+use super::config::{self, Expiries};
 use super::finding::{Cause, Finding, Remedy, Severity};
 use super::log::Log;
 use super::survival::{Loss, Nodes};
@@ -10,6 +11,7 @@ use crate::expiry::Expiring;
 use crate::truncation::{self, TruncateOptions, Truncation};
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
 use beam_wire::message::backup::BackupStatus;
+use beam_wire::message::config::ConfigReport;
 use beam_wire::message::contain::Suspect;
 use beam_wire::message::health::ApiHealthReply;
 use beam_wire::message::history::Past;
@@ -34,6 +36,8 @@ pub struct Reports<'a> {
     pub log: &'a [LogStatusReply],
     /// Nodes whose certificates expire before long.
     pub expiring: &'a [Expiring],
+    /// What nodes know of their topology files and of other certificates.
+    pub configs: &'a [ConfigReport],
     /// The queries that nodes refuse.
     pub quarantined: &'a [Suspect],
     /// How far back the database can be read, if an api node knows that.
@@ -57,6 +61,8 @@ pub struct Health {
     pub read_regions: BTreeSet<Name>,
     /// Its spares that respond.
     pub spares: Vec<Spare>,
+    /// When the certificates of the authority and of connected clients expire.
+    pub expiries: Expiries,
     /// The datacenters whose loss would stop writes or queries now.
     pub losses: Vec<Loss>,
     /// The voters that a quorum can count on now.
@@ -117,6 +123,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         findings.push(Finding::degraded(cause, Some(Remedy::PublishNodes(undiscovered))));
     }
     findings.extend(certificates(expiring));
+    findings.extend(config::findings(reports.configs));
     findings.extend(quarantined.iter().map(quarantined_query));
     if let Some(truncation) = truncation.as_ref().filter(|truncation| truncation.needs_attention(&options)) {
         let cause = Cause::LogRetention { truncation: truncation.clone(), options: options.clone() };
@@ -125,7 +132,12 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
 
     let (all_api, responding_api) = api_datacenters(reports);
     let planned = Nodes { voters: log.voters(), quorum: log.quorum_size(), views: views.planned(), api: all_api };
-    let sound = Nodes { voters: log.sound_voters(), quorum: planned.quorum, views: views.sound(), api: responding_api };
+    let sound = Nodes {
+        voters: log.sound_voters(reports.configs),
+        quorum: planned.quorum,
+        views: views.sound(),
+        api: responding_api,
+    };
     let names = planned.datacenters();
     let losses = sound.losses(&names);
     // If only the sound nodes are too few, other findings say what is wrong with the rest.
@@ -155,6 +167,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         witnesses: topology.witnesses.clone(),
         read_regions: topology.read_regions.clone(),
         spares: views.spares(),
+        expiries: Expiries::of(reports.configs),
         losses,
         sound_voters: sound.voters.len(),
         replicas: views.replicas(),

@@ -1,6 +1,7 @@
 //! Findings: how bad, why, and what helps.
 
 use super::backups::BackupFault;
+use super::config::{ConfigFault, ConfigRemedy};
 use super::survival::Loss;
 use crate::coverage::{self, Gap};
 use crate::truncation::{TruncateOptions, Truncation};
@@ -196,6 +197,8 @@ pub enum Cause {
         /// The datacenter.
         datacenter: Name,
     },
+    /// A topology file or a certificate will cause a failure later.
+    Config(ConfigFault),
     /// Certificates were not renewed in time. Their nodes stop working when they expire.
     CertificatesExpire {
         /// The nodes.
@@ -319,6 +322,8 @@ pub enum Remedy {
     FreeDisk(Name),
     /// Allow leaders in a datacenter again, when its maintenance is over.
     ReturnDatacenter(Name),
+    /// Correct or apply a topology file, or replace a certificate.
+    Config(ConfigRemedy),
     /// Renew certificates, and copy them to their nodes.
     RenewCertificates,
     /// Allow the query with this fingerprint again, once it is known to be harmless.

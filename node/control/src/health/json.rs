@@ -28,7 +28,7 @@ impl Finding {
     }
 }
 
-fn names(names: &[Name]) -> Vec<&str> {
+pub(super) fn names(names: &[Name]) -> Vec<&str> {
     names.iter().map(Name::as_str).collect()
 }
 
@@ -99,6 +99,7 @@ fn cause_fields(cause: &Cause) -> Value {
         Cause::DatacenterDrained { datacenter } => {
             json!({ "kind": "datacenter_drained", "datacenter": datacenter.as_str() })
         }
+        Cause::Config(fault) => fault.document(),
         Cause::CertificatesExpire { nodes, days } => {
             json!({ "kind": "certificates_expire", "nodes": names(nodes), "days": days })
         }
@@ -179,6 +180,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::UpdateTopology { node, lines } => {
             json!({ "kind": "update_topology", "node": node.as_str(), "topology": lines.lines().collect::<Vec<_>>() })
         }
+        Remedy::Config(remedy) => remedy.document(),
         Remedy::RenewCertificates => json!({ "kind": "renew_certificates" }),
         Remedy::ResumeBackup(url) => json!({ "kind": "resume_backup", "url": url }),
         Remedy::AwaitBase => json!({ "kind": "wait_for_base" }),

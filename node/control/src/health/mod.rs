@@ -10,6 +10,7 @@
 //! redundancy, so its lack is no finding there, and [`Health::is_single_node`] says so instead.
 
 mod backups;
+mod config;
 mod datacenters;
 mod diagnose;
 mod document;
@@ -25,6 +26,7 @@ mod text;
 mod views;
 
 pub use backups::{BackupFault, backup_sentence};
+pub use config::{ConfigFault, ConfigRemedy, Expiries};
 pub use diagnose::{Health, Reports, diagnose};
 pub use document::{document, load_document};
 pub use excerpt::{excerpt, one_line};

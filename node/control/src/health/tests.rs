@@ -283,6 +283,7 @@ impl Cluster {
             checks: Some(&checks),
             log: &[],
             expiring: &self.expiring,
+            configs: &[],
             quarantined: &self.quarantined,
             topology: &self.topology,
         });

@@ -154,6 +154,7 @@ impl fmt::Display for Cause {
             Cause::DatacenterDrained { datacenter } => {
                 write!(f, "datacenter `{datacenter}` is drained: the leader of the log stays out of it")
             }
+            Cause::Config(fault) => write!(f, "{fault}"),
             Cause::CertificatesExpire { nodes, days } => match &nodes[..] {
                 [node] => {
                     write!(f, "the certificate of {node} expires {}, and the node stops working then", in_days(*days))
@@ -232,7 +233,7 @@ fn entries_text(entries: u64) -> String {
     if entries == 1 { "1 entry".into() } else { format!("{entries} entries") }
 }
 
-fn in_days(days: u64) -> String {
+pub(super) fn in_days(days: u64) -> String {
     match days {
         0 => "within a day".into(),
         1 => "in 1 day".into(),
@@ -383,6 +384,7 @@ impl fmt::Display for Remedy {
                     "if the query was not the cause, or Beam has been fixed, allow it again: beam allow {id:016x}"
                 )
             }
+            Remedy::Config(remedy) => write!(f, "{remedy}"),
             Remedy::RenewCertificates => write!(
                 f,
                 "where ca.key is: beam cert renew; then copy the files to the nodes, which use them without a restart"
@@ -432,6 +434,7 @@ impl Remedy {
             Remedy::DrillBackup(url) => vec![format!("beam backup drill {url}")],
             Remedy::AwaitBase => Vec::new(),
             Remedy::RenewCertificates => vec!["beam cert renew".to_owned()],
+            Remedy::Config(remedy) => remedy.commands(),
             Remedy::Replicas(Replicas::Wait(_) | Replicas::Add(_) | Replicas::Restore)
             | Remedy::PublishNodes(_)
             | Remedy::SpreadNodes

@@ -29,6 +29,15 @@ pub fn of_cluster(to: &mut Exposition, health: Option<&Health>) {
     );
     health.backups.iter().for_each(|backup| of_backup(to, backup));
     to.add("cluster_sound_voters", "Voters that are members and keep up with the log.", &[], health.sound_voters);
+    if let Some(expiry) = health.expiries.authority {
+        let help = "When the certificate authority expires, in Unix time.";
+        to.add("cluster_authority_expiry_time_seconds", help, &[], expiry.as_secs());
+    }
+    for certificate in &health.expiries.clients {
+        let help = "When the certificate of a connected client expires, in Unix time.";
+        let labels = [("client", certificate.client.as_str())];
+        to.add("client_certificate_expiry_time_seconds", help, &labels, certificate.not_after.as_secs());
+    }
     for datacenter in &health.datacenters {
         let labels = [("datacenter", datacenter.as_str())];
         let (is_down, may_be_lost) = (health.is_down(datacenter), health.survives_loss_of(datacenter));

@@ -66,6 +66,7 @@ impl Operator {
             checks: Some(&checks),
             log: &[],
             expiring: &expiring,
+            configs: &[],
             quarantined: &quarantined,
             topology: &site.topology(),
         }))

@@ -156,6 +156,7 @@ impl Site {
             checks: Some(&checks),
             log: &[],
             expiring: &[],
+            configs: &[],
             quarantined: &[],
             past: None,
             backups: Ok(&backups),

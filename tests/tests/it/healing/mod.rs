@@ -74,6 +74,7 @@ impl Site {
             checks: Some(&checks),
             log: &[],
             expiring: &[],
+            configs: &[],
             quarantined: &[],
             topology: &self.cluster.topology,
         }))

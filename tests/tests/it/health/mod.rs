@@ -3,13 +3,14 @@
 //! The list below names the finding of each story. It does not compile while a kind of cause or of remedy has no story.
 
 mod backups;
+mod config;
 mod damage;
 mod operator;
 mod site;
 mod stories;
 
 use beam_control::coverage::Remedy as Replicas;
-use beam_control::health::{Cause, Finding, Remedy};
+use beam_control::health::{Cause, ConfigRemedy, Finding, Remedy};
 use beam_tests::with_large_stack;
 use beam_wire::env::sim::SimWorld;
 use beam_wire::message::view::ViewProblem;
@@ -98,6 +99,11 @@ stories! {
     all_views_lose_their_disks: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Restore)),
     the_topology_is_outdated: Cause::TopologyOutdated { .. } => Some(Remedy::UpdateTopology { .. }),
     a_node_has_old_and_new_partitions: Cause::TopologyOutdated { .. } => Some(Remedy::FinishRepartition(_)),
+    a_topology_file_is_refused: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::CorrectTopology(_))),
+    a_setting_needs_a_restart: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::RestartNodes(_))),
+    a_voter_has_a_wrong_port: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::CorrectAddress(_))),
+    the_authority_has_95_days_left: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::RollAuthority)),
+    an_idle_admin_has_an_old_certificate: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::RenewClient(_))),
     a_certificate_expires: Cause::CertificatesExpire { .. } => Some(Remedy::RenewCertificates),
     the_writer_of_a_backup_has_stopped: Cause::Backup { .. } => Some(Remedy::ResumeBackup(_)),
     a_backup_has_no_base_yet: Cause::Backup { .. } => Some(Remedy::AwaitBase),

@@ -152,6 +152,7 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             let (i, n) = fraction.split_once('/').context("one partition")?;
             site.set_partition(node, partition(i.parse()?, n.parse()?));
         }
+        Remedy::Config(remedy) => super::config::carry_out(site, remedy).await?,
         Remedy::RenewCertificates => {
             let cluster = &site.cluster;
             for node in &cluster.topology.nodes {

@@ -71,6 +71,15 @@ impl Setup {
 
     /// Starts the repository's topology after a change, and waits until it takes a write.
     pub async fn start(self, change: impl FnOnce(&mut Topology)) -> Result<Site> {
+        self.start_with(change, |_| Ok(())).await
+    }
+
+    /// As [`Setup::start`], with a change of the cluster before its nodes start.
+    pub async fn start_with(
+        self,
+        change: impl FnOnce(&mut Topology),
+        prepare: fn(&mut SimCluster) -> Result<()>,
+    ) -> Result<Site> {
         let mut cluster = SimCluster::prepare(self.world, 0.0, |topology| {
             topology.verdicts.slots_log2 = 12;
             change(topology);
@@ -78,6 +87,7 @@ impl Setup {
         let (env, files, home) = (cluster.env(), tempfile::tempdir()?, name("va"));
         cluster.certs = Some(files.path().to_owned());
         cluster.adjust = self.adjust;
+        prepare(&mut cluster)?;
         for node in cluster.topology.clone().nodes.iter() {
             cluster.start_node(&node.name).await?;
         }
@@ -107,12 +117,13 @@ impl Site {
     /// What `beam status` concludes.
     pub async fn health(&self) -> Result<Health> {
         let client = &self.client;
-        let (status, (node, load), checks, quarantined, metrics) = tokio::try_join!(
+        let (status, (node, load), checks, quarantined, metrics, configs) = tokio::try_join!(
             client.status(),
             client.api_load(),
             client.health(),
             client.quarantined(),
-            client.metrics()
+            client.metrics(),
+            client.config_reports()
         )?;
         let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = self.env.unix_time();
@@ -126,6 +137,7 @@ impl Site {
             checks: Some(&checks),
             log: &[],
             expiring: &expiring,
+            configs: &configs,
             quarantined: &quarantined,
             topology: &self.cluster.topology,
         }))

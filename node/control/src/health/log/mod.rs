@@ -8,6 +8,7 @@ mod damage;
 use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Quorum, Remedy, Severity};
 use beam_wire::message::api::{ApiStatusReply, NodeStatus};
+use beam_wire::message::config::ConfigReport;
 use beam_wire::message::health::Pace;
 use beam_wire::message::log::{DAMAGED_LOG, LogInfoReply, LogStatusReply, Member, OLDER_DISK};
 use beam_wire::probe::{Bug, is_planted};
@@ -176,8 +177,12 @@ impl<'a> Log<'a> {
     }
 
     /// The datacenter of each voter that would acknowledge an entry now.
-    pub fn sound_voters(&self) -> Vec<&'a Name> {
-        let is_sound = |voter: &&Member| self.has_leader() && self.votes(&voter.node);
+    pub fn sound_voters(&self, configs: &[ConfigReport]) -> Vec<&'a Name> {
+        // If another voter has a wrong address for it, a voter counts only until their connection ends.
+        let of_voters = configs.iter().filter(|report| self.standing(&report.node) == Standing::Voter);
+        let unanswered: Vec<&Name> = of_voters.flat_map(|report| &report.unanswered).map(|(node, _)| node).collect();
+        let is_sound =
+            |voter: &&Member| self.has_leader() && self.votes(&voter.node) && !unanswered.contains(&&voter.node);
         self.voting().into_iter().filter(is_sound).map(|voter| &voter.datacenter).collect()
     }
 
