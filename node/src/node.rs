@@ -10,11 +10,12 @@ mod roles;
 mod spare;
 mod start;
 
-pub use restore::{BackupUse, FromBackup};
+pub use restore::{BackupUse, FromBackup, RestoreKind, RestoreRequest};
 
 use crate::trust::{self, Trust};
 use anyhow::{Context, Result};
 use beam_certs::Credentials;
+use beam_control::health::Restoring;
 use beam_control::truncation::TruncateOptions;
 use beam_disk::private;
 use beam_disk::{Disk, open_or_unavailable};
@@ -266,6 +267,12 @@ impl Node {
             Some(roles) => roles.metrics().boxed(),
             None => std::future::ready(Err(CallError::elsewhere(Code::Unavailable, "the node has stopped"))).boxed(),
         }
+    }
+
+    /// A function that returns how far the node is with a restore. It does not keep the node alive.
+    pub fn restoring(&self) -> impl Fn() -> Option<Restoring> + Send + Sync + use<> {
+        let roles = Arc::downgrade(&self.roles);
+        move || roles.upgrade()?.restoring()
     }
 
     /// Aborts everything that the node does, as if its power were cut.

@@ -59,15 +59,27 @@ pub async fn fill(
     cluster: &Name,
     serves: &[Served],
     directory: &Path,
-    mut tell: impl FnMut(u64, u64),
+    tell: impl FnMut(u64, u64),
 ) -> Result<Filled, FillError> {
-    let (base, whole, _) = check(backup)?;
+    let (base, ..) = check(backup)?;
     if base.cluster != *cluster {
         return Err(FillError::OtherCluster { found: base.cluster, wanted: cluster.clone() });
     }
     let (of, at, wanted) = (directory.to_owned(), cluster.clone(), serves.to_vec());
     let options = StoreOptions { sizes: env.sizes().clone(), ..StoreOptions::default() };
     let store = env.blocking(move || Store::open(&of, &at, &wanted, &options)).await?;
+    fill_store(env, backup, serves, store, tell).await
+}
+
+/// As [`fill`], for an empty store that is open.
+pub(crate) async fn fill_store(
+    env: &Env,
+    backup: &Path,
+    serves: &[Served],
+    store: Store,
+    mut tell: impl FnMut(u64, u64),
+) -> Result<Filled, FillError> {
+    let (base, whole, _) = check(backup)?;
     let all = base.pieces.iter().map(|piece| piece.bytes).sum();
     let (mut done, mut facts) = (0, 0);
     for record in base.pieces {

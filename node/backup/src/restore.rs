@@ -1,4 +1,19 @@
-//! Restores a log from a backup: the log directory of one node, at the beginning of a new epoch.
+//! Restores a backup.
+//!
+//! A node restores a [`Backup`] of either kind by itself. [`restore`] creates the log directory of one node from a
+//! backup of the log, without a running node. Each restored log begins a new epoch.
+
+pub(crate) mod consent;
+mod directory;
+pub(crate) mod identity;
+mod progress;
+pub(crate) mod source;
+
+pub use consent::Consent;
+pub use directory::DirectoryBackup;
+pub use identity::Relation;
+pub use progress::Progress;
+pub use source::{Backup, Plan, RunningLog};
 
 use super::chunk;
 use super::manifest::{Manifest, ManifestError};
@@ -11,14 +26,9 @@ use beam_log::storage::options::StoreOptions;
 use beam_log::types::LogNode;
 use beam_wire::env::Env;
 use beam_wire::{Epoch, LogIndex, Name};
+use identity::new_epoch_after;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-
-/// The epoch of a restored log exceeds those in the backup by at least this, which is more than recoveries after the backup may
-/// have added.
-const EPOCHS_SKIPPED: u64 = 1 << 21;
-/// A random number below this is added, so that two restores get different epochs.
-const EPOCHS_DRAWN: usize = 1 << 20;
 
 /// Why a backup can't be restored.
 #[derive(Debug, thiserror::Error)]
@@ -101,15 +111,26 @@ pub async fn restore(
     directory: &Path,
     to: Option<LogIndex>,
     target: Target,
+    tell: impl FnMut(LogIndex),
+) -> Result<Restored, RestoreError> {
+    if let Some(file) = target.disk.list().map_err(StoreError::from)?.first() {
+        return Err(RestoreError::NotEmpty { file: file.clone() });
+    }
+    write_log(env, directory, to, target, Relation::Successor, tell).await
+}
+
+async fn write_log(
+    env: &Env,
+    directory: &Path,
+    to: Option<LogIndex>,
+    target: Target,
+    relation: Relation,
     mut tell: impl FnMut(LogIndex),
 ) -> Result<Restored, RestoreError> {
     let Target { disk, options, node, body } = target;
     let manifest = Manifest::load(directory)?.ok_or_else(|| ManifestError::NoBackup { path: directory.to_owned() })?;
     if manifest.cluster != options.cluster {
         return Err(RestoreError::OtherCluster { found: manifest.cluster, wanted: options.cluster });
-    }
-    if let Some(file) = disk.list().map_err(StoreError::from)?.first() {
-        return Err(RestoreError::NotEmpty { file: file.clone() });
     }
     let (first, last) = (manifest.first, manifest.end());
     let to = to.unwrap_or(last);
@@ -120,7 +141,7 @@ pub async fn restore(
     let epoch = new_epoch_after(env, manifest.epoch());
     let new_epoch = NewEpoch { epoch, raft_id: env.random_u64(), node, body };
     let epochs = manifest.epochs.iter().filter(|began| began.kept < to).copied().collect();
-    let identity = place::log_of(directory)?;
+    let identity = relation.identity(place::log_of(directory)?, epoch);
     let settle = disk.clone();
     let mut log = env.blocking(move || RestoredLog::create(disk, options, first, epochs, identity, new_epoch)).await?;
     for record in manifest.chunks.iter().filter(|chunk| chunk.first <= to) {
@@ -142,9 +163,4 @@ pub async fn restore(
     env.blocking(move || log.finish(to)).await?;
     settle.settled().await.map_err(StoreError::from)?;
     Ok(Restored { first, kept: to, epoch })
-}
-
-/// The epoch of a log that is restored from a backup with this newest epoch.
-pub(crate) fn new_epoch_after(env: &Env, newest: Epoch) -> Epoch {
-    Epoch(newest.0 + EPOCHS_SKIPPED + env.random_below(EPOCHS_DRAWN) as u64)
 }

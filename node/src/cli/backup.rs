@@ -8,8 +8,10 @@ use super::restoring::{BackupArgs, RestoreArgs, Restoring};
 use super::{continuous, runtime};
 use anyhow::{Context, Result, bail, ensure};
 use beam_backup::base::{BaseManifest, Kind};
+use beam_backup::bucket::Bucket;
 use beam_backup::database::{Taken, back_up_database, base_in, check, log_in};
 use beam_backup::fill::{Filled, fill};
+use beam_backup::restore::DirectoryBackup;
 use beam_backup::verify::{verify, verify_base};
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
@@ -49,6 +51,17 @@ pub fn backup(args: BackupArgs) -> Result<()> {
         }
         Ok(())
     })
+}
+
+/// Whether a URL or a path names a backup in a directory, rather than a continuous one.
+pub fn is_directory_backup(url: &str) -> Result<bool> {
+    Ok(DirectoryBackup::is_at(&Bucket::url_of(url)?))
+}
+
+/// `beam backup list` for a backup in a directory.
+pub fn list(url: &str) -> Result<()> {
+    println!("restorable: {}", DirectoryBackup::open(&Bucket::url_of(url)?, None)?);
+    Ok(())
 }
 
 fn spinner() -> ProgressBar {
@@ -122,7 +135,7 @@ pub fn verify_backup(args: VerifyArgs) -> Result<()> {
         if let Some(first) = found.damage.first() {
             match LogIndex(first.first.0.saturating_sub(1)) {
                 to if to >= whole.at.index => {
-                    bail!("the database can be restored up to entry {to} only: beam restore --to {to}")
+                    bail!("the database can be restored up to entry {to} only: start the nodes with --restore-from and --to {to}")
                 }
                 _ => bail!(
                     "the database cannot be restored from this backup: the log is damaged before version {}",

@@ -57,7 +57,7 @@ pub struct Args {
 
 #[derive(clap::Subcommand)]
 enum Command {
-    /// Show the versions and times that a continuous backup can restore
+    /// Show the versions and times that a backup can restore
     List {
         /// The URL of the backup
         url: String,
@@ -131,6 +131,7 @@ pub fn run(args: Args) -> Result<()> {
     };
     runtime()?.block_on(async {
         match command {
+            Command::List { url, .. } if backup::is_directory_backup(&url)? => backup::list(&url),
             Command::List { url, bucket } => {
                 let catalog = Catalog::of_backup(&offline()?, &bucket.open(&url)?, None).await?;
                 print_periods(&catalog.periods());

@@ -4,7 +4,7 @@
 const EXAMPLES: &[(&str, &str)] = &[
     (
         "serve",
-        "beam serve\nbeam serve people.ttl data/\n\
+        "beam serve\nbeam serve people.ttl data/\nbeam serve --restore-from s3://backups/db --copy\n\
          beam serve --listen 0.0.0.0:7443 --tls-cert https.pem --tls-key https.key --tokens tokens.json",
     ),
     ("demo", "beam demo\nbeam demo facts.nt.gz --wan none\nbeam demo --keep\nbeam demo --output json"),
@@ -69,14 +69,14 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("status", "beam status\nbeam status --output json\nbeam status --queries"),
     ("cancel", "beam cancel 5f0c9a1e7b3d2c48"),
     ("allow", "beam allow 9b1d6e0c44a7f352"),
-    ("backup", "beam backup s3://backups/db --follow --key backup.key\nbeam backup /backup/db"),
+    ("backup", "beam backup s3://backups/db --follow --key backup.key\nbeam backup /backup/db --follow"),
     ("backup list", "beam backup list s3://backups/db"),
     ("backup drill", "beam backup drill s3://backups/db --scratch /var/tmp"),
     ("backup prune", "beam backup prune s3://backups/db --keep 35d"),
     ("backup forget", "beam backup forget s3://backups/db"),
     ("backup diverged", "beam backup diverged > diverged.rdfp\nbeam backup diverged --since 1.4711"),
     ("backup key", "beam backup key backup.key"),
-    ("verify-backup", "beam verify-backup /backup/db"),
+    ("verify-backup", "beam verify-backup s3://backups/db --key backup.key"),
     ("restore", "beam restore /backup/db --node log-va --data /var/lib/beam --to 123456"),
     ("erase", "beam erase --plan\nbeam erase --yes"),
     ("verify", "beam verify\nbeam verify --scan\nbeam verify --checksum --at -10m"),

@@ -135,7 +135,7 @@ enum Command {
     Backup(Box<continuous::Args>),
     /// Check every file of a database backup
     VerifyBackup(backup::VerifyArgs),
-    /// Create the data directory of a node from a database backup (offline)
+    /// Unpack a directory backup for one node (offline); --restore-from of serve and node restores any backup
     Restore(restoring::RestoreArgs),
     /// Check that all replicas hold the same data
     Verify(verify::Args),

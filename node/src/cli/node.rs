@@ -61,7 +61,7 @@ pub fn run(args: Args) -> Result<()> {
     Process::Node(&node.roles).serve(async {
         let resolver = resolver(&topology)?;
         let process = Env::real(resolver.clone());
-        let backup = args.backup.prepare(&process, &topology.cluster, &args.data).await?;
+        let backup = args.backup.prepare(&process, &topology, node, &args.data).await?;
         let mut signals = StopSignals::listen()?;
         let _watchdog = service::watchdog(&process);
         let live = LiveTopology::new(topology.clone());
@@ -121,10 +121,15 @@ async fn serve_metrics(
     node: &Node,
 ) -> Result<Server> {
     let (report, names) = (node.metrics(), [cluster, &planned.datacenter, &planned.name].map(Name::clone));
+    let restoring = node.restoring();
     let text = move || {
+        let restoring = restoring();
         let [cluster, datacenter, node] = names.clone();
         let text = report().map(move |report| {
             let mut exposition = Exposition::new(&cluster);
+            if let Some(state) = &restoring {
+                metrics::of_restore(&mut exposition, &datacenter, &node, state);
+            }
             metrics::of_nodes(
                 &mut exposition,
                 &[NodeStatus { node, datacenter, status: report.map_err(|error| error.message) }],

@@ -20,6 +20,7 @@ use crate::load::files::{Files, find};
 use crate::local::{DATA, Local, node_directory};
 use anyhow::{Context, Result, anyhow};
 use beam_client::Client;
+use beam_control::health::Restoring;
 use beam_gateway::gateway::{GatewayError, GatewayOptions, Upstream};
 use beam_gateway::server::Server;
 use beam_rdf::read::Options;
@@ -43,6 +44,13 @@ const HEAD_START: Duration = Duration::from_secs(1);
 /// How often a starting node is asked whether its log has a leader.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
+/// A query that only a view can answer, and that costs one look-up.
+const PROBE: &str = "ASK { <urn:beam:ready> ?p ?o }";
+/// The pause after that query has failed.
+const PROBE_PAUSE: Duration = Duration::from_millis(200);
+/// A database that has not answered that query for this long gets a warning.
+const WARN_AFTER: Duration = Duration::from_secs(10);
+
 const PORT_HINT: &str = "Choose another port with --listen";
 
 #[derive(clap::Args)]
@@ -64,7 +72,7 @@ pub struct Args {
     timeout: f64,
     #[command(flatten)]
     gateway: GatewayArgs,
-    #[command(flatten, next_help_heading = "From a continuous backup")]
+    #[command(flatten, next_help_heading = "From a backup")]
     backup: FromBackupArgs,
 }
 
@@ -76,13 +84,15 @@ pub fn run(args: Args) -> Result<()> {
         args.gateway.check()?;
         let options = args.gateway.options(&env)?;
         // A typing error leaves no new database behind.
+        let mut cluster_name = None;
         if !args.topology.exists() {
             check_files(&args.files).map_err(with_load_hint)?;
             args.check_port()?;
+            cluster_name = args.backup.cluster(&env).await?;
         }
-        let folder = Folder::open(&args.topology, args.datacenter.as_ref())?;
-        let backup =
-            args.backup.prepare(&env, folder.cluster(), &node_directory(&folder.data, &folder.node.name)).await?;
+        let folder = Folder::open(&args.topology, args.datacenter.as_ref(), cluster_name.as_ref())?;
+        let data = node_directory(&folder.data, &folder.node.name);
+        let backup = args.backup.prepare(&env, folder.topology(), &folder.node, &data).await?;
         let state = State::open(&folder, backup.is_some())?;
         let files = args.files_to_consider(&state)?;
         args.check_port()?;
@@ -222,10 +232,28 @@ impl<'a> Start<'a> {
             state.add(source)?;
         }
         state.add_directories(self.arguments)?;
-        // The process stays, so that `beam status` and the page can say what is wrong.
-        if let Err(error) = client.query_all("ASK {}", Position::Latest).await {
-            note(format_args!("warning: the database does not answer yet: {error}. `beam status` says why"));
-        }
+        self.until_answering().await;
         Ok(())
+    }
+
+    /// Waits for as long as it takes. The process stays, so that `beam status` and the page can say what is wrong.
+    async fn until_answering(&self) {
+        let env = self.client.env();
+        let mut warn_at = Some(env.now() + WARN_AFTER);
+        while let Err(error) = self.client.query_all(PROBE, Position::Latest).await {
+            let is_due = warn_at.is_some_and(|time| env.now() >= time);
+            if is_due && !self.is_restoring().await {
+                note(format_args!("warning: the database does not answer yet: {error}. `beam status` says why"));
+                warn_at = None;
+            }
+            env.sleep(PROBE_PAUSE).await;
+        }
+    }
+
+    /// Whether a view waits for a restore, which prints its progress by itself.
+    async fn is_restoring(&self) -> bool {
+        let Ok(status) = self.client.status().await else { return false };
+        let mut refusals = status.views.iter().filter_map(|view| view.status.as_ref().err());
+        refusals.any(|refusal| Restoring::parse(refusal).is_some())
     }
 }

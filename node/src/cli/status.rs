@@ -8,7 +8,9 @@ use beam_client::{ApiHealthReply, Client, ClientError, Past, Suspect};
 use beam_control::coverage::text::datacenters;
 use beam_control::coverage::{Newest, Spare};
 use beam_control::expiry::{Expiring, survey};
-use beam_control::health::{Cause, Finding, Health, Reports, Severity, Standing, diagnose, document, standing};
+use beam_control::health::{
+    Cause, Finding, Health, Reports, Restoring, Severity, Standing, diagnose, document, standing,
+};
 use beam_control::partitions::describe;
 use beam_wire::message::api::ApiLoadReply;
 use beam_wire::message::log::{LogInfoReply, LogStatusReply};
@@ -149,7 +151,7 @@ fn print(reports: &Reports<'_>, health: &Health) {
         let mut row = vec![node.node.to_string(), node.datacenter.to_string()];
         match &node.status {
             Ok(info) => row.extend(log_row(info, standing(reports, &node.node))),
-            Err(_) => row.push("not responding".into()),
+            Err(error) => row.push(absence(error).into()),
         }
         log.add_row(row);
     }
@@ -162,7 +164,7 @@ fn print(reports: &Reports<'_>, health: &Health) {
         let mut row = vec![node.node.to_string(), node.datacenter.to_string()];
         match &node.status {
             Ok(view) => row.extend(view_row(view, health.newest)),
-            Err(_) => row.push("not responding".into()),
+            Err(error) => row.push(absence(error).into()),
         }
         views.add_row(row);
     }
@@ -226,9 +228,12 @@ fn summary(health: &Health) -> Option<String> {
             "HEALTHY      this is a single node without redundancy: if its disk is lost, restore the backup".to_owned(),
         ),
         None if health.is_single_node => Some(format!(
-            "HEALTHY      {alone}\n{:13}back it up with `beam backup DIR`, or add datacenters: see docs/growing.md",
+            "HEALTHY      {alone}\n{:13}back it up with `beam backup URL --follow`, or add datacenters: see docs/growing.md",
             ""
         )),
+        Some(_) if health.findings.iter().any(|finding| matches!(finding.cause, Cause::Restoring { .. })) => {
+            Some("\na restore is under way, and its nodes start to serve by themselves: see docs/restore.md".to_owned())
+        }
         Some(_) if health.is_single_node => Some(format!("\n{alone}")),
         None if health.is_fully_replicated => {
             let with_views = if health.witnesses.is_empty() { "" } else { " that has views" };
@@ -251,6 +256,11 @@ fn load_text(node: &Name, load: &ApiLoadReply) -> String {
         count(*refused, "call"),
         count(*probes, "probe")
     )
+}
+
+/// The state of a role that has answered with this error, or not at all.
+fn absence(error: &str) -> &'static str {
+    if Restoring::parse(error).is_some() { "restoring" } else { "not responding" }
 }
 
 fn log_row(info: &LogInfoReply, standing: Standing) -> Vec<String> {

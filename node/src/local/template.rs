@@ -63,6 +63,11 @@ pub fn single_node(datacenter: &Name) -> Result<String> {
     Ok(format!("{SINGLE_NODE_HEADER}{CLUSTER}{}{node}", datacenter_table(datacenter)))
 }
 
+/// The text of [`single_node`] with another name of the cluster.
+pub fn with_cluster(text: &str, cluster: &Name) -> String {
+    text.replacen(CLUSTER, &format!("cluster = \"{cluster}\"\n"), 1)
+}
+
 /// The text of [`single_node`] with another free port. None if the user wrote the file, and so chose the port.
 pub fn with_other_port(text: &str, node: &Node) -> Result<Option<String>> {
     if !text.starts_with(SINGLE_NODE_HEADER) || !node.address.ip().is_loopback() || node.bind.is_some() {

@@ -1,9 +1,11 @@
 //! The roles that a node runs: which of them serves a call, and what they report together.
 
 use super::config::ConfigChecks;
+use super::restore::Step;
 use crate::trust::Trust;
 use beam_api::ApiRole;
 use beam_backup::continuous::standby::StandbyLog;
+use beam_control::health::Restoring;
 use beam_control::telemetry::calls::Calls;
 use beam_log::LogRole;
 use beam_quarantine::Guard;
@@ -47,6 +49,8 @@ pub struct Running {
     pub log_outage: Option<CallError>,
     /// It takes the place of the log role in a standby.
     pub standby: Option<Arc<StandbyLog>>,
+    /// The step of a restore that is under way. Its role has not started yet.
+    pub restore: Option<Arc<Step>>,
     pub view: Option<Arc<ViewRole>>,
     pub api: Option<Arc<ApiRole>>,
 }
@@ -90,6 +94,11 @@ impl Roles {
 
     pub fn start(&self, with: impl FnOnce(&mut Running)) {
         with(&mut self.running.write().expect("nothing panics while it holds this"))
+    }
+
+    /// How far the node is with a restore, if one is under way.
+    pub fn restoring(&self) -> Option<Restoring> {
+        self.running().restore.as_ref().map(|step| step.state())
     }
 
     /// Drops the roles, which closes their files.
@@ -164,6 +173,9 @@ impl Service for Roles {
 
     fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
         let starting = || {
+            if let Some(state) = self.restoring() {
+                return state.refusal();
+            }
             CallError::elsewhere(
                 Code::Unavailable,
                 format!("node {} is starting, or doesn't have the role for this call", self.hello.name),

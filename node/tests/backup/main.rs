@@ -4,6 +4,7 @@
 
 mod fail_over;
 mod recover;
+mod restore;
 
 use beam_control::telemetry::traces::plain_http;
 use beam_node::local::certify;
@@ -186,7 +187,7 @@ fn a_store_that_refuses_is_explained() {
 #[test]
 fn the_sample_of_the_format_is_restored() {
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/compat/continuous");
-    for (to, values) in [("latest", "1 2 4"), ("1.6", "1 2 3")] {
+    for (to, values) in [("latest", "1 2 4"), ("1.6 --copy", "1 2 3")] {
         let mut site = Site::new(&[]);
         assert!(Command::new("cp").arg("-r").arg(&sample).arg(site.home.path()).status().unwrap().success());
         site.start(&format!("--restore-from continuous/bucket --key continuous/sample.key --to {to}"));

@@ -7,7 +7,7 @@ use crate::{ViewError, ViewOptions};
 use beam_wire::env::Env;
 use beam_wire::message::log::Entries;
 use beam_wire::message::view::ViewVerifyReply;
-use beam_wire::{CallError, Code, Version};
+use beam_wire::{CallError, Code, LogIndex, Version};
 use futures::{Stream, StreamExt, stream};
 use std::path::Path;
 use std::sync::Arc;
@@ -61,6 +61,26 @@ impl Replay {
         tokio::select! { biased;
             error = failed => Err(error),
             checksums = applied => checksums,
+        }
+    }
+
+    /// Waits until an index is applied, and writes a verdict checkpoint. The view then needs only later entries.
+    pub async fn save_checkpoint(&self, at: LogIndex) -> Result<(), CallError> {
+        let status = self.0.shared_status();
+        loop {
+            let seen = status.version();
+            if let Some(problem) = status.problem() {
+                return Err(CallError::never(Code::Storage, format!("the view applies no entries: {problem:?}")));
+            }
+
+            let reply = status.reply();
+            if reply.checkpoint >= at {
+                return Ok(());
+            }
+            if reply.applied >= at && !status.is_checkpoint_wanted() {
+                status.set_checkpoint_wanted(true);
+            }
+            status.changed_since(seen).await;
         }
     }
 

@@ -1,24 +1,32 @@
 //! Creates a log or a view from a backup.
 //!
-//! One log node gets the entries from a base up to the goal, and begins a new epoch ([`restore_log`]). Each view then asks that log what
-//! it continues, and fetches a base that fits ([`base_for`], [`restore_view`]). So only one node needs to know the goal.
+//! One log node finds the `goal`, gets the entries from a base up to there, and begins a new epoch ([`restore_log`]).
+//! Each view then asks that log what it continues, chooses a base that fits (`fill`), and fetches it
+//! ([`restore_view`]). So only one node needs to know the goal.
 
-use super::catalog::{Catalog, Point, Timeline};
+mod fill;
+mod goal;
+
+pub(crate) use fill::ViewFill;
+pub(crate) use goal::choose_point;
+
+use super::catalog::{Catalog, Point, Run, Timeline};
 use super::chunks::ChunkReader;
 use super::image::{FileRecord, ImageRecord, Manifest, Part, split_among};
 use super::names::{BASES, BaseName};
 use super::pins::Pin;
 use super::{ContinuousError, Result};
 use crate::bucket::{Bucket, BucketError};
-use crate::restore::{Restored, Target, new_epoch_after};
+use crate::restore::identity::new_epoch_after;
+use crate::restore::{Relation, Restored, Target};
 use beam_log::recovery::new_epoch::NewEpoch;
 use beam_log::recovery::restore::RestoredLog;
 use beam_log::storage::error::StoreError;
 use beam_remote::copy::target::{self, wait_for_room};
 use beam_view::restore::{copy_checkpoint, copy_range};
 use beam_view::storage::{Download, Image, OpenError, StorageError, Store, StoreOptions};
+use beam_view::{ViewError, ViewOptions};
 use beam_wire::env::Env;
-use beam_wire::message::log::{LogProveReply, shared_up_to};
 use beam_wire::message::view::Served;
 use beam_wire::{LogIndex, Name, Version};
 use futures::{StreamExt, TryStreamExt, stream};
@@ -39,20 +47,24 @@ pub async fn restore_log(
     catalog: &Catalog,
     point: &Point,
     target: Target,
+    relation: Relation,
 ) -> Result<Restored> {
     let Target { disk, options, node, body } = target;
     let (first, kept) = (point.base.after.next(), point.index);
     let epoch = new_epoch_after(env, catalog.epochs.keys().copied().fold(point.record.epoch(), Ord::max));
     let new_epoch = NewEpoch { epoch, raft_id: env.random_u64(), node, body };
     let epochs = point.record.epochs.iter().filter(|start| start.kept < kept).copied().collect();
-    let (identity, files) = (Some(point.record.log), disk.clone());
+    let identity = relation.identity(Some(point.record.log), epoch);
+    let files = disk.clone();
     let manifest = Manifest::read(env, bucket, &point.base, BASES).await?;
     let writing = async {
         let mut log =
             env.blocking(move || RestoredLog::create(files, options, first, epochs, identity, new_epoch)).await?;
         let mut reader =
             ChunkReader::new(env, bucket, &point.record, Timeline { runs: vec![point.run.clone()] }, first);
-        while let Some((_, entries)) = reader.next(kept).await? {
+        let mut last = point.base.after;
+        while let Some((_, entries)) = reader.next(kept).await.map_err(|error| with_advice(error, point, last))? {
+            last = LogIndex(last.0 + entries.len() as u64);
             log = env.blocking(move || log.append(entries)).await?;
         }
         env.blocking(move || log.finish(kept)).await?;
@@ -62,20 +74,28 @@ pub async fn restore_log(
     Ok(Restored { first, kept, epoch })
 }
 
-/// The newest base that a log continues. `end` is the log's last entry.
-pub fn base_for(bucket: &Bucket, catalog: &Catalog, log: &LogProveReply, end: LogIndex) -> Result<Option<BaseName>> {
-    let theirs = log.lineage.map(|lineage| lineage.log);
-    if catalog.epochs.values().any(|record| Some(record.log) != theirs) {
-        let why =
-            "the log nodes have begun another log. Start all nodes with --restore-from, and with empty directories"
-                .into();
-        return Err(ContinuousError::OtherLog { url: bucket.url().to_owned(), why });
+/// Adds to the error of the chunk after `last` what can be restored without that chunk.
+fn with_advice(error: ContinuousError, point: &Point, last: LogIndex) -> ContinuousError {
+    if !is_unusable_object(&error) || point.run.bases.iter().all(|base| base.version.index > last) {
+        return error;
     }
-    let is_continued = |base: &&BaseName| {
-        let shared = shared_up_to(&log.epochs, base.version.epoch).map(|shared| shared.min(end));
-        log.first <= base.after.next() && Some(base.version.index) <= shared
-    };
-    Ok(catalog.bases.iter().rfind(is_continued).copied())
+    let version = Version { index: last, ..point.version() };
+    ContinuousError::NotRestorable(format!(
+        "{error}. To restore the entries before that object, and give up the later ones, start with --to {version}"
+    ))
+}
+
+/// Whether one object is at fault, rather than the bucket or a disk.
+fn is_unusable_object(error: &ContinuousError) -> bool {
+    use BucketError::{Missing, Unreadable, WrongKey};
+    matches!(error, ContinuousError::Bucket(Missing { .. } | Unreadable { .. } | WrongKey { .. }))
+}
+
+impl Run {
+    /// The size of the chunks that have the entries after one index up to another.
+    pub(crate) fn bytes_between(&self, after: LogIndex, last: LogIndex) -> u64 {
+        self.spans.iter().filter(|span| after < span.last && span.first <= last).map(|span| span.bytes).sum()
+    }
 }
 
 /// A view to be restored.
@@ -92,6 +112,18 @@ pub struct ViewTarget {
 }
 
 impl ViewTarget {
+    /// The view with these options.
+    pub fn of(view: &ViewOptions) -> ViewTarget {
+        let ViewOptions { cluster, mut serves, directory, store, .. } = view.clone();
+        serves.sort_unstable();
+        ViewTarget { cluster, serves, directory, store }
+    }
+
+    /// Whether some views together hold all its ranges.
+    pub fn is_covered_by(&self, views: &[&[Served]]) -> bool {
+        split_among(&self.serves, views).is_some()
+    }
+
     /// Opens its store, and discards what an interrupted restore or copy has left that cannot be continued.
     pub async fn open(&self, env: &Env) -> Result<Store> {
         let ViewTarget { cluster, serves, directory, store: options } = self.clone();
@@ -105,6 +137,23 @@ impl ViewTarget {
             Store::open(&directory, &cluster, &serves, &options)
         };
         Ok(env.blocking(open).await?)
+    }
+
+    /// As [`ViewTarget::open`], for a store that the tasks of an earlier step may hold for a moment.
+    async fn open_when_closed(&self, env: &Env) -> Result<Store> {
+        let give_up = env.now() + CLOSED_WITHIN;
+        loop {
+            match self.open(env).await {
+                Err(ContinuousError::View(ViewError::Open(OpenError::InUse { .. }))) if env.now() < give_up => {}
+                opened => return opened,
+            }
+            env.sleep(CLOSING_PAUSE).await;
+        }
+    }
+
+    /// The directory for an image with other ranges than its own.
+    fn scratch(&self) -> PathBuf {
+        self.directory.join("restoring")
     }
 }
 
@@ -152,24 +201,36 @@ pub(super) async fn fetch_image(
     let image = Image::decode(&record.state, record.files.len());
     let image = image.ok_or_else(|| bucket.unreadable(&base.object(), "is damaged: it has an invalid image"))?;
     let store = target.open(env).await?;
-    let (into, hashes): (_, Vec<_>) = (store.clone(), record.files.iter().map(|file| file.hashes.clone()).collect());
-    let begin = move || {
-        into.remove_checkpoint()?;
-        let downloads = into.downloads(&hashes)?;
-        let missing = downloads.iter().map(Download::missing).collect::<std::result::Result<Vec<_>, _>>()?;
-        Ok::<_, StorageError>((downloads, missing))
-    };
-    let (downloads, missing) = env.blocking(begin).await?;
+    let (downloads, missing) = missing_parts(env, &store, record).await?;
     let mut fetches = Vec::new();
-    for ((file, download), missing) in record.files.iter().zip(&downloads).zip(missing) {
-        let missing = BTreeSet::from_iter(missing);
-        let wanted = file.parts().into_iter().filter(|part| missing.range(part.blocks.clone()).next().is_some());
-        fetches.extend(wanted.map(|part| fetch_part(env, bucket, &store, file, part, download)));
+    for ((file, download), parts) in record.files.iter().zip(&downloads).zip(missing) {
+        fetches.extend(parts.into_iter().map(|part| fetch_part(env, bucket, &store, file, part, download)));
     }
     stream::iter(fetches).buffered(PARTS_IN_FLIGHT).try_collect::<()>().await?;
     let into = store.clone();
     env.blocking(move || into.finish_image(image, &downloads)).await?;
     Ok(store)
+}
+
+/// Begins or resumes the download of each file of an image. Returns the downloads, and the parts that each lacks.
+async fn missing_parts(env: &Env, store: &Store, record: &ImageRecord) -> Result<(Vec<Download>, Vec<Vec<Part>>)> {
+    let store = store.clone();
+    let files = record.files.clone();
+    let begin = move || {
+        store.remove_checkpoint()?;
+        let hashes: Vec<_> = files.iter().map(|file| file.hashes.clone()).collect();
+        let downloads = store.downloads(&hashes)?;
+
+        let mut missing = Vec::new();
+        for (file, download) in files.iter().zip(&downloads) {
+            let blocks = BTreeSet::from_iter(download.missing()?);
+            let mut parts = file.parts();
+            parts.retain(|part| blocks.range(part.blocks.clone()).next().is_some());
+            missing.push(parts);
+        }
+        Ok::<_, StorageError>((downloads, missing))
+    };
+    Ok(env.blocking(begin).await?)
 }
 
 async fn fetch_part(
@@ -217,7 +278,7 @@ async fn repartition(
     let store = target.open(env).await?;
     store.begin_rollback();
     let mut oldest = LogIndex(0);
-    let directory = target.directory.join("restoring");
+    let directory = target.scratch();
     for (number, (_, holder)) in needed.into_iter().enumerate() {
         let record = &manifest.images[holder];
         remove(env, &directory).await?;
@@ -233,7 +294,6 @@ async fn repartition(
         }
     }
     remove(env, &directory).await?;
-    store.note_log(manifest.log);
     let at = Version { epoch: base.version.epoch, index: at };
     Ok(env.blocking(move || target::Target::finish_copy(&store, at, oldest)).await?)
 }

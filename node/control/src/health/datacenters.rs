@@ -3,6 +3,7 @@
 use super::diagnose::Reports;
 use super::finding::{Cause, Finding, Remedy, Severity};
 use super::log::is_disk_fault;
+use super::restoring;
 use super::survival::Loss;
 use crate::truncation::Retention;
 use beam_wire::message::api::NodeStatus;
@@ -42,7 +43,8 @@ fn down<'a>(reports: &Reports<'a>) -> BTreeMap<&'a Name, BTreeSet<&'a Name>> {
         (&node.datacenter, &node.node, node.status.as_ref().err().is_none_or(|error| is_disk_fault(error)))
     });
     let api = checks.into_iter().flat_map(|checks| &checks.api).map(state);
-    let nodes: Vec<_> = log.chain(status.views.iter().map(state)).chain(api).collect();
+    let restoring = restoring::nodes(reports).into_iter().map(|(node, (datacenter, _))| (datacenter, node, true));
+    let nodes: Vec<_> = log.chain(status.views.iter().map(state)).chain(api).chain(restoring).collect();
     let is_up = |name: &Name| {
         *name == status.datacenter || nodes.iter().any(|(datacenter, _, responds)| *datacenter == name && *responds)
     };

@@ -5,7 +5,7 @@ use super::finding::{Cause, Finding, Remedy, Severity};
 use super::log::Log;
 use super::survival::{Loss, Nodes};
 use super::views::Views;
-use super::{backups, datacenters, standby, survival};
+use super::{backups, datacenters, restoring, standby, survival};
 use crate::coverage::{Newest, RangeReplicas, Spare};
 use crate::expiry::Expiring;
 use crate::truncation::{self, TruncateOptions, Truncation};
@@ -155,6 +155,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     if let Some(error) = reports.backups.err().filter(|_| status.log.iter().any(|node| node.status.is_ok())) {
         findings.push(Finding::degraded(Cause::BackupsUnknown(error.to_string()), None));
     }
+    restoring::merge_findings(&mut findings, reports);
     let standby = standby::log_node(reports);
     if let Some(only) = standby.and_then(standby::not_begun) {
         findings = vec![only];

@@ -2,6 +2,7 @@
 
 use super::backups::BackupFault;
 use super::config::{ConfigFault, ConfigRemedy};
+use super::restoring::Restoring;
 use super::survival::Loss;
 use crate::coverage::{self, Gap};
 use crate::truncation::{TruncateOptions, Truncation};
@@ -146,6 +147,15 @@ pub enum Cause {
         datacenter: Name,
         /// Why its state is unknown.
         error: String,
+    },
+    /// A node is restoring a backup. Its role starts by itself afterwards.
+    Restoring {
+        /// The node.
+        node: Name,
+        /// Its datacenter.
+        datacenter: Name,
+        /// How far it is.
+        state: Restoring,
     },
     /// A view serves, and lags so far behind the log that api nodes prefer other views.
     ViewLagging {

@@ -77,6 +77,7 @@ fn cause_fields(cause: &Cause) -> Value {
         Cause::ViewUnreachable { node, datacenter, error } => json!({
             "kind": "view_unreachable", "node": node.as_str(), "datacenter": datacenter.as_str(), "error": error,
         }),
+        Cause::Restoring { node, datacenter, state } => state.document(node, datacenter),
         Cause::ViewLagging { node, datacenter, entries, is_receiving } => json!({
             "kind": "view_lagging", "node": node.as_str(), "datacenter": datacenter.as_str(), "entries": entries,
             "receiving": is_receiving,

@@ -18,6 +18,7 @@ mod excerpt;
 mod finding;
 mod json;
 mod log;
+mod restoring;
 mod standby;
 mod survival;
 #[cfg(test)]
@@ -32,5 +33,6 @@ pub use document::{document, load_document};
 pub use excerpt::{excerpt, one_line};
 pub use finding::{Cause, Finding, Quorum, Remedy, Severity};
 pub use log::{Standing, standing};
+pub use restoring::Restoring;
 pub use survival::Loss;
 pub use text::silent;

@@ -120,6 +120,7 @@ impl fmt::Display for Cause {
                 }
             }
             Cause::ViewUnreachable { node, error, .. } => write!(f, "view {}", silent(node, error)),
+            Cause::Restoring { node, state, .. } => write!(f, "{node} is {}", one_line(&state.to_string())),
             Cause::ViewLagging { node, entries, is_receiving, .. } => {
                 write!(f, "view {node} lags {entries} entries behind the log")?;
                 if !is_receiving {

@@ -1,14 +1,14 @@
 //! The name and the meaning of each metric. Names and labels are promises: only add.
 
 use super::prometheus::{Exposition, Labels};
-use crate::health::{Cause, Health, Severity};
+use crate::health::{Cause, Health, Restoring, Severity};
 use crate::partitions::describe;
-use beam_wire::Timestamp;
 use beam_wire::message::api::{ApiLoadReply, NodeStatus};
 use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::log::LogStatusReply;
 use beam_wire::message::metrics::{Histogram, NodeMetricsReply};
 use beam_wire::message::view::{ViewInstancesReply, ViewState};
+use beam_wire::{Name, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -51,6 +51,11 @@ pub fn of_cluster(to: &mut Exposition, health: Option<&Health>) {
     });
     let help = "View nodes that apply no entries because of an entry, their disk, or data of another log.";
     to.add("cluster_stopped_views", help, &[], stopped.sum::<usize>());
+    for finding in &health.findings {
+        if let Cause::Restoring { node, datacenter, state } = &finding.cause {
+            of_restore(to, datacenter, node, state);
+        }
+    }
     for (datacenter, ranges) in &health.replicas {
         let fewest = ranges.iter().map(|range| range.serving.len()).min().unwrap_or(0);
         to.add(
@@ -60,6 +65,13 @@ pub fn of_cluster(to: &mut Exposition, health: Option<&Health>) {
             fewest,
         );
     }
+}
+
+/// Adds how far a node is with a restore.
+pub fn of_restore(to: &mut Exposition, datacenter: &Name, node: &Name, state: &Restoring) {
+    let labels = [("datacenter", datacenter.as_str()), ("node", node.as_str()), ("role", state.role.as_str())];
+    to.add("restore_done_bytes", "Bytes of the backup that a running restore has read.", &labels, state.done_bytes);
+    to.add("restore_size_bytes", "Bytes of the backup that a running restore needs.", &labels, state.total_bytes);
 }
 
 /// Adds the responses of a gateway, by route and status.

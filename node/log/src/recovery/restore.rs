@@ -55,6 +55,14 @@ impl Stage {
         Ok(Stage::read(disk)? == Some(Stage::Writing) || disk.list()?.iter().all(|name| name == STAGE.temporary_name))
     }
 
+    /// Whether a disk has a log that was restored completely, or that has been a member of a cluster.
+    pub fn has_log(disk: &dyn Disk) -> Result<bool, StoreError> {
+        Ok(match Stage::read(disk)? {
+            Some(stage) => stage == Stage::AddingMembers,
+            None => lineage_file::read(disk)?.is_some(),
+        })
+    }
+
     /// Notes that the restore is complete.
     pub fn end(disk: &dyn Disk) -> Result<(), StoreError> {
         disk.remove(STAGE.name)?;

@@ -29,15 +29,16 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Opens the folder of a topology file, which is written if it is missing. `datacenter` is that of a new node.
-    pub fn open(file: &Path, datacenter: Option<&Name>) -> Result<Folder> {
+    /// Opens the folder of a topology file, which is written if it is missing. A new file gets the two names.
+    pub fn open(file: &Path, datacenter: Option<&Name>, cluster: Option<&Name>) -> Result<Folder> {
         let data = file.with_file_name(DATA);
         // A folder that is refused stays as it is.
         if file.exists() {
             own_node(&topology_at(file)?, file, &data)?;
         }
         let lock = Lock::take(&data)?;
-        let topology = if file.exists() { topology_at(file)? } else { write_topology(file, &data, datacenter)? };
+        let topology =
+            if file.exists() { topology_at(file)? } else { write_topology(file, &data, datacenter, cluster)? };
         let node = own_node(&topology, file, &data)?.clone();
         ensure!(
             datacenter.is_none_or(|datacenter| *datacenter == node.datacenter),
@@ -47,9 +48,9 @@ impl Folder {
         Ok(Folder { file: file.to_owned(), topology, data, node, _lock: lock })
     }
 
-    /// The name of its cluster.
-    pub fn cluster(&self) -> &Name {
-        &self.topology.cluster
+    /// The content of its topology file.
+    pub fn topology(&self) -> &Topology {
+        &self.topology
     }
 
     /// Whether the cluster has not grown.
@@ -100,8 +101,11 @@ fn own_node<'a>(topology: &'a Topology, file: &Path, data: &Path) -> Result<&'a 
 }
 
 /// Writes the topology of a single node. Data of any other node would seem lost beside a new, empty one.
-fn write_topology(file: &Path, data: &Path, datacenter: Option<&Name>) -> Result<Topology> {
-    let text = template::single_node(&datacenter.cloned().map_or_else(|| FIRST_DATACENTER.parse(), Ok)?)?;
+fn write_topology(file: &Path, data: &Path, datacenter: Option<&Name>, cluster: Option<&Name>) -> Result<Topology> {
+    let mut text = template::single_node(&datacenter.cloned().map_or_else(|| FIRST_DATACENTER.parse(), Ok)?)?;
+    if let Some(cluster) = cluster {
+        text = template::with_cluster(&text, cluster);
+    }
     let topology = Topology::parse(&text, "the new topology")?;
     let own = node_directory(data, &topology.nodes[0].name);
     let mut existing = fs::read_dir(data.join("nodes")).into_iter().flatten().flatten().map(|entry| entry.path());

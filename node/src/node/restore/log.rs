@@ -1,21 +1,19 @@
 //! The part of the first log node in a restore.
 
-use super::patiently;
+use super::{RestoreKind, RestoreRequest, Step, patiently};
 use crate::node::start::Start;
 use crate::node::{begin_body, log_options};
 use anyhow::Result;
 use beam_backup::bucket::Bucket;
 use beam_backup::continuous::ContinuousError;
-use beam_backup::continuous::catalog::{Catalog, Goal, Point};
-use beam_backup::continuous::restore::restore_log;
-use beam_backup::restore::Target;
+use beam_backup::restore::{Backup, Plan, Target};
 use beam_disk::Disk;
 use beam_log::recovery::restore::Stage;
 use beam_log::storage::error::StoreError;
 use beam_log::types::LogNode;
 use beam_remote::view;
-use beam_wire::Name;
 use beam_wire::message::log::{Apply, Change};
+use beam_wire::{Name, Role, Version};
 use futures::future::join_all;
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,36 +23,53 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// A change of members takes several commits.
 const CHANGE_WITHIN: Duration = Duration::from_secs(15);
 
-/// Restores the log, if this is the first log node and no node has a log. Unless `may_lose_writes`, it does not if views have more than
-/// the goal: `beam log recover` continues from those.
-pub async fn restore(start: &Start, bucket: &Bucket, goal: Goal, may_lose_writes: bool) -> Result<()> {
+/// Restores the log, if this is the first log node and no node has a log. It does not if views have more than the
+/// goal: `beam log recover` continues from those. The views of a standby may have all that the backup has.
+pub async fn restore(start: &Start, bucket: &Bucket, request: RestoreRequest) -> Result<()> {
     let (env, members) = (&start.env, members(start));
     let Some(disk) = start.log_disk.as_ref().filter(|_| members[0].node == start.node.name) else { return Ok(()) };
     if !on_disk(start, disk, Stage::is_vacant).await? {
         return Ok(());
     }
+
+    let step = Step::begin(start, Role::Log);
     let attempt = || async {
-        on_disk(start, disk, Stage::begin).await?;
         if let Some(node) = node_with_log(start, &members[1..]).await? {
             tracing::warn!("nothing is restored, because {node} has a log");
-            return on_disk(start, disk, Stage::end).await;
+            return leave_empty(start, disk).await;
         }
-        let catalog = Catalog::of_backup(env, bucket, Some(&start.topology.cluster)).await?;
-        let point = catalog.find(env, bucket, goal).await?;
-        if !may_lose_writes && let Some(node) = view_beyond(start, &point).await {
-            tracing::warn!(
-                "nothing is restored, because the view of {node} has newer data than version {}",
-                point.version()
-            );
-            return on_disk(start, disk, Stage::end).await;
+
+        let backup = Backup::open(env, bucket, Some(&start.topology.cluster)).await?;
+        let plan = backup.plan(request.goal, request.consent).await;
+        let expendable = match (&plan, request.kind) {
+            (_, RestoreKind::Promotion) => backup.highest_version().max(plan.as_ref().ok().map(Plan::version)),
+            (Ok(plan), _) => Some(plan.version()),
+            (Err(error), _) if error.is_transient() => return plan.map(drop),
+            // A stale goal must not keep this node from starting while views have data to recover from.
+            (Err(_), _) => None,
+        };
+        if let Some((node, version)) = view_beyond(start, expendable).await {
+            tracing::warn!("nothing is restored, because the view of {node} has version {version}");
+            return leave_empty(start, disk).await;
         }
-        let (options, node) = (start.log_store.clone(), members[0].clone());
-        let target = Target { disk: disk.clone(), options, node, body: begin_body };
-        let restored = restore_log(env, bucket, &catalog, &point, target).await?;
-        tracing::warn!("the log is restored to version {}, and continues in epoch {}", point.version(), restored.epoch);
+
+        let plan = plan?;
+        let relation = request.kind.relation();
+        tracing::info!(target: "beam::process", "{}", plan.sentence(relation));
+        on_disk(start, disk, Stage::begin).await?;
+        let options = start.log_store.clone();
+        let target = Target { disk: disk.clone(), options, node: members[0].clone(), body: begin_body };
+        let restored = plan.restore_log(target, relation, &step.progress).await?;
+        tracing::warn!("the log is restored to version {}, and continues in epoch {}", plan.version(), restored.epoch);
         on_disk(start, disk, |disk| Stage::AddingMembers.write(disk)).await
     };
-    Ok(patiently(env, attempt).await?)
+    Ok(step.run(start, attempt).await?)
+}
+
+/// Removes what an interrupted restore has written.
+async fn leave_empty(start: &Start, disk: &Arc<dyn Disk>) -> Result<(), ContinuousError> {
+    on_disk(start, disk, Stage::begin).await?;
+    on_disk(start, disk, Stage::end).await
 }
 
 /// Makes the other log nodes voters of a log that this node has restored.
@@ -109,11 +124,12 @@ async fn node_with_log(start: &Start, nodes: &[LogNode]) -> Result<Option<Name>,
     }
 }
 
-/// A view that responds, and has a later version than a point.
-async fn view_beyond(start: &Start, point: &Point) -> Option<Name> {
+/// A view that responds, and has a later version than this one.
+async fn view_beyond(start: &Start, version: Option<Version>) -> Option<(Name, Version)> {
     let answers = view::places(&start.env, &start.peers, &start.directory, start.env.now() + ANSWER_WITHIN).await;
     answers.into_iter().find_map(|(node, views)| {
-        views.ok()?.iter().filter_map(|view| view.place).any(|place| place.version > point.version()).then_some(node)
+        let newest = views.ok()?.iter().filter_map(|view| Some(view.place?.version)).max()?;
+        (Some(newest) > version).then_some((node, newest))
     })
 }
 

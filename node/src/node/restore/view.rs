@@ -1,18 +1,17 @@
 //! The part of a view in a restore.
 
-use super::patiently;
+use super::Step;
 use crate::node::start::Start;
 use anyhow::{Context, Result};
 use beam_backup::bucket::Bucket;
 use beam_backup::continuous::ContinuousError;
-use beam_backup::continuous::catalog::Catalog;
-use beam_backup::continuous::names::BaseName;
-use beam_backup::continuous::restore::{ViewTarget, base_for, restore_view};
-use beam_view::ViewOptions;
+use beam_backup::continuous::restore::ViewTarget;
+use beam_backup::restore::{Backup, RunningLog};
+use beam_remote::view::places;
 use beam_view::restore::were_changed;
 use beam_view::storage::Store;
 use beam_wire::message::log::LogProveReply;
-use beam_wire::message::view::ViewProblem;
+use beam_wire::message::view::{Served, ViewPlace, ViewProblem, ViewState};
 use beam_wire::{Epoch, LogIndex, Role};
 use futures::future::join_all;
 use std::cmp::Reverse;
@@ -41,18 +40,39 @@ pub async fn empty_view(start: &Start) -> Result<Option<ViewTarget>> {
     Ok(is_empty.then_some(target))
 }
 
-/// Waits for the log, and fills the view from a base that it continues. Without one, the view stays empty, and copies from replicas.
+/// Waits for the log, and fills the view from the backup. The view stays empty if it can copy from replicas, or if the
+/// backup has no base that leads to the log.
 pub async fn restore(start: &Start, bucket: &Bucket, target: &ViewTarget) -> Result<()> {
+    let step = Step::begin(start, Role::View);
     let attempt = || async {
-        let Some(base) = find_base(start, bucket, &log_state(start).await?).await? else {
+        let history = log_state(start).await?;
+        if has_replicas(start, target, &history).await {
+            tracing::info!("this view copies from its replicas, and does not need the backup");
+            return Ok(());
+        }
+
+        let log = running_log(start, history).await?;
+        let backup = Backup::open(&start.env, bucket, Some(&start.topology.cluster)).await?;
+        if !backup.has_base_for(&log)? {
             tracing::warn!("{} has no base that the log continues, so this view copies from replicas", bucket.url());
             return Ok(());
-        };
-        restore_view(&start.env, bucket, &base, target).await?;
-        tracing::info!("this view is restored from the base of version {}", base.version);
-        Ok(())
+        }
+        backup.restore_view(&log, &start.view_options(), &step.progress).await
     };
-    Ok(patiently(&start.env, attempt).await?)
+    Ok(step.run(start, attempt).await?)
+}
+
+/// Whether views that follow the log serve all ranges of this one.
+async fn has_replicas(start: &Start, target: &ViewTarget, log: &LogProveReply) -> bool {
+    let follows_log = |view: &&ViewPlace| {
+        let is_of_log = view.place.and_then(|place| place.log) == log.lineage.map(|lineage| lineage.log);
+        let is_continued = view.status.epoch == log.epoch && log.first <= view.status.checkpoint.next();
+        view.status.state == ViewState::Serving && is_of_log && is_continued
+    };
+    let answers = places(&start.env, &start.peers, &start.directory, start.env.now() + ANSWER_WITHIN).await;
+    let views = answers.iter().flat_map(|(_, views)| views).flatten();
+    let held: Vec<&[Served]> = views.filter(follows_log).map(|view| &view.status.serves[..]).collect();
+    target.is_covered_by(&held)
 }
 
 /// A standby's view may need entries that its backup lacks, or be beyond the version that its log was restored to, without the history
@@ -73,7 +93,7 @@ pub async fn restart_when_stranded(start: &Start, bucket: &Bucket) -> Result<()>
         // A view that has replicas has begun to copy from them by the second look.
         if std::mem::replace(&mut was_stranded, is_stranded)
             && is_stranded
-            && let Ok(Some(_)) = find_base(start, bucket, &log).await
+            && let Ok(true) = has_base(start, bucket, log).await
         {
             if !cannot_go_back {
                 let marker = target.directory.join(OVERTAKEN);
@@ -87,17 +107,20 @@ pub async fn restart_when_stranded(start: &Start, bucket: &Bucket) -> Result<()>
 
 /// The view that the topology gives the node, unless an operator has changed that.
 fn target(start: &Start) -> Result<Option<ViewTarget>> {
-    let ViewOptions { cluster, mut serves, directory, store, .. } = start.view_options();
-    serves.sort_unstable();
-    let is_planned = start.node.has_role(Role::View) && !serves.is_empty() && !were_changed(&directory)?;
-    Ok(is_planned.then_some(ViewTarget { cluster, serves, directory, store }))
+    let target = ViewTarget::of(&start.view_options());
+    let is_planned = start.node.has_role(Role::View) && !target.serves.is_empty() && !were_changed(&target.directory)?;
+    Ok(is_planned.then_some(target))
 }
 
-async fn find_base(start: &Start, bucket: &Bucket, log: &LogProveReply) -> Result<Option<BaseName>, ContinuousError> {
+async fn has_base(start: &Start, bucket: &Bucket, history: LogProveReply) -> Result<bool, ContinuousError> {
+    let log = running_log(start, history).await?;
+    Backup::open(&start.env, bucket, Some(&start.topology.cluster)).await?.has_base_for(&log)
+}
+
+async fn running_log(start: &Start, history: LogProveReply) -> Result<RunningLog, ContinuousError> {
     // Only the leader knows the end: a log node that was just added may still be copying.
     let end = start.log.tail(true, start.env.now() + ANSWER_WITHIN).await?;
-    let catalog = Catalog::of_backup(&start.env, bucket, Some(&start.topology.cluster)).await?;
-    base_for(bucket, &catalog, log, end.index)
+    Ok(RunningLog { history, end: end.index })
 }
 
 /// Where the log comes from, as the log node with the newest epoch and the oldest entries knows it.

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod released_40c6d41e;
+mod restore_from;
 mod stopped;
 mod stored;
 

@@ -1,5 +1,8 @@
 //! Nodes that start from a backup become a healthy cluster.
 
+mod choices;
+mod progress;
+
 use super::{PATIENCE, Site, single, small, story};
 use anyhow::{Result, ensure};
 use beam_backup::continuous::catalog::Goal;

@@ -6,6 +6,7 @@ mod backups;
 mod config;
 mod damage;
 mod operator;
+mod restoring;
 mod site;
 mod stories;
 
@@ -97,6 +98,7 @@ stories! {
     a_datacenter_has_one_view: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Add(_))),
     a_view_holds_too_little: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Repartition(_))),
     all_views_lose_their_disks: Cause::MissingReplica(_) => Some(Remedy::Replicas(Replicas::Restore)),
+    all_views_are_being_restored: Cause::Restoring { .. } => None,
     the_topology_is_outdated: Cause::TopologyOutdated { .. } => Some(Remedy::UpdateTopology { .. }),
     a_node_has_old_and_new_partitions: Cause::TopologyOutdated { .. } => Some(Remedy::FinishRepartition(_)),
     a_topology_file_is_refused: Cause::Config(_) => Some(Remedy::Config(ConfigRemedy::CorrectTopology(_))),

@@ -24,6 +24,7 @@ use std::time::Duration;
 
 pub use super::config::*;
 pub use super::damage::*;
+pub use super::restoring::*;
 
 pub const LOG: [&str; 3] = ["log-va", "log-or", "log-ie"];
 const VIEWS: [&str; 4] = ["view-va-1a", "view-va-1b", "view-or-1a", "view-or-1b"];
