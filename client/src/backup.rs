@@ -4,6 +4,7 @@ use crate::client::Client;
 use crate::error::ClientError;
 use beam_wire::Version;
 use beam_wire::message::backup::{ApiBackups, BackupStatus};
+use beam_wire::message::ownership::{ApiBackupDetails, BackupDetails};
 
 impl Client {
     /// Waits until a version is in a continuous backup. It then survives the loss of all datacenters.
@@ -17,7 +18,7 @@ impl Client {
     /// ```
     ///
     /// # Errors
-    /// [`beam_wire::Code::Unsupported`] if the cluster has no continuous backup, and [`beam_wire::Code::Deadline`] if none has the
+    /// [`beam_wire::Code::Unsupported`] if the cluster owns no continuous backup, and [`beam_wire::Code::Deadline`] if none has the
     /// version within the timeout. The version stays committed in both cases. Otherwise as [`Client::api_load`].
     pub async fn archived(&self, version: Version) -> Result<(), ClientError> {
         self.ask_any(&ApiBackups { archived: Some(version) }).await.map(drop)
@@ -30,6 +31,17 @@ impl Client {
     pub async fn backups(&self) -> Result<Vec<BackupStatus>, ClientError> {
         match self.ask_any(&ApiBackups { archived: None }).await {
             Err(ClientError::NodeTooOld { .. }) => Ok(Vec::new()),
+            known => Ok(known?.backups),
+        }
+    }
+
+    /// As [`Client::backups`], with whether the cluster owns each backup, and with what its writer is doing.
+    ///
+    /// # Errors
+    /// As [`Client::api_load`].
+    pub async fn backup_details(&self) -> Result<Vec<BackupDetails>, ClientError> {
+        match self.ask_any(&ApiBackupDetails).await {
+            Err(ClientError::NodeTooOld { .. }) => Ok(self.backups().await?.into_iter().map(Into::into).collect()),
             known => Ok(known?.backups),
         }
     }

@@ -122,6 +122,7 @@ pub use beam_wire::message::health::ApiHealthReply;
 pub use beam_wire::message::history::{History, OnConflict, Past, Revert, Reverted, Subset, TransactionRecord};
 pub use beam_wire::message::log::Place;
 pub use beam_wire::message::options::RequestOptions;
+pub use beam_wire::message::ownership::BackupDetails;
 pub use beam_wire::message::query::{Operator, QueryPlan, Traffic};
 pub use beam_wire::message::scope::{Dataset, GraphSet, Scope};
 pub use beam_wire::quic::TraceContext;

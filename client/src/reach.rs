@@ -418,6 +418,7 @@ fn ends_all_attempts(error: &CallError) -> bool {
 fn holds_for_all(changes: Changes, error: &CallError) -> bool {
     match error.code {
         Code::Rejected if Violation::of(error).is_some() => false,
+        Code::Unsupported if error.is_fenced() => false,
         // These errors depend only on the request and the caller.
         Code::Invalid | Code::Denied | Code::Unsupported | Code::TooLarge => true,
         // All attempts append the same command. If an earlier one had been committed, this one would be a duplicate, and a later

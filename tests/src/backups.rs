@@ -11,6 +11,7 @@ use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::node::{BackupUse, FromBackup};
 use beam_remote::view::RemoteViews;
 use beam_wire::env::Task;
+use beam_wire::message::backup::LogBackupNote;
 use beam_wire::topology::Topology;
 use beam_wire::{Name, Role};
 use std::sync::Arc;
@@ -46,6 +47,17 @@ impl SimCluster {
     pub fn stand_apart(&mut self, directory: &str) {
         self.clients = 100;
         self.views_at = Some(directory.into());
+    }
+
+    /// Does what `beam backup forget` does.
+    pub async fn forget_backup(&mut self) -> Result<()> {
+        let log = self.log(&self.topology.datacenters[0].clone())?;
+        let deadline = self.env().now() + Duration::from_secs(10);
+        log.tail(false, deadline).await?;
+        for (_, answer) in log.ask_all(&LogBackupNote::Forget(URL.into()), deadline).await {
+            answer?;
+        }
+        Ok(())
     }
 
     /// Where drills restore.

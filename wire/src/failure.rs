@@ -1,6 +1,6 @@
-//! Two things that an error can say beyond its code: that a node has panicked, and that an update has written nothing.
+//! What an error can say beyond its code: that a node has panicked, that an update has written nothing, or that a cluster is fenced.
 //!
-//! Both are words in the message, because a node of an earlier release can decode neither a new code nor a new field.
+//! These are words in the message, because a node of an earlier release can decode neither a new code nor a new field.
 
 use crate::{CallError, Code};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,8 +8,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 const HANDLER: &str = "the handler of ";
 const PANICKED: &str = " panicked";
 const UNWRITTEN: &str = " before it wrote anything";
+const FENCED: &str = "this cluster is fenced, and refuses writes";
 
 impl CallError {
+    /// The refusal of a write by a cluster that has a successor.
+    pub fn fenced(why: impl std::fmt::Display) -> CallError {
+        CallError::never(Code::Unsupported, format!("{FENCED}, because {why}"))
+    }
+
+    /// Whether the error is [`CallError::fenced`]. An earlier attempt at the same write may have come before the fence.
+    pub fn is_fenced(&self) -> bool {
+        self.code == Code::Unsupported && self.message.starts_with(FENCED)
+    }
+
     /// The error of a handler that has panicked. Another node has other files, and may succeed.
     pub fn panicked(call: impl std::fmt::Display) -> CallError {
         CallError::elsewhere(Code::Internal, format!("{HANDLER}{call}{PANICKED}"))

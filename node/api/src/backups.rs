@@ -7,6 +7,7 @@ use crate::admit::Limit;
 use beam_remote::log::RemoteLog;
 use beam_wire::env::Env;
 use beam_wire::message::backup::Backups;
+use beam_wire::message::ownership::DetailedBackups;
 use beam_wire::{CallError, Code, Version};
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -41,19 +42,24 @@ impl BackupCalls {
 
     /// The continuous backups; with a version, once one of them has it.
     pub async fn answer(&self, archived: Option<Version>, deadline: Instant) -> Result<Backups, CallError> {
-        let now = self.env.now();
-        // The caller is to get the reason, and not only its own timeout.
-        let deadline = now + deadline.saturating_duration_since(now).mul_f64(0.9);
         match archived {
-            Some(version) => self.wait(version, deadline).await,
-            None => self.list(deadline.min(now + LIST_WITHIN)).await,
+            Some(version) => self.wait(version, self.shortly_before(deadline)).await,
+            None => self.list(deadline).await.map(Backups::from),
         }
     }
 
-    async fn list(&self, deadline: Instant) -> Result<Backups, CallError> {
+    /// All that the log nodes know of the backups.
+    pub async fn list(&self, deadline: Instant) -> Result<DetailedBackups, CallError> {
+        let deadline = self.shortly_before(deadline).min(self.env.now() + LIST_WITHIN);
         let _admitted = self.lists.enter()?;
         // All log nodes were asked. Retries would only hold up the status of a cluster that has none.
-        self.log.backups(deadline).await.map_err(|error| CallError::never(error.code, error.message))
+        self.log.backup_details(deadline).await.map_err(|error| CallError::never(error.code, error.message))
+    }
+
+    /// The caller is to get the reason, and not only its own timeout.
+    fn shortly_before(&self, deadline: Instant) -> Instant {
+        let now = self.env.now();
+        now + deadline.saturating_duration_since(now).mul_f64(0.9)
     }
 
     async fn wait(&self, version: Version, deadline: Instant) -> Result<Backups, CallError> {

@@ -19,6 +19,7 @@ use beam_wire::message::history::{ApiHistory, ApiPast, ApiRevert, ApiTransactFor
 use beam_wire::message::log::Place;
 use beam_wire::message::metrics::ApiMetrics;
 use beam_wire::message::options::{ApiAddPrefixes, ApiExplainWith, ApiQueryWith, ApiUpdateWith, RequestOptions};
+use beam_wire::message::ownership::ApiBackupDetails;
 use beam_wire::message::query::ApiExplain;
 use beam_wire::message::scope::{ApiQueryScoped, ApiUpdateScoped, Scope};
 use beam_wire::message::search::ApiIndexes;
@@ -166,6 +167,10 @@ impl ApiRole {
                 Kind::ApiHealth => {
                     let mut call = call.open::<ApiHealth>()?;
                     call.reply(&Box::pin(api.status.health()).await).await
+                }
+                Kind::ApiBackupDetails => {
+                    let mut call = call.open::<ApiBackupDetails>()?;
+                    call.reply(&Box::pin(api.backups.list(deadline)).await?).await
                 }
                 Kind::ApiBackups => {
                     let mut call = call.open::<ApiBackups>()?;

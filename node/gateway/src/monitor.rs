@@ -7,7 +7,7 @@ use super::exchange::Exchange;
 use super::problem::Problem;
 use super::rights::Right;
 use super::tls::Tls;
-use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, BackupStatus, Client, ClientError, Past, Suspect};
+use beam_client::{ApiHealthReply, ApiLoadReply, ApiStatusReply, BackupDetails, Client, ClientError, Past, Suspect};
 use beam_control::expiry::Expiring;
 use beam_control::health::{Health, Reports, diagnose};
 use beam_control::telemetry::metrics::Failure;
@@ -32,7 +32,7 @@ const FRESH_FOR: Duration = Duration::from_millis(300);
 
 /// What api nodes report for the findings.
 type Status = (ApiStatusReply, (Name, ApiLoadReply), Option<ApiHealthReply>, Vec<Suspect>, Option<Past>, Backups);
-type Backups = Result<Vec<BackupStatus>, ClientError>;
+type Backups = Result<Vec<BackupDetails>, ClientError>;
 
 /// See the top of this file.
 pub struct Monitor {
@@ -166,7 +166,7 @@ impl Monitor {
         };
         // The findings say why it is unknown.
         let past = async { Ok(self.client.past().await.ok()) };
-        let backups = async { Ok(self.client.backups().await) };
+        let backups = async { Ok(self.client.backup_details().await) };
         let asking = async {
             Ok(futures::try_join!(self.client.status(), self.client.api_load(), checks, quarantined, past, backups)?)
         };

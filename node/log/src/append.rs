@@ -8,6 +8,7 @@
 mod forward;
 pub(crate) mod queue;
 
+use super::backups::KnownBackups;
 use super::error::{LogCallError, stopped};
 use super::readiness::Readiness;
 use super::time::Clocks;
@@ -48,6 +49,7 @@ pub(super) struct Appends {
     pub group: Group,
     pub network: Network,
     pub readiness: Readiness,
+    pub backups: Arc<KnownBackups>,
     pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
     pub full_disks: Arc<FullDisks>,
@@ -84,6 +86,7 @@ async fn serve<C: Call<Item = Proposals>>(
     let mut pending: VecDeque<PendingAnswer> = VecDeque::new();
     let mut pending_bytes = 0;
     let mut more = true;
+    let mut outcome = Ok(());
     while more || !pending.is_empty() {
         let reads = more && pending_bytes < CALL_BYTES_MAX;
         tokio::select! { biased;
@@ -103,6 +106,12 @@ async fn serve<C: Call<Item = Proposals>>(
                 None => more = false,
                 Some(Proposals { proposals }) => {
                     readiness.superseded.check()?;
+                    // A refusal says that nothing was written, so the accepted proposals are answered first.
+                    if !forwarded && let Err(fenced) = appends.backups.check_fence(readiness) {
+                        outcome = Err(fenced);
+                        more = false;
+                        continue;
+                    }
                     let deadline = group.env.now() + group.options.append_timeout;
                     let deadline = call.deadline.map_or(deadline, |d| d.min(deadline));
                     for proposal in proposals {
@@ -118,7 +127,7 @@ async fn serve<C: Call<Item = Proposals>>(
             },
         }
     }
-    Ok(())
+    outcome
 }
 
 /// Passes queued proposals to the leader, for as long as the node runs.

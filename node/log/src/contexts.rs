@@ -2,6 +2,7 @@
 
 use super::append::Appends;
 use super::append::queue::Queue;
+use super::backups::KnownBackups;
 use super::contact::Contact;
 use super::forward::Forwarder;
 use super::identity::Identity;
@@ -37,6 +38,7 @@ pub(super) struct Log {
     pub group: Group,
     pub network: Network,
     pub readiness: Readiness,
+    pub backups: Arc<KnownBackups>,
     pub identity: Arc<Identity>,
     pub leadership: Arc<Leadership>,
     pub transfers: Arc<Transfers>,
@@ -183,6 +185,7 @@ impl Log {
 
     pub fn appends(&self) -> Appends {
         Appends {
+            backups: self.backups.clone(),
             group: self.group.clone(),
             network: self.network.clone(),
             readiness: self.readiness.clone(),

@@ -59,6 +59,7 @@ mod time;
 mod truncate;
 pub mod types;
 
+pub use backups::fence::expect_backup;
 pub use consensus::options::LogOptions;
 pub use start::LogError;
 
@@ -76,7 +77,6 @@ use std::sync::Arc;
 /// One log node. It lives as long as the tasks of its [`Env`].
 pub struct LogRole {
     log: Arc<contexts::Log>,
-    backups: Arc<backups::KnownBackups>,
 }
 
 impl LogRole {
@@ -94,12 +94,11 @@ impl LogRole {
         Box::pin(async move {
             // The role has tasks of its own, so that it can end without its node.
             let role = env.child("log");
-            let backups = Arc::new(backups::KnownBackups::open(&role, disk.clone()).await);
             let starting = start::start(role.clone(), options, peers, directory, disk, first_entry);
             // openraft takes the environment of the task in which it spawns others.
             let log = role.scope(starting).await.inspect_err(|_| role.tasks().kill())?;
             env.tasks().own("log", outage::supervise(role, log.readiness.store.clone(), log.outage.clone())).detach();
-            Ok(Arc::new(Self { log: Arc::new(log), backups }))
+            Ok(Arc::new(Self { log: Arc::new(log) }))
         })
     }
 
@@ -125,12 +124,12 @@ impl LogRole {
     }
 
     pub fn serve(&self, call: Incoming) -> BoxFuture<'static, Result<(), CallError>> {
-        let (log, backups) = (self.log.clone(), self.backups.clone());
+        let log = self.log.clone();
         Box::pin(async move {
             let kind = call.kind;
             tokio::select! { biased;
                 refusal = log.outage.refusal(kind) => Err(refusal),
-                served = log.group.env.scope(serve::serve(&log, &backups, call)) => served,
+                served = log.group.env.scope(serve::serve(&log, call)) => served,
             }
         })
     }

@@ -1,6 +1,5 @@
 //! Dispatches each call to the module that answers it.
 
-use super::backups::KnownBackups;
 use super::contexts::Log;
 use super::{append, contact, info, read, time, truncate};
 use crate::membership::change;
@@ -8,12 +7,13 @@ use crate::recovery::recover;
 use beam_wire::Timestamp;
 use beam_wire::error::{CallError, Code};
 use beam_wire::message::backup::{LogBackupNote, LogBackups};
+use beam_wire::message::ownership::{LogBackupDetails, LogBackupUpdate};
 use beam_wire::message::{Kind, log as message};
 use beam_wire::quic::{Handle, Incoming};
 use openraft::async_runtime::WatchSender;
 
 /// Large futures are boxed: otherwise each heartbeat would allocate and copy as much as the largest of them.
-pub(super) async fn serve(log: &Log, backups: &KnownBackups, call: Incoming) -> Result<(), CallError> {
+pub(super) async fn serve(log: &Log, call: Incoming) -> Result<(), CallError> {
     match call.kind {
         Kind::LogAppendMarked => Box::pin(append::append_marked(&log.appends(), call.open()?)).await,
         Kind::LogAppend => Box::pin(append::append(&log.appends(), call.open()?)).await,
@@ -64,12 +64,21 @@ pub(super) async fn serve(log: &Log, backups: &KnownBackups, call: Incoming) -> 
         }
         Kind::LogBackups => {
             let mut call: Handle<LogBackups> = call.open()?;
-            let known = Box::pin(backups.get(&log.readiness, &call.request)).await?;
+            let known = Box::pin(log.backups.get(&log.readiness, &call.request)).await?;
             call.reply(&known).await
+        }
+        Kind::LogBackupDetails => {
+            let mut call: Handle<LogBackupDetails> = call.open()?;
+            call.reply(&log.backups.details(&log.readiness)).await
+        }
+        Kind::LogBackupUpdate => {
+            let mut call: Handle<LogBackupUpdate> = call.open()?;
+            let before = Box::pin(log.backups.update(&log.places(), call.request.clone())).await?;
+            call.reply(&before).await
         }
         Kind::LogBackupNote => {
             let mut call: Handle<LogBackupNote> = call.open()?;
-            let before = Box::pin(backups.note(&log.readiness, call.request.clone())).await?;
+            let before = Box::pin(log.backups.note(&log.places(), call.request.clone())).await?;
             call.reply(&before).await
         }
         Kind::LogStatus => {

@@ -1,6 +1,7 @@
 //! The start of a log node: it opens the store, starts openraft, and starts the tasks around it, each with what it needs.
 
 use super::append::{self, queue::Queue};
+use super::backups::{KnownBackups, fence};
 use super::contexts::Log;
 use super::identity::{self, Identity};
 use super::outage::{Outage, out_of_service};
@@ -144,6 +145,7 @@ pub(super) async fn start(
         received: Default::default(),
     };
     let log = Log {
+        backups: Arc::new(KnownBackups::open(&env, disk.clone()).await),
         network,
         readiness: Readiness { store: store.clone(), bootstrap, removed, superseded },
         identity,
@@ -214,6 +216,7 @@ fn start_tasks(
     tasks.serve("log.finish_change", change::finish(log.changes())).detach();
     tasks.serve("log.tuning", log.tuning().run(round_trips)).detach();
     tasks.serve("log.clocks", read_clocks(group(), network(), log.clocks.clone())).detach();
+    tasks.serve("log.fence", fence::spread(log.backups.clone(), group(), network(), log.readiness.clone())).detach();
     tasks.serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone())).detach();
     tasks
         .serve("log.identity", identity::find(log.identity.clone(), group(), network(), log.readiness.clone()))

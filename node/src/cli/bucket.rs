@@ -1,7 +1,8 @@
 //! What all commands of continuous backups share: how a bucket is opened.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use beam_backup::bucket::{Bucket, Credentials, Keys, is_url};
+use beam_wire::message::log::LogIdentity;
 use std::path::{Path, PathBuf};
 
 #[derive(clap::Args)]
@@ -12,16 +13,27 @@ pub struct BucketArgs {
     /// Without credentials in the environment, use the identity that the cloud gives this machine
     #[arg(long, env = "BEAM_CLOUD_IDENTITY")]
     cloud_identity: bool,
+    /// The database to read, if an earlier release has backed up two at one URL; `beam backup list` names them
+    #[arg(long = "log", id = "chosen_log", value_name = "ID", hide_short_help = true,
+          value_parser = |text: &str| u64::from_str_radix(text, 16).map(LogIdentity))]
+    log: Option<LogIdentity>,
 }
 
 impl BucketArgs {
     pub fn open(&self, url: &str) -> Result<Bucket> {
         let credentials = if self.cloud_identity { Credentials::CloudIdentity } else { Credentials::Environment };
-        Ok(Bucket::open(url, credentials, Keys::read(&self.keys)?)?)
+        Ok(Bucket::open(url, credentials, Keys::read(&self.keys)?)?.of_log(self.log))
+    }
+
+    /// As [`BucketArgs::open`], for a command that adds or deletes objects.
+    pub fn open_to_change(&self, url: &str) -> Result<Bucket> {
+        ensure!(self.log.is_none(), "a backup of two databases can only be read: omit --log, and use a new URL");
+        self.open(url)
     }
 }
 
 /// Whether an argument is a URL, or a directory that has a continuous backup.
 pub fn is_continuous(target: &Path) -> bool {
-    target.to_str().is_some_and(is_url) || target.join("epochs").is_dir()
+    target.to_str().is_some_and(is_url)
+        || ["epochs", "owner", "bases"].iter().any(|folder| target.join(folder).is_dir())
 }

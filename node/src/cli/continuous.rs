@@ -1,28 +1,29 @@
 //! `beam backup URL` and its subcommands: continuous backups in a bucket.
 
+mod inspect;
+mod write;
+
+pub use inspect::verify;
+
 use super::bucket::{BucketArgs, is_continuous};
 use super::connect::{Connection, topology_at};
-use super::logging::note;
 use super::plural::count;
 use super::restoring::BackupArgs;
-use super::signals::StopSignals;
-use super::{backup, runtime, service};
+use super::{backup, runtime};
 use anyhow::{Context, Result, bail, ensure};
 use beam_backup::bucket::{Bucket, Keys};
-use beam_backup::continuous::catalog::{Catalog, Restorable};
 use beam_backup::continuous::drill::{self, Scratch};
-use beam_backup::continuous::writer::{self, WriterOptions};
-use beam_backup::continuous::{prune, verify};
-use beam_backup::database::{Source, base_in};
+use beam_backup::continuous::prune;
+use beam_backup::database::Source;
 use beam_control::partitions::describe;
 use beam_remote::view::RemoteViews;
 use beam_view::storage::StoreOptions;
-use beam_wire::Name;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use beam_wire::message::backup::LogBackupNote;
 use beam_wire::time::parse_duration;
-use indicatif::{HumanBytes, ProgressBar};
+use beam_wire::{Epoch, Name};
+use indicatif::HumanBytes;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,6 +42,15 @@ pub struct Args {
     /// Keep running, and add each write within about a second
     #[arg(long)]
     follow: bool,
+    /// Make this cluster the owner of the backup, although another one is alive or has archived more
+    #[arg(long)]
+    take_over: bool,
+    /// The time between two uploads of new entries; a longer one costs fewer requests
+    #[arg(long, value_name = "DURATION", default_value = "1s", value_parser = write::parse_upload_every)]
+    upload_every: Duration,
+    /// Upload the data of the newest base again at this age, so that a lock of the bucket always covers it
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    reupload_after: Option<Duration>,
     /// The time between two bases of a continuous backup
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = parse_duration)]
     base_every: Duration,
@@ -82,13 +92,16 @@ enum Command {
         /// Keep all times of this period restorable, such as 35d
         #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
         keep: Duration,
+        /// Let the branch of this epoch expire, although it has grown beside the current one
+        #[arg(long, value_name = "EPOCH", value_parser = |text: &str| text.parse().map(Epoch))]
+        discard_epoch: Vec<Epoch>,
         /// Only show what would be deleted
         #[arg(long)]
         plan: bool,
         #[command(flatten)]
         bucket: BucketArgs,
     },
-    /// Tell the cluster that a continuous backup has ended; its objects stay
+    /// Tell the cluster that a continuous backup has ended, which also lifts its fence; its objects stay
     Forget {
         /// The URL of the backup
         url: String,
@@ -119,7 +132,9 @@ impl ScratchArgs {
 
 pub fn run(args: Args) -> Result<()> {
     let command = match (args.command.is_some(), &args.target) {
-        (false, Some(target)) if args.follow || is_continuous(target) => return runtime()?.block_on(write(args)),
+        (false, Some(target)) if args.follow || is_continuous(target) => {
+            return runtime()?.block_on(write::write(args));
+        }
         (false, Some(target)) => {
             ensure!(
                 args.bucket.keys.is_empty(),
@@ -132,15 +147,13 @@ pub fn run(args: Args) -> Result<()> {
     runtime()?.block_on(async {
         match command {
             Command::List { url, .. } if backup::is_directory_backup(&url)? => backup::list(&url),
-            Command::List { url, bucket } => {
-                let catalog = Catalog::of_backup(&offline()?, &bucket.open(&url)?, None).await?;
-                print_periods(&catalog.periods());
-                Ok(catalog.check_newest()?)
-            }
+            Command::List { url, bucket } => inspect::list(&url, &bucket).await,
             Command::Drill { url, scratch, bucket, connection } => {
                 drill(url, &scratch.scratch(), &bucket, &connection).await
             }
-            Command::Prune { url, keep, plan, bucket } => prune(&bucket.open(&url)?, keep, plan).await,
+            Command::Prune { url, keep, discard_epoch, plan, bucket } => {
+                prune(&bucket.open_to_change(&url)?, keep, &discard_epoch, plan).await
+            }
             Command::Forget { url, connection } => forget(&Bucket::url_of(&url)?, &connection).await,
             Command::Diverged(args) => super::diverged::run(args).await,
             Command::Key { file } => {
@@ -153,39 +166,6 @@ pub fn run(args: Args) -> Result<()> {
             }
         }
     })
-}
-
-async fn write(args: Args) -> Result<()> {
-    let target = args.target.unwrap_or_default();
-    ensure!(
-        !base_in(&target).is_dir(),
-        "{} has a backup of `beam backup DIR`: choose another directory for a continuous one",
-        target.display()
-    );
-    let bucket = args.bucket.open(text_of(&target)?)?;
-    let (env, source) = connect(&args.connection).await?;
-    let drill = args.drill_every.map(|every| (every, args.scratch.scratch()));
-    let options = WriterOptions { base_every: args.base_every, drill, ..WriterOptions::default() };
-    if !args.follow {
-        let updated = Box::pin(writer::update(&env, &source, &bucket, &options)).await?;
-        println!("{}: added {}, {}", bucket.url(), count(updated.entries, "log entry"), HumanBytes(updated.bytes));
-        if let Some(base) = updated.base {
-            let (all, new) = (HumanBytes(base.bytes), HumanBytes(base.uploaded_bytes));
-            println!("added a base of version {}: {all}, of which {new} are new", base.name.version);
-        }
-        print_periods(&Catalog::load(&env, &bucket).await?.periods());
-        return Ok(());
-    }
-    // A wrong URL, key or credential is an error at the start, and only a warning later.
-    Catalog::load(&env, &bucket).await?;
-    let mut signals = StopSignals::listen()?;
-    let _watchdog = service::watchdog(&env);
-    note(format_args!("beam: backing up {} to {}. `beam status` shows how far", source.cluster, bucket.url()));
-    service::ready();
-    tokio::select! { biased;
-        () = signals.next() => Ok(()),
-        error = Box::pin(writer::follow(&env, &source, &bucket, &options)) => Err(error.into()),
-    }
 }
 
 async fn drill(url: Option<String>, scratch: &Scratch, bucket: &BucketArgs, connection: &Connection) -> Result<()> {
@@ -218,12 +198,16 @@ async fn drill(url: Option<String>, scratch: &Scratch, bucket: &BucketArgs, conn
     Ok(())
 }
 
-async fn prune(bucket: &Bucket, keep: Duration, is_plan: bool) -> Result<()> {
-    let pruned = prune::prune(&offline()?, bucket, keep, is_plan).await?;
+async fn prune(bucket: &Bucket, keep: Duration, discarded: &[Epoch], is_plan: bool) -> Result<()> {
+    let pruned = prune::prune_discarding(&offline()?, bucket, keep, discarded, is_plan).await?;
     let verb = if is_plan { "would delete" } else { "deleted" };
     let (bases, objects) = (count(pruned.bases, "base"), count(pruned.objects, "other object"));
     println!("{}: {verb} {bases} and {objects}, {}", bucket.url(), HumanBytes(pruned.bytes));
-    print_periods(&pruned.restorable);
+    if pruned.bytes > 0 && bucket.url().contains("://") {
+        println!("a bucket with versioning frees that space only when its noncurrent versions expire");
+    }
+    inspect::print_periods(&pruned.restorable);
+    inspect::print_forks(&pruned.forks);
     Ok(())
 }
 
@@ -238,38 +222,6 @@ async fn forget(url: &str, connection: &Connection) -> Result<()> {
     ensure!(was_known, "the cluster knows no backup in {url}: `beam status` lists its backups");
     println!("the cluster no longer waits for {url}. A writer that still runs makes it known again");
     Ok(())
-}
-
-/// `beam verify-backup` for a continuous backup.
-pub async fn verify(target: &Path, bucket: &BucketArgs) -> Result<()> {
-    let (env, bucket) = (offline()?, bucket.open(text_of(target)?)?);
-    let catalog = Catalog::of_backup(&env, &bucket, None).await?;
-    let progress = ProgressBar::new(0);
-    let report = |read, all| {
-        progress.set_length(all);
-        progress.set_position(read);
-    };
-    let verified = verify::verify(&env, &bucket, &catalog, report).await;
-    progress.finish_and_clear();
-    let verified = verified?;
-    verified.damage.iter().for_each(|damage| println!("{damage}"));
-    ensure!(
-        verified.damage.is_empty(),
-        "{} of {} cannot be read. Delete those, and the objects in bases/ that need them: a writer then repairs the newest version",
-        verified.damage.len(),
-        count(verified.objects, "object")
-    );
-    catalog.check_newest()?;
-    println!("intact: {}", count(verified.objects, "object"));
-    print_periods(&catalog.periods());
-    Ok(())
-}
-
-fn print_periods(periods: &[Restorable]) {
-    periods.iter().for_each(|period| println!("restorable: {period}"));
-    if periods.is_empty() {
-        println!("nothing can be restored yet: the backup has no complete base");
-    }
 }
 
 fn text_of(target: &Path) -> Result<&str> {

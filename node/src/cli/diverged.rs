@@ -61,7 +61,7 @@ async fn find_fork(args: &Args, newest: Version) -> Result<Version> {
     };
     let cluster = topology_at(&args.connection.topology)?.cluster;
     let catalog = Catalog::of_backup(&env, &args.bucket.open(&url)?, Some(&cluster)).await?;
-    let theirs = catalog.epochs.values().next_back().with_context(|| format!("{url} has no entries yet"))?;
+    let theirs = catalog.current().with_context(|| format!("{url} has no entries yet"))?;
 
     let (_, ours) = log.epochs(env.now() + args.connection.limit()).await?;
     let proofs = log.ask_all(&LogProve { places: Vec::new() }, env.now() + ANSWER_WITHIN).await;

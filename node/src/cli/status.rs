@@ -50,7 +50,7 @@ pub fn run(args: Args) -> Result<()> {
             checks(&client),
             quarantined(&client),
             client.past(),
-            client.backups(),
+            client.backup_details(),
             client.config_reports()
         );
         // The findings say why it is unknown.

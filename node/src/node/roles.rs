@@ -210,7 +210,8 @@ impl Service for Roles {
             }
             LogAppend | LogAppendMarked | LogRead | LogTail | LogInfo | LogDiscard | LogStatus | LogChange
             | LogRecover | RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat | LogFollow | LogProve
-            | LogPlace | LogWitness | LogSeal | LogClock | LogStamps | LogBackups | LogBackupNote => {
+            | LogPlace | LogWitness | LogSeal | LogClock | LogStamps | LogBackups | LogBackupNote
+            | LogBackupDetails | LogBackupUpdate => {
                 let running = self.running();
                 let refusal = || running.log_outage.clone().map(|error| futures::future::ready(Err(error)).boxed());
                 running.serve_log(call).or_else(refusal)
@@ -226,7 +227,7 @@ impl Service for Roles {
             | ApiLoad | ApiQueryScoped | ApiUpdateScoped | ApiGraph | ApiMetrics | ApiExplain | ApiQueries
             | ApiPlace | ApiWatchFrom | ApiRetry | ApiProgress | ApiQuarantine | ApiHealth | ApiQueryWith
             | ApiExplainWith | ApiUpdateWith | ApiAddPrefixes | ApiVersion | ApiTransactFor | ApiVersionAt
-            | ApiPast | ApiHistory | ApiDifference | ApiRevert | ApiBackups | ApiIndexes => {
+            | ApiPast | ApiHistory | ApiDifference | ApiRevert | ApiBackups | ApiBackupDetails | ApiIndexes => {
                 self.running().api.as_ref().map(|api| self.calls.observe(call, |call| api.serve(call)))
             }
         };

@@ -54,10 +54,11 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         ViewDifference | ViewEffects | ViewMarks | LogStamps | ViewFragment | ViewSample | ViewLastWrite
         | ViewIndexes | ViewSearch | ViewLanguages => (&[Api], Some(ClientRole::Admin)),
         LogClock => (&[Log], None),
-        LogBackups => (&[Api], Some(ClientRole::Admin)),
+        LogBackups | LogBackupDetails => (&[Api], Some(ClientRole::Admin)),
         // A false report would let the log be truncated, and acknowledge writes that no bucket has.
         LogBackupNote => (&[], Some(ClientRole::Admin)),
-        ApiBackups | ApiIndexes => (&[], Some(ClientRole::Reader)),
+        LogBackupUpdate => (&[Log], Some(ClientRole::Admin)),
+        ApiBackups | ApiBackupDetails | ApiIndexes => (&[], Some(ClientRole::Reader)),
         ApiVersionAt | ApiPast | ApiHistory | ApiDifference => (&[], Some(ClientRole::Reader)),
         // A writer could make the changes of a revert by an update, too.
         ApiTransactFor | ApiRevert => (&[], Some(ClientRole::Writer)),
@@ -192,6 +193,9 @@ mod tests {
         LogBackups     - - A  - - a
         LogBackupNote  - - -  - - a
         ApiBackups     - - -  r w a
+        LogBackupDetails - - A  - - a
+        LogBackupUpdate  L - -  - - a
+        ApiBackupDetails - - -  r w a
         ViewFragment   - - A  - - a
         ViewSample     - - A  - - a
         ViewLanguages  - - A  - - a

@@ -32,6 +32,7 @@ pub mod log;
 pub mod metrics;
 pub mod node;
 pub mod options;
+pub mod ownership;
 pub mod query;
 pub mod raft;
 pub mod scope;
@@ -154,6 +155,9 @@ kinds! {
     LogBackups = 151,
     LogBackupNote = 152,
     ApiBackups = 153,
+    LogBackupDetails = 162,
+    LogBackupUpdate = 163,
+    ApiBackupDetails = 169,
     ViewFragment = 154,
     ViewSample = 155,
     ViewLanguages = 156,

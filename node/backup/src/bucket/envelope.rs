@@ -1,9 +1,12 @@
 //! The bytes of an object.
 //!
 //! ```text
-//! plain       "BEAM" 01 00 | checksum (32)                                  | zstd
-//! encrypted   "BEAM" 01 n  | salt (32) | n × (key id (8), data key (48))    | AES-256-GCM of zstd
+//! plain       "BEAM" 02 00                                               | zstd                | checksum (32)
+//! encrypted   "BEAM" 02 n  | salt (32) | n × (key id (8), data key (48)) | AES-256-GCM of zstd | checksum (32)
 //! ```
+//!
+//! The checksum covers all bytes before it, so damage is never taken for a wrong key or a newer format. Later formats keep it.
+//! Format 1 lacks it: there, a plain object has a checksum of its zstd in the place of the salt.
 //!
 //! Each encrypted object has a random data key. It is stored once for each of the bucket's keys, encrypted with a key that is derived from
 //! that one and the salt. So no key encrypts twice, and all nonces are zero. The checksum and the encryption both cover the object's
@@ -16,7 +19,7 @@ use std::io::Read;
 use zstd::bulk::Compressor;
 
 const MAGIC: &[u8] = b"BEAM";
-const FORMAT: u8 = 1;
+const FORMAT: u8 = 2;
 const WRAPPED_BYTES: usize = 48;
 const RECIPIENT_BYTES: usize = size_of::<KeyId>() + WRAPPED_BYTES;
 
@@ -37,7 +40,9 @@ thread_local! {
 pub enum OpenError {
     /// The keys are not those that it was written with.
     WrongKey(&'static str),
-    /// It is damaged, or needs a newer release.
+    /// It is intact, and needs a newer release.
+    Newer(String),
+    /// It is damaged.
     Unreadable(String),
 }
 
@@ -53,8 +58,7 @@ pub fn seal(keys: &Keys, name: &str, content: &[u8], random: [u8; 64]) -> Vec<u8
         COMPRESSOR.with_borrow_mut(|zstd| zstd.compress(content)).expect("compressing in memory does not fail");
     let mut header = [MAGIC, &[FORMAT, keys.0.len() as u8]].concat();
     if keys.0.is_empty() {
-        header.extend(checksum(name, &packed).as_bytes());
-        return prefixed(header, packed);
+        return framed(name, header, packed);
     }
     let (salt, data_key) = random.split_at(32);
     header.extend(salt);
@@ -63,34 +67,67 @@ pub fn seal(keys: &Keys, name: &str, content: &[u8], random: [u8; 64]) -> Vec<u8
         header.extend(encrypt(&wrapping_key(key, salt), &[], data_key.to_vec()));
     }
     let encrypted = encrypt(data_key, &[&header, name.as_bytes()].concat(), packed);
-    prefixed(header, encrypted)
+    framed(name, header, encrypted)
 }
 
 /// The buffer of compressed bytes has room to spare, so this needs no second one.
-fn prefixed(header: Vec<u8>, mut body: Vec<u8>) -> Vec<u8> {
+fn framed(name: &str, header: Vec<u8>, mut body: Vec<u8>) -> Vec<u8> {
     body.splice(..0, header);
+    body.extend(checksum(name, &body).as_bytes());
     body
+}
+
+/// The parts of an object. A plain one has no salt and no recipients.
+#[derive(Default)]
+struct Envelope<'a> {
+    header: &'a [u8],
+    salt: &'a [u8],
+    recipients: &'a [u8],
+    body: &'a [u8],
+}
+
+/// Splits an object, and checks all that needs no key.
+fn parse<'a>(name: &str, bytes: &'a [u8]) -> Result<Envelope<'a>, OpenError> {
+    let Some([format, recipients, rest @ ..]) = bytes.strip_prefix(MAGIC) else {
+        return Err("is damaged, or no object of a backup".into());
+    };
+    let header_bytes = bytes.len() - rest.len();
+    let rest = match (format, recipients) {
+        (1, 0) => rest.split_first_chunk::<32>().filter(|(sum, body)| checksum(name, body) == **sum).ok_or(DAMAGED)?.1,
+        (1, _) => rest,
+        _ => {
+            let is_intact =
+                |(rest, sum): &(&[u8], &[u8; 32])| checksum(name, &bytes[..header_bytes + rest.len()]) == **sum;
+            rest.split_last_chunk().filter(is_intact).ok_or(DAMAGED)?.0
+        }
+    };
+    if *format > FORMAT {
+        return Err(OpenError::Newer(format!(
+            "has format {format}, and this version of Beam reads formats up to {FORMAT}: use a newer one"
+        )));
+    }
+    if *recipients == 0 {
+        return Ok(Envelope { body: rest, ..Envelope::default() });
+    }
+
+    let (salt, rest) = rest.split_at_checked(32).ok_or(DAMAGED)?;
+    let (recipients, body) = rest.split_at_checked(usize::from(*recipients) * RECIPIENT_BYTES).ok_or(DAMAGED)?;
+    Ok(Envelope { header: &bytes[..header_bytes + salt.len() + recipients.len()], salt, recipients, body })
+}
+
+/// The keys that open an object.
+pub fn keys_of(name: &str, bytes: &[u8]) -> Result<Vec<KeyId>, OpenError> {
+    Ok(parse(name, bytes)?.recipients.chunks(RECIPIENT_BYTES).filter_map(<[u8]>::first_chunk).copied().collect())
 }
 
 /// The content of an object.
 pub fn open(keys: &Keys, name: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError> {
-    let Some([format, recipients, rest @ ..]) = bytes.strip_prefix(MAGIC) else {
-        return Err("is damaged, or no object of a backup".into());
-    };
-    if *format != FORMAT {
-        return Err(OpenError::Unreadable(format!(
-            "has format {format}, and this version of Beam reads format {FORMAT}: use a newer one"
-        )));
+    let Envelope { header, salt, recipients, body } = parse(name, bytes)?;
+    if recipients.is_empty() {
+        let why = "is not encrypted, but a key was given: omit the key, or begin a backup at another URL";
+        return if keys.0.is_empty() { unpack(body) } else { Err(OpenError::WrongKey(why)) };
     }
-    let (first, rest) = rest.split_first_chunk::<32>().ok_or(DAMAGED)?;
-    if *recipients == 0 {
-        if !keys.0.is_empty() {
-            let why = "is not encrypted, but a key was given: omit the key, or begin a backup at another URL";
-            return Err(OpenError::WrongKey(why));
-        }
-        return if checksum(name, rest) == *first { unpack(rest) } else { Err(DAMAGED.into()) };
-    }
-    let (recipients, encrypted) = rest.split_at_checked(usize::from(*recipients) * RECIPIENT_BYTES).ok_or(DAMAGED)?;
+
     let known = recipients.chunks(RECIPIENT_BYTES).find_map(|recipient| {
         let (id, wrapped) = recipient.split_at(size_of::<KeyId>());
         Some((keys.0.iter().find(|key| key.id() == id)?, wrapped))
@@ -99,9 +136,8 @@ pub fn open(keys: &Keys, name: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError>
         true => "is encrypted: name its key file with --key",
         false => "is encrypted with another key: name that key file with --key",
     }))?;
-    let data_key = decrypt(&wrapping_key(key, first), &[], wrapped).ok_or(DAMAGED)?;
-    let header = &bytes[..bytes.len() - encrypted.len()];
-    unpack(&decrypt(&data_key, &[header, name.as_bytes()].concat(), encrypted).ok_or(DAMAGED)?)
+    let data_key = decrypt(&wrapping_key(key, salt), &[], wrapped).ok_or(DAMAGED)?;
+    unpack(&decrypt(&data_key, &[header, name.as_bytes()].concat(), body).ok_or(DAMAGED)?)
 }
 
 fn checksum(name: &str, packed: &[u8]) -> blake3::Hash {
@@ -170,7 +206,7 @@ mod tests {
             for at in 0..sealed.len() {
                 let mut changed = sealed.clone();
                 changed[at] ^= 4;
-                assert!(open(&keys, "a", &changed).is_err(), "byte {at}");
+                assert!(matches!(open(&keys, "a", &changed), Err(OpenError::Unreadable(_))), "byte {at}");
                 assert!(open(&keys, "a", &sealed[..at]).is_err(), "{at} bytes");
             }
         }

@@ -13,6 +13,11 @@ const KEYS_MAX: usize = 8;
 /// Identifies a key, and does not reveal it.
 pub type KeyId = [u8; 8];
 
+/// The id of a key as messages show it.
+pub fn key_name(id: &KeyId) -> String {
+    format!("{:016x}", u64::from_be_bytes(*id))
+}
+
 /// New objects can be read with each of these keys. Without any, they are not encrypted.
 #[derive(Clone, Default)]
 pub struct Keys(pub(super) Vec<Key>);
@@ -44,9 +49,10 @@ impl Keys {
     }
 
     /// The ids of the keys, ascending.
-    pub(crate) fn ids(&self) -> Vec<KeyId> {
+    pub fn ids(&self) -> Vec<KeyId> {
         let mut ids: Vec<KeyId> = self.0.iter().map(Key::id).collect();
         ids.sort_unstable();
+        ids.dedup();
         ids
     }
 }

@@ -14,12 +14,13 @@ mod store;
 #[cfg(test)]
 mod tests;
 
-pub use keys::Keys;
+pub use keys::{KeyId, Keys, key_name};
 pub use meter::Meter;
 pub use store::{Credentials, is_url};
 
 use beam_wire::codec;
 use beam_wire::env::{Env, Watched};
+use beam_wire::message::log::LogIdentity;
 use bytes::Bytes;
 use envelope::OpenError;
 use futures::future::BoxFuture;
@@ -94,7 +95,7 @@ pub enum RequestError {
 /// Why a bucket cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BucketError {
-    /// The URL, the credentials or a key file cannot be used.
+    /// The URL, the credentials, a key file or this release cannot be used.
     #[error("{0}")]
     Settings(String),
     /// The store does not answer, or refuses.
@@ -123,7 +124,7 @@ pub enum BucketError {
         /// What to do, as the rest of a sentence.
         why: &'static str,
     },
-    /// An object is damaged, or needs another release.
+    /// An object is damaged.
     #[error("{object} {why}")]
     Unreadable {
         /// Its URL.
@@ -141,6 +142,7 @@ pub struct Bucket {
     keys: Arc<Keys>,
     meter: Arc<Meter>,
     poll_every: Duration,
+    chosen_log: Option<LogIdentity>,
 }
 
 impl Bucket {
@@ -152,7 +154,14 @@ impl Bucket {
 
     /// A bucket in any store.
     pub fn new(url: &str, objects: Arc<dyn Objects>, keys: Keys) -> Bucket {
-        Bucket { url: url.into(), objects, keys: Arc::new(keys), meter: Arc::default(), poll_every: POLL_EVERY }
+        Bucket {
+            url: url.into(),
+            objects,
+            keys: Arc::new(keys),
+            meter: Arc::default(),
+            poll_every: POLL_EVERY,
+            chosen_log: None,
+        }
     }
 
     /// The same bucket. `meter` counts what the returned handle and its clones move.
@@ -168,6 +177,16 @@ impl Bucket {
     /// See [`Bucket::polled_every`].
     pub fn poll_every(&self) -> Duration {
         self.poll_every
+    }
+
+    /// The same bucket, of which readers see only the objects of one log, if one is given.
+    pub fn of_log(self, chosen_log: Option<LogIdentity>) -> Bucket {
+        Bucket { chosen_log, ..self }
+    }
+
+    /// See [`Bucket::of_log`].
+    pub fn chosen_log(&self) -> Option<LogIdentity> {
+        self.chosen_log
     }
 
     /// Its URL, without a slash at the end; for a directory, the absolute path.
@@ -202,10 +221,20 @@ impl Bucket {
         let bytes = self.download(env, name).await?;
         let (keys, of) = (self.keys.clone(), name.to_owned());
         let opened = env.blocking(move || envelope::open(&keys, &of, &bytes)).await;
-        opened.map_err(|error| match error {
+        opened.map_err(|error| self.not_opened(name, error))
+    }
+
+    /// The keys that open an object.
+    pub(crate) async fn keys_of(&self, env: &Env, name: &str) -> Result<Vec<KeyId>, BucketError> {
+        envelope::keys_of(name, &self.download(env, name).await?).map_err(|error| self.not_opened(name, error))
+    }
+
+    fn not_opened(&self, name: &str, error: OpenError) -> BucketError {
+        match error {
+            OpenError::Newer(why) => BucketError::Settings(format!("{}/{name} {why}", self.url)),
             OpenError::WrongKey(why) => BucketError::WrongKey { object: format!("{}/{name}", self.url), why },
             OpenError::Unreadable(why) => self.unreadable(name, why),
-        })
+        }
     }
 
     /// Reads what [`Bucket::put_value`] wrote.

@@ -1,122 +1,153 @@
-//! Adds the entries of the log to a bucket.
+//! Adds the entries of the log to a bucket, under a claim.
 //!
-//! The archiver reads the log as a view does, and proves that the log has the bucket's last entry. If the log no longer has the next
-//! one, it leaves a gap, and goes on where a new base can begin.
+//! The archiver reads the log as a view does. If the log no longer has the entry after the bucket's last one, the archiver leaves a
+//! gap, and goes on where a new base can begin.
 
-use super::catalog::{Catalog, EpochRecord, Run, Span};
-use super::chunks::{self, CHUNK_BYTES};
-use super::names::{ChunkName, epoch_object};
+use super::catalog::{Catalog, is_setback};
+use super::chunks::{self, CHUNK_BYTES, Stretch};
+use super::names::{ChunkName, Mark};
+use super::owner::{Claim, Continuation};
+use super::uploads::Uploads;
+use super::writer::WriterOptions;
 use super::{ContinuousError, Result};
 use crate::bucket::Bucket;
 use crate::database::Source;
-use crate::write::{self, BackupError};
 use beam_remote::copy::replicas::usable;
 use beam_remote::log::Reader;
 use beam_remote::view::Views;
 use beam_wire::env::Env;
-use beam_wire::message::log::{Entries, Entry, Place, Proposed};
+use beam_wire::message::log::{Entries, Entry, Place};
 use beam_wire::message::view::Served;
-use beam_wire::{CallError, Code, Epoch, LogIndex, Timestamp, Version};
-use futures::future::join_all;
+use beam_wire::{CallError, Code, Epoch, LogIndex, Version};
+use futures::future::OptionFuture;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The shortest time between two chunks that are not full. It bounds the requests that a bucket is billed for.
-const CHUNK_EVERY: Duration = Duration::from_secs(1);
 /// How often a new backup looks whether views have reported their state.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
+/// Over a slow link, the entries that have arrived wait this long for the rest.
+const COLLECT_WITHIN: Duration = Duration::from_secs(1);
 
 /// Reads the log of one epoch, and writes its chunks.
-pub struct Archiver {
-    env: Env,
+pub(super) struct Archiver {
     bucket: Bucket,
-    /// The epoch of the log.
-    pub record: EpochRecord,
-    /// Whether the bucket has `record`.
-    is_recorded: bool,
-    reader: Reader,
+    uploads: Uploads,
+    pub claim: Claim,
+    collector: Collector,
     /// The first entry of the run that it extends or begins.
     pub run_first: LogIndex,
-    /// The last entry of the run that it extends.
-    pub resumed_after: Option<LogIndex>,
+    /// The newest confirmed entry.
+    pub archived: Option<Place>,
+}
+
+/// Reads the entries of the next chunk.
+struct Collector {
+    env: Env,
+    epoch: Epoch,
+    reader: Reader,
     /// The entries that were read, and are not in the bucket yet.
-    waiting: Vec<Entry>,
+    waiting: Stretch,
     /// When the next chunk may begin.
     due: Instant,
-    follow: bool,
+    every: Duration,
 }
 
 impl Archiver {
-    /// Finds out where the backup continues. With `follow`, the archiver waits for new entries.
+    /// Finds out where the backup continues.
     pub async fn start(
         env: &Env,
         source: &Source<impl Views>,
         bucket: &Bucket,
+        options: &WriterOptions,
         catalog: &Catalog,
-        follow: bool,
+        claim: Claim,
     ) -> Result<Archiver> {
-        catalog.check_cluster(bucket, &source.cluster)?;
-        let record = current_epoch(env, source).await?;
-        check_log(bucket, catalog, &record)?;
-        let epoch = record.epoch();
-        let first = write::first(env, &source.log, source.idle).await.map_err(|error| match error {
-            BackupError::Log(error) => error.into(),
-            error => ContinuousError::Interrupted(error.to_string()),
-        })?;
-        let is_recorded = catalog.epochs.contains_key(&epoch);
-        // Chunks of an epoch without its record were added after the bucket was emptied. They are written again, with the record.
-        let is_orphan = |run: &Run| !is_recorded && run.spans.iter().any(|span| span.chunk.epoch == epoch);
-        let runs = catalog.timeline(&record.epochs).runs;
+        let cluster = &claim.cluster;
+        let epoch = cluster.record.epoch();
+        let Continuation { index: end, mark: end_mark, is_doubtful } = claim.continuation;
+        let timeline = catalog.timeline(&cluster.record.epochs);
         // If deleted chunks have cut the newest entries off from their base, the log may still fill the gap.
-        let with_base = runs.iter().rfind(|run| !run.bases.is_empty()).filter(|run| run.last().next() >= first);
-        let run = with_base.or(runs.last()).filter(|run| !is_orphan(run));
-        let resumed_after = run.map(Run::last).filter(|last| last.next() >= first);
-        let (reader, run_first) = match run {
-            Some(run) if resumed_after.is_some() => {
-                let place = place_of(env, bucket, &record, &run.spans[run.spans.len() - 1]).await?;
-                (source.log.resume(place, run.last().next(), follow), run.first())
-            }
-            _ => {
-                let from = beginning(env, source, epoch, first).await?;
-                if let Some(run) = run {
+        let runs = [timeline.restorable(), timeline.runs.last()];
+        let resumed = runs.into_iter().flatten().find(|run| run.last().next() >= cluster.first && !is_doubtful);
+
+        let last = resumed.map_or(end, |run| run.last());
+        let place = cluster.place(last).await?.unwrap_or(Place::of(Version { epoch, index: last }));
+        let (first, before) = match resumed {
+            Some(_) if last == end => (last.next(), end_mark),
+            Some(_) => (last.next(), place.proposed.map_or(Mark::UNKNOWN, Mark::of)),
+            None => {
+                if let Some(last) = timeline.last() {
                     tracing::warn!(
                         "the log no longer has entry {}: the backup has a gap, and needs a new base",
-                        run.last().next()
+                        last.next()
                     );
                 }
-                (source.log.read(Some(epoch), from, follow), from)
+                // A gap keeps a history that may be another one apart.
+                let earliest = if is_doubtful { cluster.first.max(end.next().next()) } else { cluster.first };
+                (beginning(env, source, epoch, earliest).await, Mark::UNKNOWN)
             }
         };
-        let (env, bucket) = (env.clone(), bucket.clone());
+        let reader = match resumed {
+            Some(_) => source.log.resume(place, first, true),
+            None => source.log.read(Some(epoch), first, true),
+        };
+
+        let waiting = Stretch { first, before, entries: Vec::new() };
         Ok(Archiver {
-            due: env.now(),
-            follow,
-            env,
-            bucket,
-            record,
-            is_recorded,
-            reader,
-            run_first,
-            resumed_after,
-            waiting: Vec::new(),
+            bucket: bucket.clone(),
+            uploads: options.uploads.clone(),
+            collector: Collector {
+                env: env.clone(),
+                epoch,
+                reader,
+                waiting,
+                due: env.now(),
+                every: options.upload_every,
+            },
+            run_first: resumed.map_or(first, |run| run.first()),
+            archived: (last < first && !timeline.runs.is_empty()).then_some(place),
+            claim,
         })
     }
 
-    /// Writes the next chunk, and returns its name and size. None at the end of the log, unless it follows.
-    pub async fn next(&mut self) -> Result<Option<(ChunkName, u64)>> {
-        self.collect().await?;
-        if self.waiting.is_empty() {
-            return Ok(None);
+    /// Waits for entries, at most for `patience`, and writes and confirms their chunk. Returns its name and size.
+    pub async fn next(&mut self, patience: Option<Duration>) -> Result<(ChunkName, u64)> {
+        let env = self.collector.env.clone();
+        let stretch = tokio::select! { biased;
+            stretch = self.collector.next() => stretch?,
+            Err(lost) = self.claim.keep() => return Err(lost),
+            Some(()) = OptionFuture::from(patience.map(|patience| env.sleep(patience))) => {
+                return Err(CallError::never(Code::Deadline, "no log node sends its entries: see `beam status`").into());
+            }
+        };
+        let author = self.claim.author();
+        let proposed = chunks::last_proposed(stretch.first, &stretch.entries);
+
+        let bucket =
+            self.uploads.begin(&self.bucket, stretch.entries.iter().map(chunks::bytes_of).sum::<usize>() as u64);
+        // A long upload must not keep the owner from answering. It goes on without the claim, since the next claim can use it.
+        let (chunk, bytes) = tokio::select! { biased;
+            written = chunks::write(&env, &bucket, author, stretch) => written?,
+            Ok(never) = self.claim.keep() => match never {},
+        };
+        self.claim.confirm(&chunk).await?;
+
+        let proposed = proposed.or(self.archived.and_then(|place| place.proposed));
+        let version = Version { epoch: chunk.epoch, index: chunk.last };
+        self.archived = Some(Place { log: Some(author.log), proposed, ..Place::of(version) });
+        Ok((chunk, bytes))
+    }
+}
+
+impl Collector {
+    async fn next(&mut self) -> Result<Stretch> {
+        if self.waiting.entries.is_empty() {
+            self.collect().await?;
         }
+        let stretch = self.waiting.take(before_setback(&self.waiting.entries));
         // The next chunk is about as large. A list that grows would touch twice the memory.
-        let room = Vec::with_capacity(self.waiting.len() * 5 / 4);
-        let entries = std::mem::replace(&mut self.waiting, room);
-        let first = LogIndex(self.reader.position().0 - entries.len() as u64);
-        if !self.is_recorded {
-            self.write_record(first, &entries).await?;
-        }
-        let of = (self.record.log, self.record.epoch());
-        chunks::write(&self.env, &self.bucket, of, first, entries).await.map(Some)
+        self.waiting.entries.reserve(stretch.entries.len() * 5 / 4);
+        Ok(stretch)
     }
 
     /// Waits until a chunk is due, and reads the entries that are committed by then, or else the next one.
@@ -125,122 +156,66 @@ impl Archiver {
     async fn collect(&mut self) -> Result<()> {
         self.env.sleep_until(self.due).await;
         let mut frame = self.read().await?;
-        while frame.as_ref().is_some_and(|frame| frame.entries.is_empty()) {
+        while frame.entries.is_empty() {
             frame = self.read().await?;
         }
-        let Some(goal) = frame.as_ref().map(|frame| frame.committed) else { return Ok(()) };
-        let next_due = self.env.now() + CHUNK_EVERY;
+
+        let goal = frame.committed;
+        let began = self.env.now();
         let mut bytes = 0;
-        while let Some(Entries { entries, .. }) = frame {
-            bytes += entries.iter().map(chunks::bytes_of).sum::<usize>();
-            self.waiting.extend(entries);
+        loop {
+            bytes += frame.entries.iter().map(chunks::bytes_of).sum::<usize>();
+            self.waiting.entries.extend(frame.entries);
             if bytes >= CHUNK_BYTES {
-                break;
+                return Ok(());
             }
-            if self.follow && self.reader.position() > goal {
+            if self.reader.position() > goal {
                 self.reader.suspend();
-                self.due = next_due;
-                break;
+                self.due = began + self.every;
+                return Ok(());
             }
-            // Over a slow link, the entries that have arrived do not wait for the rest.
-            frame = self.env.clone().timeout_at(next_due, self.read()).await.unwrap_or(Ok(None))?;
-        }
-        Ok(())
-    }
-
-    /// The next frame of this epoch.
-    async fn read(&mut self) -> Result<Option<Entries>> {
-        match self.reader.next().await.map_err(|error| self.refusal(error))? {
-            Some(frame) if frame.epoch != self.record.epoch() => {
-                Err(ContinuousError::Interrupted(format!("the log has begun epoch {}", frame.epoch)))
-            }
-            frame => Ok(frame),
+            let Ok(next) = self.env.clone().timeout_at(began + COLLECT_WITHIN, self.read()).await else {
+                return Ok(());
+            };
+            frame = next?;
         }
     }
 
-    /// After a truncation or a recovery, the next start finds the way on. If the log has other entries in this epoch, nothing does.
-    fn refusal(&self, error: CallError) -> ContinuousError {
-        match error.code {
-            Code::WrongEpoch if error.message.contains("another log") => {
-                let why = format!("{error}. Keep this backup, and begin another at a new URL");
-                ContinuousError::OtherLog { url: self.bucket.url().to_owned(), why }
-            }
-            Code::Discarded | Code::WrongEpoch => ContinuousError::Interrupted(error.to_string()),
-            _ => error.into(),
-        }
-    }
-
-    async fn write_record(&mut self, first: LogIndex, entries: &[Entry]) -> Result<()> {
-        // The epoch may be older than this writer.
-        let kept = self.record.epochs.last().map_or(0, |start| start.kept.0);
-        let own = (first.0..).zip(entries).filter(|(index, _)| *index > kept);
-        let began = own.filter_map(|(_, entry)| chunks::time_of(entry)).fold(self.record.began, Timestamp::min);
-        self.record.began = began;
-        let name = epoch_object(self.record.epoch(), began, self.env.random_u64());
-        self.bucket.put_value(&self.env, &name, &self.record).await?;
-        self.is_recorded = true;
-        Ok(())
+    /// The next frame of this epoch. If the log does not go on as it was, the next claim decides what follows.
+    async fn read(&mut self) -> Result<Entries> {
+        let why = match self.reader.next().await {
+            Ok(Some(frame)) if frame.epoch == self.epoch => return Ok(frame),
+            Ok(Some(frame)) => format!("the log has begun epoch {}", frame.epoch),
+            Ok(None) => "the log has ended".to_owned(),
+            Err(error) if matches!(error.code, Code::Discarded | Code::WrongEpoch) => error.to_string(),
+            Err(error) => return Err(error.into()),
+        };
+        Err(ContinuousError::Interrupted(why))
     }
 }
 
-/// The epoch that the log is in, as of now.
-async fn current_epoch(env: &Env, source: &Source<impl Views>) -> Result<EpochRecord> {
-    let (log, deadline) = (&source.log, env.now() + source.idle);
-    let (epoch, epochs) = log.epochs(deadline).await?;
-    let nodes = log.nodes();
-    let proofs =
-        join_all(nodes.iter().map(|at| log.prove(&at.node, Vec::new(), env.now() + source.idle.min(CHUNK_EVERY * 2))))
-            .await;
-    if proofs.iter().all(|proof| proof.as_ref().is_err_and(|error| error.code == Code::UnknownKind)) {
-        let message = "the log nodes are of a release without continuous backups: upgrade them first";
-        return Err(CallError::never(Code::Unsupported, message).into());
-    }
-    let lineage =
-        proofs.into_iter().flatten().filter(|proof| proof.epoch == Some(epoch)).find_map(|proof| proof.lineage);
-    let lineage =
-        lineage.ok_or_else(|| ContinuousError::Interrupted("no log node knows the log's identity yet".into()))?;
-    let began = Timestamp::from_unix(env.unix_time());
-    Ok(EpochRecord { cluster: source.cluster.clone(), log: lineage.log, epochs, began })
-}
-
-/// Refuses a bucket of another log, and one that a restored cluster has continued.
-fn check_log(bucket: &Bucket, catalog: &Catalog, current: &EpochRecord) -> Result<()> {
-    let Some(newest) = catalog.epochs.values().next_back() else { return Ok(()) };
-    let why = if newest.log != current.log {
-        format!("that has log {}, and this cluster log {}. Choose another URL", newest.log, current.log)
-    } else if newest.epoch() > current.epoch() {
-        format!(
-            "a cluster that was restored from it has continued it in epoch {}, and this cluster is in epoch {}. Stop one of the \
-             two, or choose another URL",
-            newest.epoch(),
-            current.epoch()
-        )
-    } else {
-        return Ok(());
+/// The number of entries before the first whose stamp shows that a clock was set back.
+fn before_setback(entries: &[Entry]) -> usize {
+    let mut previous = None;
+    let goes_back = |entry: &Entry| {
+        chunks::time_of(entry)
+            .is_some_and(|time| previous.replace(time).is_some_and(|earlier| is_setback(earlier, time)))
     };
-    Err(ContinuousError::OtherLog { url: bucket.url().to_owned(), why })
-}
-
-/// The place of the last entry of a span.
-async fn place_of(env: &Env, bucket: &Bucket, record: &EpochRecord, span: &Span) -> Result<Place> {
-    let entries = chunks::read(env, bucket, record.log, span).await?;
-    let indexes = (span.first.0..).map(LogIndex);
-    let proposed = indexes.zip(&entries).filter_map(|(index, entry)| Proposed::of(index, entry)).last();
-    Ok(Place { log: Some(record.log), proposed, ..Place::of(Version { epoch: span.chunk.epoch, index: span.last }) })
+    entries.iter().position(goes_back).unwrap_or(entries.len())
 }
 
 /// Where a new run begins: at the oldest verdict checkpoint, since a base of any view needs the entries after that.
-async fn beginning(env: &Env, source: &Source<impl Views>, epoch: Epoch, first: LogIndex) -> Result<LogIndex> {
+async fn beginning(env: &Env, source: &Source<impl Views>, epoch: Epoch, first: LogIndex) -> LogIndex {
     let until = env.now() + source.idle;
     loop {
         let mut views = usable(&source.views.table(), first);
         views.retain(|view| view.status.epoch == Some(epoch));
         if Served::are_everything(views.iter().flat_map(|view| &view.status.serves)) {
-            return Ok(views.iter().map(|view| view.status.checkpoint).min().unwrap_or(first).max(first));
+            return views.iter().map(|view| view.status.checkpoint).min().unwrap_or(first).max(first);
         }
         // Without views, the log is saved from its first entry, for the base that comes when they return.
         if env.now() >= until {
-            return Ok(first);
+            return first;
         }
         env.sleep(LOOK_EVERY).await;
     }

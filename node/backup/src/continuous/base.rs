@@ -3,10 +3,12 @@
 //! The files of a view never change, so a base uploads only those that no earlier base has. That works best if it is taken from the same
 //! views each time, since each replica merges its files in its own way.
 
+use super::catalog::{Parts, list_parts};
 use super::image::{FileRecord, ImageRecord, Manifest, Part, split_among};
-use super::names::{BASES, BaseName, SEGMENTS};
+use super::names::{BASES, BaseName, TWIN, new_id, time_of_id};
 use super::pins::{self, Pin, Root};
-use super::{ContinuousError, Result};
+use super::uploads::Uploads;
+use super::{CLOCK_SKEW_MAX, ContinuousError, Result, now};
 use crate::bucket::Bucket;
 use beam_remote::copy::replicas::usable;
 use beam_remote::view::{Asking, View, Views};
@@ -51,6 +53,9 @@ pub struct BaseWriter<'a, V> {
     pub epoch: Epoch,
     /// The bucket has, or is getting, all entries from this one on.
     pub first: LogIndex,
+    /// The base shares only the parts that were uploaded from this time on; none to share all.
+    pub shares_since: Option<Timestamp>,
+    pub uploads: &'a Uploads,
 }
 
 impl<V: Views> BaseWriter<'_, V> {
@@ -77,9 +82,9 @@ impl<V: Views> BaseWriter<'_, V> {
         let descriptions = try_join_all(described).await.map_err(&mut blame)?;
         let name = self.name(&descriptions)?;
         let mut manifest = self.manifest(&sources, descriptions, name.id);
-        let mut sizes: BTreeMap<String, u64> =
-            bucket.list(env, SEGMENTS, None).await?.into_iter().map(|object| (object.name, object.bytes)).collect();
-        let relies_on = borrow_parts(&mut manifest, &lenders, &sizes);
+        let mut sizes = list_parts(env, bucket).await?;
+        let may_share = |id| self.shares_since.is_none_or(|since| is_uploaded_since(env, id, since));
+        let relies_on = borrow_parts(&mut manifest, &lenders, &sizes, may_share);
 
         let pin = Pin { env, bucket, name, manifest: &manifest };
         pin.write(&relies_on).await?;
@@ -93,7 +98,9 @@ impl<V: Views> BaseWriter<'_, V> {
         }
         let uploaded = pin.hold(try_join_all(uploads)).await.map_err(blame)?.concat();
         pin.hold(archived(name.version)).await?;
-        bucket.put_value(env, &name.object_in(BASES), &manifest).await?;
+        for object in [name.object(), name.object() + TWIN] {
+            bucket.put_value(env, &object, &manifest).await?;
+        }
 
         let uploaded_bytes = uploaded.iter().map(|(_, bytes)| bytes).sum();
         sizes.extend(uploaded);
@@ -101,10 +108,12 @@ impl<V: Views> BaseWriter<'_, V> {
         Ok(Written { name, bytes, uploaded_bytes })
     }
 
-    /// The newest bases and pins whose parts have the bucket's keys, the newest first. A pin may be that of an interrupted base.
+    /// The newest base, and then the newest other bases and pins, if they have the bucket's keys. A pin may be that of an interrupted
+    /// base. The newest base comes first, because it may have replaced damaged parts.
     async fn lenders(&self) -> Result<Vec<(Root, Manifest)>> {
         let mut roots = pins::roots(self.env, self.bucket).await?;
-        roots.sort_by_key(|(folder, name)| (name.time, *folder == BASES));
+        let newest = roots.iter().rfind(|(folder, name)| *folder == BASES && name.version.epoch <= self.epoch).copied();
+        roots.sort_by_key(|root| (Some(*root) == newest, root.1));
         let complete: BTreeSet<u64> =
             roots.iter().filter(|(folder, _)| *folder == BASES).map(|(_, base)| base.id).collect();
         roots.retain(|(folder, name)| *folder == BASES || !complete.contains(&name.id));
@@ -113,6 +122,7 @@ impl<V: Views> BaseWriter<'_, V> {
             match pins::manifest_of(self.env, self.bucket, &root).await {
                 Ok(Some(manifest)) if manifest.keys == self.bucket.keys().ids() => lenders.push((root, manifest)),
                 Ok(_) => {}
+                Err(error) if error.is_wrong_key() => {}
                 Err(error) if error.is_transient() => return Err(error),
                 Err(error) => tracing::warn!("the new base shares no files with this one: {error}"),
             }
@@ -161,11 +171,11 @@ impl<V: Views> BaseWriter<'_, V> {
             return Err(ContinuousError::Interrupted(why.into()));
         }
         Ok(BaseName {
-            time: Timestamp::from_unix(self.env.unix_time()),
+            time: now(self.env),
             version: Version { epoch: self.epoch, index: applied().max().unwrap_or_default() },
             after: descriptions.iter().map(|description| description.needs_log_after).min().unwrap_or_default(),
             has_times: progress().flat_map(|progress| &progress.rules).any(|rules| rules.format >= STAMP_FORMAT),
-            id: self.env.random_u64(),
+            id: new_id(self.env),
         })
     }
 
@@ -183,17 +193,25 @@ impl<V: Views> BaseWriter<'_, V> {
 
     /// Copies parts from a view to the bucket. Returns their names and sizes.
     async fn upload(&self, view: &View, parts: Vec<(&FileRecord, Part)>) -> Result<Vec<(String, u64)>> {
-        let uploads: Vec<_> = parts.into_iter().map(|(file, part)| self.upload_part(view, file, part)).collect();
+        let blocks = parts.iter().flat_map(|(file, part)| part.blocks.clone().map(|block| file.hashes.block(block)));
+        let bucket = self.uploads.begin(self.bucket, blocks.map(|block| block.end - block.start).sum());
+        let uploads: Vec<_> =
+            parts.into_iter().map(|(file, part)| self.upload_part(&bucket, view, file, part)).collect();
         stream::iter(uploads).buffered(PARTS_IN_FLIGHT).try_collect().await
     }
 
-    async fn upload_part(&self, view: &View, file: &FileRecord, part: Part) -> Result<(String, u64)> {
+    async fn upload_part(&self, bucket: &Bucket, view: &View, file: &FileRecord, part: Part) -> Result<(String, u64)> {
         let file = (&file.hashes, file.hashes.id());
         let blocks: Vec<_> = part.blocks.map(|block| fetch_block(self.env, self.views, view, file, block)).collect();
         let blocks: Vec<_> = stream::iter(blocks).buffered(BLOCKS_IN_FLIGHT).try_collect().await?;
-        let bytes = self.bucket.put(self.env, &part.object, blocks.concat()).await?;
+        let bytes = bucket.put(self.env, &part.object, blocks.concat()).await?;
         Ok((part.object, bytes))
     }
+}
+
+/// Whether the part with an id was uploaded from some time on. A time in the future is that of a wrong clock, or of format 1.
+pub fn is_uploaded_since(env: &Env, id: u64, since: Timestamp) -> bool {
+    (since..=now(env).after(CLOCK_SKEW_MAX)).contains(&time_of_id(id))
 }
 
 /// Adds the node of a view to an error.
@@ -205,13 +223,20 @@ async fn of_node<T>(
 }
 
 /// Makes a manifest name the parts that the bucket has already. Returns the roots that keep them.
-fn borrow_parts(manifest: &mut Manifest, lenders: &[(Root, Manifest)], existing: &BTreeMap<String, u64>) -> Vec<Root> {
+fn borrow_parts(
+    manifest: &mut Manifest,
+    lenders: &[(Root, Manifest)],
+    existing: &Parts,
+    may_share: impl Fn(u64) -> bool,
+) -> Vec<Root> {
     let mut offers = BTreeMap::new();
     for (root, lender) in lenders {
         for file in lender.files() {
             let id = file.hashes.id();
-            for (number, _) in file.parts().iter().enumerate().filter(|(_, part)| existing.contains_key(&part.object)) {
-                offers.entry((id, number)).or_insert((*root, file.parts[number]));
+            for (number, (part, offered)) in file.parts().iter().zip(&file.parts).enumerate() {
+                if existing.contains_key(&part.object) && may_share(*offered) {
+                    offers.entry((id, number)).or_insert((*root, *offered));
+                }
             }
         }
     }

@@ -8,20 +8,32 @@
 //!             base                   base           base
 //! epoch 9   |--- run ---|   gap   |------- run ------+----------------|     restored to the middle of the second run
 //! ```
+//!
+//! The highest [claim](super::owner) decides which epoch is the current one, and where each epoch ends.
 
+mod bases;
+mod find;
+mod load;
 #[cfg(test)]
 mod tests;
+mod timeline;
+mod times;
 
-use super::names::{BASES, BaseName, ChunkName, EPOCHS, LOG, epoch_of};
-use super::{ContinuousError, Result, chunks};
-use crate::bucket::Bucket;
-use beam_wire::env::Env;
+pub(super) use bases::{Parts, list_bases, list_parts};
+pub use find::{Goal, Point};
+pub use load::newest_version;
+pub use timeline::{Run, Span, Timeline};
+pub(super) use times::is_setback;
+
+use super::names::{BaseName, ChunkName, Mark, SignName};
+use super::{ContinuousError, Result};
+use crate::bucket::{BucketError, KeyId};
 use beam_wire::message::log::{EpochStart, LogIdentity, shared_up_to};
 use beam_wire::{Epoch, LogIndex, Name, Timestamp, Version};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// What a bucket says of an epoch. It is written before the first chunk of that epoch.
+/// What a bucket says of an epoch. The record is in `epochs/`, and in each sign of life.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EpochRecord {
     /// The cluster.
@@ -41,6 +53,15 @@ impl EpochRecord {
     }
 }
 
+/// What follows an [`EpochRecord`] in its object, from format 2 on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct RecordNotes {
+    /// The keys of the writer.
+    pub keys: Vec<KeyId>,
+    /// The epochs whose newest entries `--take-over` has skipped.
+    pub overruled: BTreeSet<Epoch>,
+}
+
 /// The objects of a backup, but for its segments.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
@@ -50,293 +71,141 @@ pub struct Catalog {
     pub chunks: BTreeMap<ChunkName, u64>,
     /// The bases, the oldest first.
     pub bases: Vec<BaseName>,
+    pub(super) signs: BTreeSet<SignName>,
+    /// The highest claim in `owner/`.
+    pub(super) claimed: u64,
+    /// The notes of the newest record of each epoch.
+    pub(super) notes: BTreeMap<Epoch, RecordNotes>,
+    /// The epochs and keys of the intact objects of format 2 in `epochs/`.
+    pub(super) recorded: BTreeSet<(Epoch, Vec<KeyId>)>,
+    /// The records that are damaged, or have other keys.
+    pub(super) unread: Vec<(Epoch, BucketError)>,
 }
 
-/// The entries and bases of one epoch's history.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Timeline {
-    /// In order.
-    pub runs: Vec<Run>,
-}
-
-/// Entries without a gap.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Run {
-    /// In order; at least one.
-    pub spans: Vec<Span>,
-    /// The bases that these entries continue, the oldest first.
-    pub bases: Vec<BaseName>,
-}
-
-/// Some entries of a chunk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Span {
-    /// The chunk.
-    pub chunk: ChunkName,
-    /// The size of the whole chunk in the bucket.
-    pub bytes: u64,
-    /// The first of them.
-    pub first: LogIndex,
-    /// The last of them.
-    pub last: LogIndex,
-}
-
-/// What is to be restored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Goal {
-    /// The newest version.
-    Latest,
-    /// An index of an epoch, by default of the newest one.
-    Index(Option<Epoch>, LogIndex),
-    /// The database as it was at a time.
-    Time(Timestamp),
-}
-
-/// A version that can be restored, and how.
-#[derive(Clone, Debug)]
-pub struct Point {
-    /// The epoch in whose history it is.
-    pub record: EpochRecord,
-    /// The entries around it.
-    pub run: Run,
-    /// The newest base at or before it.
-    pub base: BaseName,
-    /// Its last entry.
-    pub index: LogIndex,
-}
-
-impl Span {
-    /// All entries of a chunk of this size.
-    pub(super) fn whole(chunk: ChunkName, bytes: u64) -> Span {
-        Span { chunk, bytes, first: chunk.first, last: chunk.last }
-    }
-}
-
-impl Point {
-    /// Its version.
-    pub fn version(&self) -> Version {
-        Version { epoch: self.record.epoch(), index: self.index }
-    }
+/// The newest entry of an epoch. The greatest head is that of the current epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Head {
+    pub claim: u64,
+    pub version: Version,
+    pub mark: Mark,
 }
 
 impl Catalog {
-    /// Lists a bucket. Objects with other names are ignored.
-    pub async fn load(env: &Env, bucket: &Bucket) -> Result<Catalog> {
-        // The reverse of the order in which they are written, so that nothing in the catalog lacks what it rests on.
-        let bases = list_bases(env, bucket, BASES).await?;
-        let mut catalog = Catalog { bases, ..Catalog::default() };
-        catalog.add_chunks(env, bucket, LOG, None).await?;
-        catalog.add_epochs(env, bucket).await?;
-        Ok(catalog)
+    /// The epoch that a restore without a goal continues.
+    pub fn current(&self) -> Option<&EpochRecord> {
+        self.epochs.get(&self.newest()?.epoch)
     }
 
-    /// As [`Catalog::load`], and fails unless the bucket has a backup; with a `cluster`, one of that cluster.
-    pub async fn of_backup(env: &Env, bucket: &Bucket, cluster: Option<&Name>) -> Result<Catalog> {
-        let catalog = Catalog::load(env, bucket).await?;
-        if catalog.epochs.is_empty() {
-            return Err(ContinuousError::Empty { url: bucket.url().to_owned() });
+    /// The newest entry of the current epoch.
+    pub fn newest(&self) -> Option<Version> {
+        self.head().map(|head| head.version)
+    }
+
+    pub(super) fn head(&self) -> Option<Head> {
+        self.heads().into_values().max()
+    }
+
+    /// An epoch ends where its highest claim says. A chunk of a lower claim beyond that was never confirmed.
+    pub(super) fn heads(&self) -> BTreeMap<Epoch, Head> {
+        let of_signs = self.signs.iter().map(|sign| Head { claim: sign.claim, version: sign.version, mark: sign.mark });
+        let of_chunks = self.chunks.keys().map(|chunk| Head {
+            claim: chunk.claim(),
+            version: Version { epoch: chunk.epoch, index: chunk.last },
+            mark: chunk.mark_after(),
+        });
+        let mut heads = BTreeMap::new();
+        for head in of_signs.chain(of_chunks.clone()) {
+            heads.entry(head.version.epoch).and_modify(|best| *best = head.max(*best)).or_insert(head);
         }
-        cluster.map_or(Ok(()), |cluster| catalog.check_cluster(bucket, cluster))?;
-        Ok(catalog)
-    }
-
-    /// Adds the chunks of an epoch that have entries after an index.
-    pub(super) async fn add_chunks_after(&mut self, env: &Env, bucket: &Bucket, after: Version) -> Result<()> {
-        let after_name = ChunkName::before(after.epoch, after.index.next());
-        self.add_chunks(env, bucket, &ChunkName::folder(after.epoch), Some(&after_name)).await
-    }
-
-    async fn add_chunks(&mut self, env: &Env, bucket: &Bucket, folder: &str, after: Option<&str>) -> Result<()> {
-        let listed = bucket.list(env, folder, after).await?;
-        self.chunks.extend(listed.iter().filter_map(|object| Some((ChunkName::parse(&object.name)?, object.bytes))));
-        Ok(())
-    }
-
-    /// Adds the epochs that it does not have yet.
-    pub(super) async fn add_epochs(&mut self, env: &Env, bucket: &Bucket) -> Result<()> {
-        let known: Vec<Epoch> = self.epochs.keys().copied().collect();
-        for object in bucket.list(env, EPOCHS, None).await? {
-            let Some(epoch) = epoch_of(&object.name).filter(|epoch| !known.contains(epoch)) else { continue };
-            let record: EpochRecord = bucket.get_value(env, &object.name).await?;
-            if let Some(other) = self.epochs.values().find(|other| other.log != record.log) {
-                let why = format!(
-                    "is of log {}, and other objects of log {}: two databases were backed up here",
-                    record.log, other.log
-                );
-                return Err(bucket.unreadable(&object.name, why).into());
-            }
-            self.epochs.entry(epoch).or_insert(record);
+        // A writer of format 1 confirms without a claim, also beside a newer writer.
+        for head in of_chunks.filter(|head| head.claim == 0) {
+            heads.entry(head.version.epoch).and_modify(|best| *best = Head { claim: best.claim, ..head }.max(*best));
         }
-        Ok(())
+        heads
     }
 
-    pub(super) fn check_cluster(&self, bucket: &Bucket, wanted: &Name) -> Result<()> {
-        match self.epochs.values().find(|record| record.cluster != *wanted) {
-            None => Ok(()),
-            Some(record) => {
-                let (url, found) = (bucket.url().to_owned(), record.cluster.clone());
-                Err(ContinuousError::OtherCluster { url, found, wanted: wanted.clone() })
-            }
-        }
+    /// The epochs in the order in which they were last the current one.
+    pub fn succession(&self) -> Vec<&EpochRecord> {
+        let heads = BTreeSet::from_iter(self.heads().into_values());
+        heads.iter().filter_map(|head| self.epochs.get(&head.version.epoch)).collect()
     }
 
-    /// The history of the last of some epochs, as far as the bucket has it.
-    ///
-    /// Where chunks overlap, it takes the one that reaches furthest, so a combined chunk replaces its small ones.
-    pub fn timeline(&self, epochs: &[EpochStart]) -> Timeline {
-        let shared = |(chunk, bytes): (&ChunkName, &u64)| {
-            let last = shared_up_to(epochs, chunk.epoch)?.min(chunk.last);
-            (chunk.first <= last).then_some(Span { chunk: *chunk, bytes: *bytes, first: chunk.first, last })
-        };
-        let mut spans: Vec<Span> = self.chunks.iter().filter_map(shared).collect();
-        spans.sort_by_key(|span| span.first);
-        let mut spans = spans.into_iter().peekable();
-        let mut runs: Vec<Run> = Vec::new();
-        while let Some(begin) = spans.peek().map(|span| span.first) {
-            let end = runs.last().map(Run::last).filter(|end| begin <= end.next());
-            let first = end.map_or(begin, LogIndex::next);
-            let candidates = std::iter::from_fn(|| spans.next_if(|span| span.first <= first));
-            let Some(best) = candidates.filter(|span| span.last >= first).max_by_key(|span| span.last) else {
-                continue;
+    /// The newest version of each branch that has grown beside the current one. No restore has chosen to skip its entries.
+    pub fn forks(&self) -> Vec<Version> {
+        let Some(current) = self.current() else { return Vec::new() };
+        let is_fork = |version: &Version| {
+            let Some(record) = self.epochs.get(&version.epoch) else { return false };
+            let shared = shared_up_to(&current.epochs, version.epoch);
+            let own = self.chunks.keys().filter(|chunk| chunk.epoch == version.epoch && Some(chunk.last) > shared);
+
+            let is_overruled = self.notes.values().any(|notes| notes.overruled.contains(&version.epoch));
+            // Writers of format 1 went on beside a successor, which only their times show.
+            let successor = self.epochs.values().find(|later| later.epoch() > version.epoch);
+            let is_late = |chunk: &ChunkName| {
+                chunk.link.is_none() && successor.is_some_and(|successor| chunk.time > Some(successor.began))
             };
-            match runs.last_mut().filter(|_| end.is_some()) {
-                Some(run) => run.spans.push(Span { first, ..best }),
-                None => runs.push(Run { spans: vec![best], bases: Vec::new() }),
-            }
-        }
-        for run in &mut runs {
-            let is_shared = |base: &BaseName| shared_up_to(epochs, base.version.epoch) >= Some(base.version.index);
-            let is_continued = |base: &BaseName| run.first() <= base.after.next() && base.version.index <= run.last();
-            run.bases = self.bases.iter().copied().filter(|base| is_shared(base) && is_continued(base)).collect();
-        }
-        Timeline { runs }
-    }
-
-    /// Finds a goal. The error says what can be restored instead.
-    pub async fn find(&self, env: &Env, bucket: &Bucket, goal: Goal) -> Result<Point> {
-        let refusal = |what: String| {
-            let periods = self.periods();
-            let instead = match periods.is_empty() {
-                true => "It has no complete base yet".to_owned(),
-                false => {
-                    format!("It has {}", periods.iter().map(ToString::to_string).collect::<Vec<_>>().join(", and "))
-                }
-            };
-            ContinuousError::NotRestorable(format!("{what} cannot be restored from {}. {instead}", bucket.url()))
+            own.into_iter().any(|chunk| is_overruled || is_late(chunk))
+                && self.timeline(&record.epochs).restorable().is_some_and(|run| Some(run.last()) > shared)
         };
-        let mut newest_first = self.epochs.values().rev();
-        match goal {
-            Goal::Latest => {
-                let end = |record: &EpochRecord| {
-                    let run = self.timeline(&record.epochs).runs.into_iter().rfind(|run| !run.bases.is_empty())?;
-                    let index = run.last();
-                    run.point(record, index)
-                };
-                newest_first.find_map(end).ok_or_else(|| refusal("the database".into()))
-            }
-            Goal::Index(epoch, index) => {
-                let record = newest_first.find(|record| epoch.is_none_or(|epoch| epoch == record.epoch()));
-                let point = record.and_then(|record| self.timeline(&record.epochs).point(record, index));
-                let epoch = epoch.map(|epoch| format!("{epoch}.")).unwrap_or_default();
-                point.ok_or_else(|| refusal(format!("version {epoch}{index}")))
-            }
-            Goal::Time(time) => {
-                let record = newest_first.find(|record| record.began <= time).or(self.epochs.values().next());
-                let point = match record {
-                    Some(record) => self.at_time(env, bucket, record, time).await?,
-                    None => None,
-                };
-                let point = point.ok_or_else(|| refusal(format!("the state at {time}")))?;
-                if !point.base.has_times {
-                    return Err(ContinuousError::NotRestorable(format!(
-                        "the entries around {time} have no times, because the cluster was not upgraded to command format 3: name \
-                         a version instead"
-                    )));
-                }
-                Ok(point)
-            }
-        }
+        self.heads().into_values().map(|head| head.version).filter(is_fork).collect()
     }
 
-    /// The version before the first entry with a later time.
-    async fn at_time(
-        &self,
-        env: &Env,
-        bucket: &Bucket,
-        record: &EpochRecord,
-        time: Timestamp,
-    ) -> Result<Option<Point>> {
-        let timeline = self.timeline(&record.epochs);
-        // Before a run is known to have begun, its base may have later entries, or a gap may hide some.
-        let mut found = None;
-        for run in &timeline.runs {
-            let mut has_begun = run.bases.iter().any(|base| base.time <= time);
-            let mut later = None;
-            for span in &run.spans {
-                if span.chunk.time <= Some(time) {
-                    has_begun |= span.chunk.time.is_some();
-                    continue;
-                }
-                let entries = chunks::read(env, bucket, record.log, span).await?;
-                let mut times =
-                    (span.first.0..).zip(&entries).filter_map(|(at, entry)| Some((at, chunks::time_of(entry)?)));
-                has_begun |= times.clone().next().is_some_and(|(_, first)| first <= time);
-                later = times.find(|(_, stamp)| *stamp > time).map(|(at, _)| at);
-                if later.is_some() {
-                    break;
-                }
-            }
-            if !has_begun {
-                continue;
-            }
-            let is_last = timeline.runs.last() == Some(run);
-            let index = later.map(|at| LogIndex(at.saturating_sub(1))).or(is_last.then(|| run.last()));
-            found = index.and_then(|index| run.clone().point(record, index));
-            if later.is_some() {
-                break;
-            }
-        }
-        Ok(found)
+    /// Fails if two branches have both grown, and no claim has decided between them.
+    pub fn check_decided(&self) -> Result<()> {
+        let unclaimed = self.head().filter(|head| head.claim == 0);
+        let Some((head, fork)) = unclaimed.and_then(|head| Some((head.version, self.forks().pop()?))) else {
+            return Ok(());
+        };
+        Err(ContinuousError::NotRestorable(format!(
+            "two clusters have extended this backup at once, up to versions {fork} and {head}. Choose one of these with \
+             --to, or run `beam backup URL --take-over` in the cluster that is to own it"
+        )))
     }
 
-    /// Fails if the newest entries lie beyond a gap, and have no base: the newest version that can be restored is then an older one.
+    /// Fails unless a restore without a goal gives the newest entry.
     pub fn check_newest(&self) -> Result<()> {
-        let newest = self.epochs.values().next_back();
-        match &newest.map(|record| self.timeline(&record.epochs).runs).unwrap_or_default()[..] {
-            [.., before, last] if last.bases.is_empty() => Err(ContinuousError::NotRestorable(format!(
-                "the backup lacks the entries {} to {}, so the newer ones, up to {}, cannot be restored. A writer that follows the \
-                 cluster repairs that",
-                before.last().next(),
-                last.first().0 - 1,
-                last.last()
-            ))),
-            _ => Ok(()),
+        self.check_decided()?;
+        let Some((record, newest)) = self.current().zip(self.newest()) else { return Ok(()) };
+        let timeline = self.timeline(&record.epochs);
+        let Some(end) = timeline.restorable().map(Run::last).filter(|end| *end < newest.index) else { return Ok(()) };
+
+        let next_run = timeline.runs.iter().find(|run| run.first() > end);
+        Err(ContinuousError::NotRestorable(format!(
+            "the backup lacks the entries {} to {}, so its newest version, {newest}, cannot be restored. A writer that \
+             follows the cluster repairs that",
+            end.next(),
+            next_run.map_or(newest.index.0, |run| run.first().0 - 1),
+        )))
+    }
+
+    /// As [`Catalog::check_newest`], but accepts a gap that a writer has left because the log was truncated. The entries after
+    /// such a gap count as archived only once they have a base.
+    pub fn check_archived(&self) -> Result<()> {
+        let runs = self.current().map(|record| self.timeline(&record.epochs).runs).unwrap_or_default();
+        let mut without_base = runs.iter().rev().take_while(|run| run.bases.is_empty()).peekable();
+        let is_deliberate = |run: &Run| run.spans[0].chunk.link.is_some_and(|link| !link.before.is_known());
+        if without_base.peek().is_some() && without_base.all(is_deliberate) {
+            return Ok(());
         }
+        self.check_newest()
     }
 
     /// All that can be restored, the oldest first. Of each epoch, only the runs that have its own entries are listed.
     pub fn periods(&self) -> Vec<Restorable> {
         let mut periods = Vec::new();
-        for record in self.epochs.values() {
+        for record in self.succession() {
+            let epoch = record.epoch();
             for run in self.timeline(&record.epochs).runs {
-                let Some(oldest) = run.bases.iter().min_by_key(|base| base.version.index) else { continue };
-                if run.spans.iter().any(|span| span.chunk.epoch == record.epoch()) {
-                    let (epoch, from) = (record.epoch(), oldest.time);
-                    let to = run.time().unwrap_or_default().max(run.bases.last().map_or(from, |base| base.time));
+                let Some((oldest, newest)) = run.bases.first().zip(run.bases.last()) else { continue };
+                if run.spans.iter().any(|span| span.chunk.epoch == epoch) {
+                    let to = run.time().unwrap_or_default().max(newest.time);
+                    let from = oldest.time.min(to);
                     periods.push(Restorable { epoch, first: oldest.version.index, last: run.last(), from, to });
                 }
             }
         }
         periods
     }
-}
-
-/// The bases or pins of a bucket, the oldest first.
-pub(super) async fn list_bases(env: &Env, bucket: &Bucket, folder: &str) -> Result<Vec<BaseName>> {
-    let listed = bucket.list(env, folder, None).await?;
-    let mut bases: Vec<BaseName> = listed.iter().filter_map(|object| BaseName::parse(&object.name, folder)).collect();
-    bases.sort_unstable();
-    Ok(bases)
 }
 
 /// Versions that can all be restored.
@@ -358,48 +227,5 @@ impl std::fmt::Display for Restorable {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Restorable { epoch, first, last, from, to } = self;
         write!(f, "versions {epoch}.{first} to {epoch}.{last}, from {from} to {to}")
-    }
-}
-
-impl Timeline {
-    /// The last entry.
-    pub fn last(&self) -> Option<LogIndex> {
-        self.runs.last().map(Run::last)
-    }
-
-    /// The entries from an index to the end of their chunk.
-    pub(super) fn span_from(&self, index: LogIndex) -> Option<Span> {
-        self.runs.iter().find_map(|run| run.span_from(index))
-    }
-
-    pub(super) fn point(self, record: &EpochRecord, index: LogIndex) -> Option<Point> {
-        self.runs.into_iter().find_map(|run| run.point(record, index))
-    }
-}
-
-impl Run {
-    /// Its first entry.
-    pub fn first(&self) -> LogIndex {
-        self.spans[0].first
-    }
-
-    /// Its last entry.
-    pub fn last(&self) -> LogIndex {
-        self.spans[self.spans.len() - 1].last
-    }
-
-    /// The time of its newest transaction.
-    pub fn time(&self) -> Option<Timestamp> {
-        self.spans.iter().filter(|span| span.last == span.chunk.last).filter_map(|span| span.chunk.time).max()
-    }
-
-    pub(super) fn span_from(&self, index: LogIndex) -> Option<Span> {
-        let span = self.spans.get(self.spans.partition_point(|span| span.last < index))?;
-        (span.first <= index).then_some(Span { first: index, ..*span })
-    }
-
-    fn point(self, record: &EpochRecord, index: LogIndex) -> Option<Point> {
-        let base = *self.bases.iter().rfind(|base| base.version.index <= index).filter(|_| index <= self.last())?;
-        Some(Point { record: record.clone(), run: self, base, index })
     }
 }

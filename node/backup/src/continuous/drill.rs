@@ -1,4 +1,4 @@
-//! Proves that a backup restores the live data.
+//! Proves that a backup restores the live data, in a restore without a goal.
 //!
 //! The views of the cluster report their checksums at a version that the bucket has. Each image of the newest base is then restored into a
 //! scratch directory, one at a time, and brought to that version with the bucket's entries. Its checksums must be those of the live views,
@@ -8,9 +8,10 @@ use super::catalog::{Catalog, Goal, Point, Timeline};
 use super::chunks::ChunkReader;
 use super::image::{ImageRecord, Manifest};
 use super::names::BASES;
+use super::owner::{Cluster, check_history};
 use super::restore::{ViewTarget, fetch_image, pinned, remove};
 use super::{ContinuousError, Result};
-use crate::bucket::{Bucket, BucketError};
+use crate::bucket::Bucket;
 use crate::database::Source;
 use beam_control::verify::compare::{ViewChecksums, compare};
 use beam_remote::log::RemoteLog;
@@ -21,7 +22,7 @@ use beam_view::storage::StoreOptions;
 use beam_view::verdicts::checkpoint;
 use beam_wire::env::Env;
 use beam_wire::message::backup::{DrillReport, LogBackupNote};
-use beam_wire::message::log::Entries;
+use beam_wire::message::log::{Entries, shared_up_to};
 use beam_wire::message::view::{Served, ViewVerify, ViewVerifyReply};
 use beam_wire::{Code, LogIndex, Name, Timestamp, Version};
 use futures::future::join_all;
@@ -97,9 +98,7 @@ pub async fn report(env: &Env, log: &RemoteLog, bucket: &Bucket, outcome: &Resul
     let outcome = match outcome {
         Ok(drilled) => Ok(drilled.slowest()),
         Err(error @ ContinuousError::Differs(_)) => Err(error.to_string()),
-        Err(ContinuousError::Bucket(error @ (BucketError::Missing { .. } | BucketError::Unreadable { .. }))) => {
-            Err(error.to_string())
-        }
+        Err(error) if error.is_damage() => Err(error.to_string()),
         Err(_) => return None,
     };
     let report = DrillReport { time: Timestamp::from_unix(env.unix_time()), outcome };
@@ -123,11 +122,13 @@ async fn live_checksums(
     let mut waiting: Option<(Version, Vec<ViewChecksums>)> = None;
     loop {
         let catalog = Catalog::of_backup(env, bucket, Some(&source.cluster)).await?;
+        check_own(env, source, bucket, &catalog).await?;
         catalog.check_newest()?;
         let latest = catalog.find(env, bucket, Goal::Latest).await?;
         if let Some((version, checksums)) = waiting.take_if(|(version, _)| *version <= latest.version()) {
-            if let Ok(point) = catalog.find(env, bucket, Goal::Index(Some(version.epoch), version.index)).await {
-                return Ok((point, checksums));
+            // A newer base is the one that a restore would use, so the views are asked again.
+            if version.epoch == latest.version().epoch && latest.base.version.index <= version.index {
+                return Ok((Point { index: version.index, ..latest }, checksums));
             }
         } else if waiting.is_none() {
             if let Some(checksums) = checksums_at(env, &source.views, latest.version()).await {
@@ -150,6 +151,21 @@ async fn live_checksums(
             }));
         }
         env.sleep(LOOK_EVERY).await;
+    }
+}
+
+/// Fails unless the log has the backup's newest entry. Checksums at an earlier version would prove nothing about a restore.
+async fn check_own(env: &Env, source: &Source<impl Views>, bucket: &Bucket, catalog: &Catalog) -> Result<()> {
+    let cluster = Cluster::ask(env, &source.log, &source.cluster, bucket.url(), source.idle).await?;
+    check_history(env, bucket, catalog, &cluster).await.map_err(|error| match error {
+        ContinuousError::Refused { refusal, .. } => ContinuousError::Differs(refusal.why),
+        error => error,
+    })?;
+    match catalog.newest().filter(|newest| shared_up_to(&cluster.record.epochs, newest.epoch) < Some(newest.index)) {
+        Some(newest) => {
+            Err(ContinuousError::Differs(format!("a restore gives version {newest}, which this cluster does not have")))
+        }
+        None => Ok(()),
     }
 }
 

@@ -1,9 +1,11 @@
 //! Why a continuous backup cannot be written or read.
 
 use crate::bucket::BucketError;
+use beam_control::health::refusal_choices;
 use beam_log::storage::error::StoreError;
 use beam_view::ViewError;
 use beam_view::storage::{OpenError, StorageError};
+use beam_wire::message::ownership::BackupRefusal;
 use beam_wire::{CallError, Name};
 
 /// See the top of this file.
@@ -49,6 +51,14 @@ pub enum ContinuousError {
         /// How the two differ, and what to do.
         why: String,
     },
+    /// The cluster may not extend the backup.
+    #[error("this cluster does not own the backup in {url}: {}\n{}", refusal.why, refusal_choices(url, refusal.kind))]
+    Refused {
+        /// Its URL.
+        url: String,
+        /// Why, and what follows.
+        refusal: BackupRefusal,
+    },
     /// The backup does not have the version. The message says which ones it has.
     #[error("{0}")]
     NotRestorable(String),
@@ -75,6 +85,16 @@ impl ContinuousError {
             ContinuousError::Interrupted(_) => true,
             _ => false,
         }
+    }
+
+    /// Whether an object is missing or damaged. One that needs another key or release is neither.
+    pub fn is_damage(&self) -> bool {
+        matches!(self, ContinuousError::Bucket(BucketError::Missing { .. } | BucketError::Unreadable { .. }))
+    }
+
+    /// Whether an object was written with other keys.
+    pub fn is_wrong_key(&self) -> bool {
+        matches!(self, ContinuousError::Bucket(BucketError::WrongKey { .. }))
     }
 
     /// Whether a disk of this node has failed, or is full.

@@ -1,7 +1,8 @@
 //! What a base consists of: images of views, whose files are in the bucket in parts.
 
-use super::Result;
-use super::names::{BaseName, part_object};
+use super::catalog::Parts;
+use super::names::{BASES, BaseName, TWIN, part_object};
+use super::{ContinuousError, Result};
 use crate::bucket::Bucket;
 use beam_view::storage::LAYOUT;
 use beam_wire::env::Env;
@@ -54,14 +55,36 @@ pub struct Part {
 }
 
 impl Manifest {
-    /// Reads a base or a pin.
+    /// Reads a pin, or any of the two manifests of a base.
     pub async fn read(env: &Env, bucket: &Bucket, base: &BaseName, folder: &str) -> Result<Manifest> {
         let name = base.object_in(folder);
-        let manifest: Manifest = bucket.get_value(env, &name).await?;
+        match Manifest::read_object(env, bucket, &name).await {
+            Err(damage) if damage.is_damage() && folder == BASES => {
+                let twin = Manifest::read_object(env, bucket, &format!("{name}{TWIN}")).await;
+                twin.map_err(|error| if error.is_damage() { damage } else { error })
+            }
+            read => read,
+        }
+    }
+
+    /// Reads a base whose parts all exist. The inner error says why the base cannot be used, and the outer one that this is unknown.
+    pub async fn read_complete(env: &Env, bucket: &Bucket, base: &BaseName, parts: &Parts) -> Result<Result<Manifest>> {
+        match Manifest::read(env, bucket, base, BASES).await {
+            Ok(manifest) => {
+                let missing = manifest.objects().find(|object| !parts.contains_key(object));
+                Ok(missing.map_or(Ok(manifest), |object| Err(bucket.missing(&object).into())))
+            }
+            Err(error) if error.is_damage() || error.is_wrong_key() => Ok(Err(error)),
+            Err(error) => Err(error),
+        }
+    }
+
+    pub async fn read_object(env: &Env, bucket: &Bucket, name: &str) -> Result<Manifest> {
+        let manifest: Manifest = bucket.get_value(env, name).await?;
         if manifest.layout != LAYOUT {
             let why =
                 format!("has views of layout {}, and this version of Beam reads layout {LAYOUT}", manifest.layout);
-            return Err(bucket.unreadable(&name, why).into());
+            return Err(ContinuousError::NotRestorable(format!("{}/{name} {why}", bucket.url())));
         }
         Ok(manifest)
     }

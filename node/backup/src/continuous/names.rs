@@ -1,12 +1,20 @@
 //! The names of objects. They are part of the format: each is a folder, and numbers between dashes.
 
+use beam_wire::env::Env;
+use beam_wire::message::log::Proposed;
 use beam_wire::{Epoch, LogIndex, Timestamp, Version};
 
 pub(super) const EPOCHS: &str = "epochs";
+pub(super) const OWNER: &str = "owner";
 pub(super) const LOG: &str = "log";
 pub(super) const BASES: &str = "bases";
 pub(super) const PINS: &str = "pins";
 pub(super) const SEGMENTS: &str = "segments";
+/// The end of the name of a base's second manifest.
+pub(super) const TWIN: &str = ".twin";
+
+/// The random bits of an id. Those above them are the time at which it was drawn.
+const ID_RANDOM_BITS: u32 = 20;
 
 /// A chunk of entries. Its last index comes first in its name, so that a list from an index on has all later entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -20,20 +28,92 @@ pub struct ChunkName {
     /// The newest time in the stamps of its entries.
     pub time: Option<Timestamp>,
     pub(super) id: u64,
+    /// None for a chunk of format 1.
+    pub(super) link: Option<Link>,
+}
+
+/// What ties a chunk into one history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Link {
+    /// The oldest time in the stamps of its entries, or 0.
+    pub earliest: Timestamp,
+    /// The claim of its writer.
+    pub claim: u64,
+    /// The fingerprint of the keys that encrypt it.
+    pub keys: u64,
+    /// The history before its first entry.
+    pub before: Mark,
+    /// The history up to its last entry.
+    pub after: Mark,
+}
+
+/// The hash of the last entry with data up to some index.
+///
+/// No two entries have the same origin, and logs that share an entry share all earlier ones. So a mark stands for a history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Mark(pub u64);
+
+impl Mark {
+    /// The entry is not known, as at the beginning of a backup.
+    pub const UNKNOWN: Mark = Mark(0);
+
+    pub fn of(Proposed { index, boot, sequence }: Proposed) -> Mark {
+        Mark(short_hash([index.0, boot, sequence].map(u64::to_le_bytes).as_flattened()).max(1))
+    }
+
+    pub fn is_known(self) -> bool {
+        self != Mark::UNKNOWN
+    }
+
+    /// Whether two marks of one index prove that their histories differ.
+    pub fn contradicts(self, other: Mark) -> bool {
+        self.is_known() && other.is_known() && self != other
+    }
 }
 
 impl ChunkName {
     pub(super) fn parse(name: &str) -> Option<ChunkName> {
-        let [epoch, last, first, time, id] = numbers(name, LOG)?;
-        let (epoch, last, first) = (Epoch(epoch), LogIndex(last), LogIndex(first));
-        let chunk = ChunkName { epoch, last, first, time: (time > 0).then_some(Timestamp(time)), id };
-        (first <= last && last.0 < u64::MAX && chunk.object() == name).then_some(chunk)
+        let ([epoch, last, first, time, id], link) = match numbers(name, LOG) {
+            Some([epoch, last, first, time, id, earliest, claim, keys, before, after]) => {
+                let link =
+                    Link { earliest: Timestamp(earliest), claim, keys, before: Mark(before), after: Mark(after) };
+                ([epoch, last, first, time, id], Some(link))
+            }
+            None => (numbers(name, LOG)?, None),
+        };
+        let time = (time > 0).then_some(Timestamp(time));
+        let chunk = ChunkName { epoch: Epoch(epoch), last: LogIndex(last), first: LogIndex(first), time, id, link };
+        (first <= last && last < u64::MAX && chunk.object() == name).then_some(chunk)
     }
 
     /// The name of its object.
     pub fn object(&self) -> String {
         let time = self.time.unwrap_or_default().0;
-        format!("{}-{}-{time}-{}", Self::before(self.epoch, self.last), self.first, self.id)
+        let name = format!("{}-{}-{time}-{}", Self::before(self.epoch, self.last), self.first, self.id);
+        match self.link {
+            Some(Link { earliest, claim, keys, before, after }) => {
+                format!("{name}-{}-{claim}-{keys}-{}-{}", earliest.0, before.0, after.0)
+            }
+            None => name,
+        }
+    }
+
+    /// The claim of its writer; 0 in format 1.
+    pub(super) fn claim(&self) -> u64 {
+        self.link.map_or(0, |link| link.claim)
+    }
+
+    pub(super) fn mark_before(&self) -> Mark {
+        self.link.map_or(Mark::UNKNOWN, |link| link.before)
+    }
+
+    pub(super) fn mark_after(&self) -> Mark {
+        self.link.map_or(Mark::UNKNOWN, |link| link.after)
+    }
+
+    /// The oldest time that its name shows.
+    pub(super) fn earliest(&self) -> Option<Timestamp> {
+        self.time.map(|time| self.link.map_or(time, |link| link.earliest))
     }
 
     pub(super) fn folder(epoch: Epoch) -> String {
@@ -46,13 +126,56 @@ impl ChunkName {
     }
 }
 
-/// A base, or the pin of one.
+/// A sign of life, with which the holder of a claim says where the backup ends. Later signs are greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct SignName {
+    pub claim: u64,
+    /// Counts the signs of the claim.
+    pub number: u64,
+    pub version: Version,
+    pub mark: Mark,
+    /// The writer that answers higher claims; 0 if none follows the log.
+    pub writer: u64,
+    /// A time at which the log ended at `version`, or 0.
+    pub complete_at: Timestamp,
+}
+
+impl SignName {
+    pub fn parse(name: &str) -> Option<SignName> {
+        let [claim, number, epoch, index, mark, writer, time] = numbers(name, OWNER)?;
+        let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
+        let sign = SignName { claim, number, version, mark: Mark(mark), writer, complete_at: Timestamp(time) };
+        (index < u64::MAX && sign.object() == name).then_some(sign)
+    }
+
+    pub fn object(&self) -> String {
+        let SignName { version, mark, writer, complete_at, .. } = self;
+        format!("{}-{}-{}-{}-{writer}-{}", self.before(), version.epoch, version.index, mark.0, complete_at.0)
+    }
+
+    /// A name that sorts right before that of the sign.
+    pub fn before(&self) -> String {
+        format!("{}-{:010}", claim_object(self.claim), self.number)
+    }
+}
+
+pub(super) fn claim_object(claim: u64) -> String {
+    format!("{OWNER}/{claim:020}")
+}
+
+/// The number of a claim, or of the claim of a sign.
+pub(super) fn claim_of(name: &str) -> Option<u64> {
+    let of_claim = numbers(name, OWNER).map(|[claim]| claim).filter(|claim| claim_object(*claim) == name);
+    of_claim.or_else(|| Some(SignName::parse(name)?.claim))
+}
+
+/// A base, or the pin of one. Bases are ordered by their versions, which no clock decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BaseName {
-    /// When its images were taken. For a pin, when it was written.
-    pub time: Timestamp,
     /// The newest version of its images, which is the first that can be restored from it.
     pub version: Version,
+    /// When its images were taken. For a pin, when it was written.
+    pub time: Timestamp,
     /// It needs the entries after this one.
     pub after: LogIndex,
     /// Whether the transactions after it have stamps, which depends on the command format.
@@ -62,6 +185,7 @@ pub struct BaseName {
 
 impl BaseName {
     pub(super) fn parse(name: &str, folder: &str) -> Option<BaseName> {
+        let name = name.strip_suffix(TWIN).unwrap_or(name);
         let [epoch, index, after, has_times, time, id] = numbers(name, folder)?;
         let version = Version { epoch: Epoch(epoch), index: LogIndex(index) };
         let base = BaseName { time: Timestamp(time), version, after: LogIndex(after), has_times: has_times == 1, id };
@@ -94,6 +218,20 @@ pub(super) fn part_object(file: [u8; 32], part: usize, id: u64) -> String {
 pub(super) fn is_part(name: &str) -> bool {
     let rest = name.strip_prefix(SEGMENTS).and_then(|rest| rest.strip_prefix('/')?.split_once('-'));
     rest.is_some_and(|(hash, _)| blake3::Hash::from_hex(hash).is_ok())
+}
+
+/// An id for a chunk, or for a base and its new parts.
+pub(super) fn new_id(env: &Env) -> u64 {
+    (super::now(env).0 << ID_RANDOM_BITS) | (env.random_u64() >> (u64::BITS - ID_RANDOM_BITS))
+}
+
+/// When an id was drawn. The ids of format 1 are random, and give a time that is years away.
+pub(super) fn time_of_id(id: u64) -> Timestamp {
+    Timestamp(id >> ID_RANDOM_BITS)
+}
+
+pub(super) fn short_hash(bytes: &[u8]) -> u64 {
+    u64::from_le_bytes(*blake3::hash(bytes).as_bytes().first_chunk().expect("a hash has 32 bytes"))
 }
 
 fn numbers<const N: usize>(name: &str, folder: &str) -> Option<[u64; N]> {

@@ -1,28 +1,30 @@
 //! Tells the log nodes how far a backup is, and learns from them whether another writer does the work.
 //!
 //! Any number of writers may run. One is *active*, and the others watch its reports. When these stop or lag, one of the others takes
-//! over. That is no lease: two active writers only do the work twice, until one sees the other and steps back.
+//! over. That is no lease: two active writers outbid each other, until one sees the other and steps back.
 
+use super::ContinuousError;
 use super::catalog::Catalog;
+use super::writer::{Uploads, WriterOptions};
 use beam_remote::log::RemoteLog;
 use beam_wire::env::{Env, Watched};
-use beam_wire::message::backup::{
-    BackupReport, BackupStatus, Backups, DrillReport, LogBackupNote, Period, REPORT_EVERY,
-};
+use beam_wire::message::backup::{BackupReport, BackupStatus, DrillReport, Period, REPORT_EVERY};
+use beam_wire::message::log::Place;
+use beam_wire::message::ownership::{DetailedBackups, Ownership, WriterActivity};
 use beam_wire::{Name, Timestamp, Version};
 use futures::future::join_all;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A writer whose backup lags by more is replaced.
-const TAKE_OVER_AFTER: Duration = Duration::from_secs(5);
+/// A writer whose backup lags by more than this and the time between its uploads is replaced.
+const REPLACED_AFTER: Duration = Duration::from_secs(4);
 /// How long a log node may take to answer.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 /// How often the list of log nodes is read again.
 const NODES_EVERY: Duration = Duration::from_secs(10);
-/// The ends of the log that are remembered: those of ten minutes. Later ones are left out, so the lag is only overstated.
+/// The ends of the log that are remembered: those of ten minutes. Later ones are dropped, so the lag is only overstated.
 const ENDS_MAX: usize = 600;
 
 /// What an active writer knows.
@@ -31,20 +33,31 @@ pub struct Progress {
     log: RemoteLog,
     url: String,
     writer: u64,
+    /// A writer whose backup lags by more is replaced.
+    lag_max: Duration,
+    uploads: Uploads,
     pub state: Watched<State>,
+}
+
+/// What a writer can fail at, the most urgent first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Work {
+    Entries,
+    Bases,
+    Drills,
 }
 
 pub struct State {
     /// The objects that the writer has listed or written.
     pub catalog: Catalog,
-    /// The newest entry in the bucket.
-    pub archived: Option<Version>,
-    /// The time of the first base that leads to `archived`.
+    /// The newest confirmed entry.
+    pub place: Option<Place>,
+    /// The time of the first base that leads to that entry.
     pub restorable_from: Option<Timestamp>,
-    /// Why entries are not archived.
-    pub log_problem: Option<String>,
-    /// Why the last base or drill was not completed.
-    pub upkeep_problem: Option<String>,
+    /// The last error of each work that fails, and since when it fails.
+    problems: BTreeMap<Work, (String, Instant)>,
+    /// The newest ownership that a log node has shown.
+    ownership: Option<Ownership>,
     /// The last drill that a log node knows.
     pub drill: Option<DrillReport>,
     /// The bucket has all entries that were committed at this time.
@@ -57,13 +70,14 @@ pub struct State {
 
 impl Progress {
     /// Waits until no other writer keeps the backup up to date.
-    pub async fn take_over(env: &Env, log: &RemoteLog, url: &str, writer: u64) -> Progress {
+    pub async fn await_turn(env: &Env, log: &RemoteLog, url: &str, writer: u64, options: &WriterOptions) -> Progress {
+        let lag_max = REPLACED_AFTER + options.upload_every;
         let mut has_waited = false;
         let known = loop {
             // Without log nodes there is nothing to archive, which the active writer reports.
             let backups = log.backups(env.now() + ANSWER_WITHIN).await.unwrap_or_default().backups;
             let known = backups.into_iter().find(|status| status.report.url == url);
-            if !known.as_ref().is_some_and(|status| is_other_at_work(status, writer)) {
+            if !known.as_ref().is_some_and(|status| is_other_at_work(status, writer, lag_max)) {
                 break known;
             }
             if !std::mem::replace(&mut has_waited, true) {
@@ -74,16 +88,49 @@ impl Progress {
         let lag = known.as_ref().map_or(Duration::ZERO, BackupStatus::lag);
         let state = State {
             catalog: Catalog::default(),
-            archived: None,
+            place: None,
             restorable_from: None,
-            log_problem: None,
-            upkeep_problem: None,
+            problems: BTreeMap::new(),
+            ownership: None,
             drill: known.and_then(|status| status.drill),
             complete_at: env.now().checked_sub(lag).unwrap_or(env.now()),
             ends: VecDeque::new(),
             is_replaced: false,
         };
-        Progress { env: env.clone(), log: log.clone(), url: url.to_owned(), writer, state: Watched::new(state) }
+        Progress {
+            env: env.clone(),
+            log: log.clone(),
+            url: url.to_owned(),
+            writer,
+            lag_max,
+            uploads: options.uploads.clone(),
+            state: Watched::new(state),
+        }
+    }
+
+    /// Sets or clears the problem of some work, and logs that once. Returns for how long the work has failed.
+    pub fn note_problem(&self, work: Work, error: Option<&ContinuousError>) -> Duration {
+        let before = self.state.update_silently(|state| state.problems.remove(&work));
+        let Some(error) = error else {
+            before.inspect(|_| tracing::info!("the backup goes on"));
+            return Duration::ZERO;
+        };
+
+        let problem = if work == Work::Drills { format!("the drill cannot run: {error}") } else { error.to_string() };
+        if before.as_ref().is_none_or(|(before, _)| *before != problem) {
+            tracing::warn!("{problem}. The writer tries again");
+        }
+        let since = before.map_or(self.env.now(), |(_, since)| since);
+        self.state.update_silently(|state| state.problems.insert(work, (problem, since)));
+        self.env.now() - since
+    }
+
+    /// Waits until the cluster is not known to own the backup, by a newer value than `known`. Only a new claim can clear that.
+    pub async fn until_disputed_after(&self, known: &Ownership) {
+        let is_disputed = |newest: &Ownership| newest.epoch == known.epoch && newest > known && !newest.is_clear();
+        while !self.state.update_silently(|state| state.ownership.take()).as_ref().is_some_and(is_disputed) {
+            self.env.sleep(REPORT_EVERY).await;
+        }
     }
 
     /// Reports to all log nodes, until another writer does the work.
@@ -108,8 +155,7 @@ impl Progress {
     async fn report_to(&self, node: &Name) -> Infallible {
         loop {
             let (seen, asked) = (self.state.version(), self.env.now());
-            let note = LogBackupNote::Report(self.report());
-            match self.log.note_backup(node, &note, asked + ANSWER_WITHIN).await {
+            match self.log.report_backup(node, self.report(), asked + ANSWER_WITHIN).await {
                 Ok(before) => self.learn(before, asked),
                 Err(error) if error.is_retryable() => tracing::debug!("{node} does not take the report: {error}"),
                 Err(error) => {
@@ -124,35 +170,39 @@ impl Progress {
         }
     }
 
-    fn report(&self) -> BackupReport {
+    fn report(&self) -> (BackupReport, Option<Place>, WriterActivity) {
         let (now, unix_now) = (self.env.now(), Timestamp::from_unix(self.env.unix_time()));
         self.state.update_silently(|state| {
             state.settle();
             let lag = now - state.complete_at;
             let period = |from: Timestamp| Period { from, to: unix_now.before(lag).max(from) };
-            BackupReport {
+            let problem = state.problems.values().next();
+            let report = BackupReport {
                 url: self.url.clone(),
                 writer: self.writer,
-                archived: state.archived,
+                archived: state.archived(),
                 lag,
                 restorable: state.restorable_from.map(period),
-                problem: state.log_problem.clone().or(state.upkeep_problem.clone()),
-            }
+                problem: problem.map(|(problem, _)| problem.clone()),
+            };
+            let failing_for = problem.map_or(Duration::ZERO, |(_, since)| now - *since);
+            (report, state.place, WriterActivity { failing_for, upload: self.uploads.progress() })
         })
     }
 
     /// Takes in what a log node knew when it was asked.
-    fn learn(&self, before: Backups, asked: Instant) {
-        let known = before.backups.into_iter().find(|status| status.report.url == self.url);
+    fn learn(&self, before: DetailedBackups, asked: Instant) {
+        let known = before.at(&self.url).map(|backup| &backup.status);
         let is_replaced = self.state.update_silently(|state| {
             state.note_end(asked, before.committed);
+            state.ownership = state.ownership.take().max(before.ownerships.get(&self.url).cloned());
             let Some(known) = known else { return false };
             let time = |drill: &Option<DrillReport>| drill.as_ref().map(|drill| drill.time);
             if time(&known.drill) > time(&state.drill) {
                 state.drill.clone_from(&known.drill);
             }
-            let lags = asked.saturating_duration_since(state.complete_at) > TAKE_OVER_AFTER;
-            is_other_at_work(&known, self.writer) && (lags || known.report.writer < self.writer)
+            let lags = asked.saturating_duration_since(state.complete_at) > self.lag_max;
+            is_other_at_work(known, self.writer, self.lag_max) && (lags || known.report.writer < self.writer)
         });
         if is_replaced {
             self.state.update(|state| state.is_replaced = true);
@@ -160,26 +210,31 @@ impl Progress {
     }
 }
 
-fn is_other_at_work(status: &BackupStatus, me: u64) -> bool {
-    status.report.writer != me && status.report.archived.is_some() && status.lag() <= TAKE_OVER_AFTER
+fn is_other_at_work(status: &BackupStatus, me: u64, lag_max: Duration) -> bool {
+    status.report.writer != me && status.report.archived.is_some() && status.lag() <= lag_max
 }
 
 impl State {
+    pub fn archived(&self) -> Option<Version> {
+        self.place.map(|place| place.version)
+    }
+
     /// Notes where the log of a node has ended at a time. A node that lags behind another one says nothing new.
     fn note_end(&mut self, at: Instant, end: Option<Version>) {
         let Some(end) = end else { return };
+        let archived = self.archived();
         let is_full = self.ends.len() >= ENDS_MAX;
         match self.ends.back_mut() {
             Some((last_at, last)) if end == *last => *last_at = at.max(*last_at),
             Some((_, last)) if end < *last || is_full => {}
-            None if Some(end) < self.archived => {}
+            None if Some(end) < archived => {}
             _ => self.ends.push_back((at, end)),
         }
         self.settle();
     }
 
     fn settle(&mut self) {
-        while let Some((at, _)) = self.ends.front().copied().filter(|(_, end)| Some(*end) <= self.archived) {
+        while let Some((at, _)) = self.ends.front().copied().filter(|(_, end)| Some(*end) <= self.archived()) {
             self.complete_at = self.complete_at.max(at);
             self.ends.pop_front();
         }

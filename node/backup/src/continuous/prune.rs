@@ -1,21 +1,21 @@
 //! Deletes what no restore to a kept time needs.
 //!
-//! Kept are the bases of that period, the newest base before it, and the entries that follow these. Small chunks go when a combined chunk
+//! [`Retention`] chooses the bases that stay, and the entries that follow these stay, too. Small chunks go when a combined chunk
 //! has their entries. Before anything is deleted, all that takes its place is checked.
 //!
 //! Bases are deleted first. So an interrupted run leaves only objects that nothing names, and the next one deletes those. [`super::pins`]
 //! explains why a restore or a writer may run meanwhile.
 
-use super::catalog::{Catalog, EpochRecord, Restorable, Span};
-use super::names::{BASES, BaseName, ChunkName, PINS, SEGMENTS, is_part};
+use super::catalog::{Catalog, EpochRecord, Parts, Restorable, Span, list_parts};
+use super::names::{BASES, BaseName, ChunkName, OWNER, PINS, SignName, TWIN, claim_of};
 use super::pins::{self, LIFETIME, Root};
-use super::{ContinuousError, Result, chunks};
-use crate::bucket::{Bucket, BucketError};
+use super::retention::Retention;
+use super::{ContinuousError, Result, chunks, now};
+use crate::bucket::Bucket;
 use beam_wire::env::Env;
 use beam_wire::message::log::shared_up_to;
 use beam_wire::probe::{Bug, is_planted};
-use beam_wire::{LogIndex, Timestamp};
-use std::cmp::Reverse;
+use beam_wire::{Epoch, LogIndex, Timestamp, Version};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -24,99 +24,83 @@ use std::time::Duration;
 pub struct Pruned {
     /// The number of bases.
     pub bases: u64,
-    /// The number of chunks and parts of files.
+    /// The number of chunks, parts of files, claims and signs.
     pub objects: u64,
     /// Their size.
     pub bytes: u64,
     /// What can be restored afterwards.
     pub restorable: Vec<Restorable>,
+    /// The newest version of each branch that was spared, because it has grown beside the current one.
+    pub forks: Vec<Version>,
 }
 
 /// Deletes all that is not needed to restore the times of the last `keep`. With `is_plan`, it only says what that would be.
 pub async fn prune(env: &Env, bucket: &Bucket, keep: Duration, is_plan: bool) -> Result<Pruned> {
-    let now = Timestamp::from_unix(env.unix_time());
+    prune_discarding(env, bucket, keep, &[], is_plan).await
+}
+
+/// As [`prune`]. The branches of the `discarded` epochs are not spared, and expire like any other.
+pub async fn prune_discarding(
+    env: &Env,
+    bucket: &Bucket,
+    keep: Duration,
+    discarded: &[Epoch],
+    is_plan: bool,
+) -> Result<Pruned> {
     // Listed before the pins: a part that is uploaded later is not in this list, and one that is in it has its pin by then.
-    let mut parts = list_parts(env, bucket).await?;
+    let mut objects = list_parts(env, bucket).await?;
     let roots = pins::roots(env, bucket).await?;
     let mut catalog = Catalog::of_backup(env, bucket, None).await?;
-    let timelines = kept_timelines(&catalog, now.before(keep));
-    let kept = kept_bases(&catalog, &timelines, now.before(keep));
-    check_bases(env, bucket, &kept).await?;
-    let expired = expired_roots(&roots, &kept, now);
+    catalog.check_decided()?;
+    let incomplete = set_incomplete_bases_aside(env, bucket, &mut catalog).await?;
 
+    let forks: Vec<Version> = catalog.forks().into_iter().filter(|fork| !discarded.contains(&fork.epoch)).collect();
+    let spared: Vec<Epoch> = forks.iter().map(|fork| fork.epoch).collect();
+    let mut retention = Retention::of(env, bucket, &catalog, keep, &spared).await?;
+    retention.keep_unusable(&catalog, &incomplete);
+
+    let last_sign = catalog.signs.last().map(|sign| sign.complete_at).unwrap_or_default();
+    let expired = expired_roots(&roots, &retention.bases, retention.until.max(last_sign).min(now(env)));
     let roots = match is_plan {
         true => roots.into_iter().filter(|root| !expired.contains(root)).collect(),
         false => {
-            let names: Vec<String> = expired.iter().map(|(folder, name)| name.object_in(folder)).collect();
-            bucket.delete(env, &names).await?;
+            bucket.delete(env, &Vec::from_iter(expired.iter().flat_map(objects_of))).await?;
             pins::roots(env, bucket).await?
         }
     };
-    for root in &roots {
-        if is_planted(Bug::PruneIgnoresBases) && root.0 == BASES {
-            continue;
-        }
-        // A root that another run has just deleted may have lent parts to one that is not in the list.
-        let manifest = pins::manifest_of(env, bucket, root).await?;
-        let manifest = manifest.ok_or_else(|| ContinuousError::Interrupted("another run prunes this backup".into()))?;
-        manifest.objects().for_each(|object| _ = parts.remove(&object));
-    }
-    let mut unneeded = unneeded_chunks(&catalog, &timelines, &roots);
+
+    spare_named_parts(env, bucket, &roots, &mut objects).await?;
+    let mut unneeded = unneeded_chunks(&catalog, &retention.timelines, &roots);
     unneeded.extend(replaced_chunks(env, bucket, &catalog, &unneeded).await?);
-    parts.extend(unneeded.iter().filter_map(|chunk| Some((chunk.object(), catalog.chunks.remove(chunk)?))));
+    objects.extend(unneeded.iter().filter_map(|chunk| Some((chunk.object(), catalog.chunks.remove(chunk)?))));
+    objects.extend(outdated_signs(env, bucket).await?);
     if !is_plan {
-        bucket.delete(env, &parts.keys().cloned().collect::<Vec<_>>()).await?;
+        bucket.delete(env, &objects.keys().cloned().collect::<Vec<_>>()).await?;
     }
+
     catalog.bases.retain(|base| !expired.contains(&(BASES, *base)));
     let bases = expired.iter().filter(|(folder, _)| *folder == BASES).count() as u64;
-    Ok(Pruned { bases, objects: parts.len() as u64, bytes: parts.values().sum(), restorable: catalog.periods() })
+    Ok(Pruned {
+        bases,
+        objects: objects.len() as u64,
+        bytes: objects.values().sum(),
+        restorable: catalog.periods(),
+        forks,
+    })
 }
 
-async fn list_parts(env: &Env, bucket: &Bucket) -> Result<BTreeMap<String, u64>> {
-    let listed = bucket.list(env, SEGMENTS, None).await?.into_iter();
-    Ok(listed.filter(|object| is_part(&object.name)).map(|object| (object.name, object.bytes)).collect())
-}
-
-/// The epochs that were current at some time from `cutoff` on, and earlier ones until one of them has a base.
-fn kept_timelines(catalog: &Catalog, cutoff: Timestamp) -> Vec<EpochRecord> {
-    let (mut kept, mut has_base) = (Vec::new(), false);
-    for record in catalog.epochs.values().rev() {
-        kept.push(record.clone());
-        has_base |= catalog.timeline(&record.epochs).runs.iter().any(|run| !run.bases.is_empty());
-        if record.began <= cutoff && has_base {
-            break;
-        }
+/// An incomplete base takes the place of no other. Fails if the newest entries have only such bases.
+async fn set_incomplete_bases_aside(env: &Env, bucket: &Bucket, catalog: &mut Catalog) -> Result<Vec<BaseName>> {
+    let end = |catalog: &Catalog| Some(catalog.timeline(&catalog.current()?.epochs).restorable()?.last());
+    let before = end(catalog);
+    let incomplete = catalog.remove_incomplete_bases(env, bucket).await?;
+    if let Some((_, fault)) = incomplete.last().filter(|_| end(catalog) < before) {
+        return Err(ContinuousError::NotRestorable(format!(
+            "{fault}, and no other base leads to the newest version, so nothing was deleted. A writer that follows the \
+             cluster repairs that"
+        )));
     }
-    kept
-}
-
-/// The bases since `cutoff`, and for each timeline the newest one before, which leads up to that time.
-fn kept_bases(catalog: &Catalog, timelines: &[EpochRecord], cutoff: Timestamp) -> BTreeSet<BaseName> {
-    let mut kept: BTreeSet<BaseName> = catalog.bases.iter().copied().filter(|base| base.time > cutoff).collect();
-    for record in timelines {
-        let bases: Vec<BaseName> =
-            catalog.timeline(&record.epochs).runs.into_iter().flat_map(|run| run.bases).collect();
-        let before = bases.iter().filter(|base| base.time <= cutoff).max();
-        kept.extend(before);
-    }
-    // A base that is newer than all these may seem unusable only because the list of chunks has missed one.
-    let newest = kept.last().copied();
-    kept.extend(catalog.bases.iter().filter(|base| Some(**base) > newest));
-    kept
-}
-
-/// Fails unless all parts of some bases exist.
-async fn check_bases(env: &Env, bucket: &Bucket, bases: &BTreeSet<BaseName>) -> Result<()> {
-    let parts = list_parts(env, bucket).await?;
-    for base in bases {
-        let Some(manifest) = pins::manifest_of(env, bucket, &(BASES, *base)).await? else { continue };
-        if let Some(missing) = manifest.objects().find(|object| !parts.contains_key(object)) {
-            let why =
-                format!("lacks {missing}, so nothing was deleted. Delete this base to give it up, and prune again");
-            return Err(bucket.unreadable(&base.object(), why).into());
-        }
-    }
-    Ok(())
+    Ok(incomplete.into_iter().map(|(base, _)| base).collect())
 }
 
 /// The pins that have expired or whose base is complete, and then the bases that are neither kept nor being restored.
@@ -127,6 +111,28 @@ fn expired_roots(roots: &[Root], kept: &BTreeSet<BaseName>, now: Timestamp) -> V
     let is_restored = |base: &BaseName| live.iter().any(|pin| (pin.version, pin.after) == (base.version, base.after));
     let bases = of(BASES).filter(|base| !kept.contains(base) && !is_restored(base));
     void.into_iter().map(|pin| (PINS, pin)).chain(bases.map(|base| (BASES, base))).collect()
+}
+
+fn objects_of((folder, name): &Root) -> Vec<String> {
+    let object = name.object_in(folder);
+    if *folder == BASES { vec![format!("{object}{TWIN}"), object] } else { vec![object] }
+}
+
+/// Removes the parts of some roots from those that are to be deleted.
+async fn spare_named_parts(env: &Env, bucket: &Bucket, roots: &[Root], parts: &mut Parts) -> Result<()> {
+    for root in roots {
+        if is_planted(Bug::PruneIgnoresBases) && root.0 == BASES {
+            continue;
+        }
+        match pins::manifest_of(env, bucket, root).await {
+            Ok(Some(manifest)) => manifest.objects().for_each(|object| _ = parts.remove(&object)),
+            // A root that another run has just deleted may have lent parts to one that is not in the list.
+            Ok(None) => return Err(ContinuousError::Interrupted("another run prunes this backup".into())),
+            Err(error) if error.is_damage() => tracing::warn!("{error}, so it keeps no parts"),
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(())
 }
 
 /// The chunks that follow no remaining root in a kept timeline. A restore may read any timeline, so its pin counts in all of them.
@@ -155,33 +161,48 @@ fn unneeded_chunks(catalog: &Catalog, kept: &[EpochRecord], roots: &[Root]) -> B
         .collect()
 }
 
-/// The chunks whose entries are all in one other chunk that can be read. Of equal chunks, the one with the lowest id stays, so two runs
-/// never delete each other's replacement.
+/// The chunks whose entries are all in one other chunk of their epoch's timeline, which can be read and has the same keys.
+/// Timelines choose among equal chunks in one way, so two runs never delete each other's replacement.
 async fn replaced_chunks(
     env: &Env,
     bucket: &Bucket,
     catalog: &Catalog,
     unneeded: &BTreeSet<ChunkName>,
 ) -> Result<Vec<ChunkName>> {
-    let mut remaining: Vec<ChunkName> =
-        catalog.chunks.keys().filter(|chunk| !unneeded.contains(chunk)).copied().collect();
-    remaining.sort_by_key(|chunk| (chunk.epoch, chunk.first, Reverse(chunk.last), chunk.id));
+    let keys = |chunk: &ChunkName| chunk.link.map(|link| link.keys);
     let mut replaced = Vec::new();
-    let mut rest = &remaining[..];
-    while let [outer, following @ ..] = rest {
-        let inside =
-            following.iter().take_while(|chunk| chunk.epoch == outer.epoch && chunk.last <= outer.last).count();
-        rest = following;
-        let Some(record) = catalog.epochs.get(&outer.epoch).filter(|_| inside > 0) else { continue };
-        let whole = Span::whole(*outer, catalog.chunks[outer]);
-        match chunks::read(env, bucket, record.log, &whole).await {
-            Ok(_) => {
-                replaced.extend(&following[..inside]);
-                rest = &following[inside..];
+    for (epoch, record) in &catalog.epochs {
+        let timeline = catalog.timeline(&record.epochs);
+        let mut by_outer: BTreeMap<ChunkName, Vec<ChunkName>> = BTreeMap::new();
+        for chunk in catalog.chunks.keys().filter(|chunk| chunk.epoch == *epoch && !unneeded.contains(chunk)) {
+            let Some(Span { chunk: outer, last, .. }) = timeline.span_from(chunk.first) else { continue };
+            if outer != *chunk && outer.epoch == *epoch && chunk.last <= last && keys(&outer) == keys(chunk) {
+                by_outer.entry(outer).or_default().push(*chunk);
             }
-            Err(ContinuousError::Bucket(BucketError::Missing { .. })) => {}
-            Err(error) => return Err(error),
+        }
+
+        for (outer, inside) in by_outer {
+            match chunks::read(env, bucket, record.log, &Span::whole(outer, catalog.chunks[&outer])).await {
+                Ok(_) => replaced.extend(inside),
+                Err(error) if error.is_damage() => tracing::warn!("{error}, so the chunks with the same entries stay"),
+                Err(error) => return Err(error),
+            }
         }
     }
     Ok(replaced)
+}
+
+/// All claims and signs before the newest sign, but for the newest sign of each epoch.
+async fn outdated_signs(env: &Env, bucket: &Bucket) -> Result<Vec<(String, u64)>> {
+    let listed = bucket.list(env, OWNER, None).await?;
+    let signs = listed.iter().filter_map(|object| SignName::parse(&object.name));
+    let newest: BTreeMap<Epoch, String> = signs.map(|sign| (sign.version.epoch, sign.object())).collect();
+    let is_outdated = |name: &String| {
+        claim_of(name).is_some() && Some(name) < newest.values().max() && !newest.values().any(|kept| kept == name)
+    };
+    Ok(listed
+        .into_iter()
+        .filter(|object| is_outdated(&object.name))
+        .map(|object| (object.name, object.bytes))
+        .collect())
 }

@@ -68,6 +68,11 @@ pub async fn restore_log(
             log = env.blocking(move || log.append(entries)).await?;
         }
         env.blocking(move || log.finish(kept)).await?;
+        if let Some(newest) = catalog.newest().filter(|_| relation != Relation::Copy) {
+            let files = disk.clone();
+            let url = bucket.url().to_owned();
+            env.blocking(move || beam_log::expect_backup(&*files, epoch, url, newest)).await?;
+        }
         Ok(disk.settled().await.map_err(StoreError::from)?)
     };
     pinned(env, bucket, &point.base, &manifest, writing).await?;

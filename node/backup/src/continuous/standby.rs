@@ -4,13 +4,13 @@
 
 mod serve;
 
-use super::catalog::{Catalog, Goal, Point, list_bases};
-use super::names::BASES;
+use super::catalog::{Goal, Point};
+use super::watch::Watch;
 use super::{ContinuousError, Result};
 use crate::bucket::Bucket;
 use beam_log::types::LogNode;
 use beam_wire::env::{Env, Watched};
-use beam_wire::{Name, Timestamp, Version};
+use beam_wire::{Name, Timestamp};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,8 +20,6 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 const LOOK_EVERY_MAX: Duration = Duration::from_secs(30);
 /// Every so many times, it is also asked for new epochs and bases.
 const EPOCHS_EVERY: u32 = 10;
-/// Every so many times, it is listed whole, to learn what was pruned or combined.
-const LIST_EVERY: u32 = 1200;
 
 /// How far a standby follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,11 +55,9 @@ impl StandbyLog {
     }
 
     async fn follow(self: Arc<Self>, cluster: Name, limit: Limit) -> Result<()> {
-        let mut catalog = Catalog::default();
-        let mut polls = 0;
+        let mut watch = Watch::default();
         loop {
-            let problem = self.poll(&mut catalog, polls, &cluster, limit).await.err().map(|error| error.to_string());
-            polls = if problem.is_some() { 0 } else { (polls + 1) % LIST_EVERY };
+            let problem = self.poll(&mut watch, &cluster, limit).await.err().map(|error| error.to_string());
             let pause = match (limit, &problem) {
                 (_, Some(_)) => POLL_EVERY * EPOCHS_EVERY,
                 (Limit::Until(Goal::Latest), None) => POLL_EVERY,
@@ -77,26 +73,14 @@ impl StandbyLog {
         }
     }
 
-    async fn poll(&self, catalog: &mut Catalog, polls: u32, cluster: &Name, limit: Limit) -> Result<()> {
+    async fn poll(&self, watch: &mut Watch, cluster: &Name, limit: Limit) -> Result<()> {
         let StandbyLog { env, bucket, .. } = self;
-        let known = (catalog.epochs.len(), catalog.bases.last().copied());
-        if polls > 0 && polls.is_multiple_of(EPOCHS_EVERY) {
-            catalog.bases = list_bases(env, bucket, BASES).await?;
-            catalog.add_epochs(env, bucket).await?;
-        }
-        // A list of new chunks alone would never find one that an earlier list has missed.
-        if polls == 0 || known != (catalog.epochs.len(), catalog.bases.last().copied()) {
-            *catalog = Catalog::of_backup(env, bucket, Some(cluster)).await?;
-        } else if let Some(record) = catalog.epochs.values().next_back() {
-            let runs = catalog.timeline(&record.epochs).runs;
-            let index = runs.iter().rfind(|run| !run.bases.is_empty()).map(|run| run.last()).unwrap_or_default();
-            catalog.add_chunks_after(env, bucket, Version { epoch: record.epoch(), index }).await?;
-        }
+        watch.poll(env, bucket, cluster).await?;
         let goal = match limit {
             Limit::Delay(delay) => Goal::Time(Timestamp::from_unix(env.unix_time()).before(delay)),
             Limit::Until(goal) => goal,
         };
-        let point = catalog.find(env, bucket, goal).await?;
+        let point = watch.catalog().locate(env, bucket, goal).await?;
         let served = self.state.read(|state| state.point.clone());
         if served.as_ref().is_some_and(|served| served.record.log != point.record.log) {
             let why = "it was replaced while this standby followed it".into();

@@ -3,38 +3,42 @@
 use super::archive::Archiver;
 use super::base::BaseWriter;
 use super::catalog::{Catalog, EpochRecord, Run};
-use super::combine::combine;
-use super::drill::{self, Scratch};
-use super::image::Manifest;
-use super::names::BASES;
-use super::progress::{Progress, State};
-use super::{ContinuousError, Result};
+use super::chunks::Author;
+use super::combine::{Combined, rewrite};
+use super::drill::Scratch;
+use super::due::{Due, Inspection};
+use super::owner::Claimant;
+use super::progress::{Progress, Work};
+use super::upkeep::Upkeep;
+use super::{ContinuousError, Result, now};
 use crate::bucket::Bucket;
 use crate::database::Source;
 use beam_remote::view::Views;
 use beam_wire::env::Env;
 use beam_wire::resilience::Backoff;
-use beam_wire::{LogIndex, Name, Timestamp, Version};
+use beam_wire::{LogIndex, Timestamp, Version};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
 pub use super::base::Written;
+pub use super::uploads::Uploads;
 
-/// The pause after a failure.
+/// The pause after a failure. It stays short, because writes wait for the backup, and claims for their answer.
 const PAUSE: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(5));
-/// How often a writer looks whether a base, a combination or a drill is due.
-const UPKEEP_EVERY: Duration = Duration::from_secs(5);
-/// It lists the bucket, to learn what was pruned or lost. The pause grows with the list, which takes a request for 1,000 objects.
-const LIST_PAUSE_PER_CHUNK: Duration = Duration::from_millis(7);
-const LIST_PAUSE_MIN: Duration = Duration::from_secs(15);
-const LIST_PAUSE_MAX: Duration = Duration::from_secs(600);
-/// Attempts of [`update`] at a base.
-const BASE_ATTEMPTS: u32 = 5;
+/// A problem that lasts is tried again after this share of its age, up to [`LASTING_PAUSE_MAX`].
+const LASTING_PAUSE_SHARE: u32 = 20;
+const LASTING_PAUSE_MAX: Duration = Duration::from_secs(60);
+/// A claim that has held for this long without a chunk is that of an idle log.
+const IDLE_AFTER: Duration = Duration::from_secs(10);
+/// Attempts of [`update`] at its entries, and at a base.
+const ATTEMPTS: u32 = 6;
 
-/// When a writer does more than add entries.
+/// How a writer works.
 #[derive(Clone, Debug)]
 pub struct WriterOptions {
+    /// The shortest time between two chunks that are not full. It bounds the requests that a bucket is billed for.
+    pub upload_every: Duration,
     /// The age at which a base is followed by the next, if there are new entries.
     pub base_every: Duration,
     /// A base is also due when the chunks since the last one have this size, and half the size of its files. Applying entries takes
@@ -44,12 +48,27 @@ pub struct WriterOptions {
     pub combine_every: Duration,
     /// How often a drill is run, and where.
     pub drill: Option<(Duration, Scratch)>,
+    /// The age at which the objects of the newest base are uploaded again, so that a lock or an expiry by age spares them.
+    pub reupload_after: Option<Duration>,
+    /// Claim the backup although its owner is alive, or has archived entries that this cluster lacks.
+    pub take_over: bool,
+    /// Where the writer counts its uploads.
+    pub uploads: Uploads,
 }
 
 impl Default for WriterOptions {
     fn default() -> WriterOptions {
         let hour = Duration::from_secs(3600);
-        WriterOptions { base_every: 24 * hour, base_after_bytes: 16 << 20, combine_every: hour, drill: None }
+        WriterOptions {
+            upload_every: Duration::from_secs(1),
+            base_every: 24 * hour,
+            base_after_bytes: 16 << 20,
+            combine_every: hour,
+            drill: None,
+            reupload_after: None,
+            take_over: false,
+            uploads: Uploads::default(),
+        }
     }
 }
 
@@ -71,263 +90,251 @@ pub async fn update(
     bucket: &Bucket,
     options: &WriterOptions,
 ) -> Result<Updated> {
-    let mut updated = Updated::default();
-    let (record, catalog) = add_entries(env, source, bucket, &mut updated).await?;
-    let run = catalog.timeline(&record.epochs).runs.pop();
-    let run = run.ok_or_else(|| ContinuousError::Interrupted("the log has no entries yet".into()))?;
-    if !is_base_due(env, bucket, options, &run).await? {
-        return Ok(updated);
-    }
-    let (views, log, epoch, first) = (&source.views, record.log, record.epoch(), run.first());
-    let (writer, mut avoided) = (BaseWriter { env, bucket, views, log, epoch, first }, BTreeSet::new());
-    let (mut pause, mut attempt) = (PAUSE, 0);
-    loop {
-        attempt += 1;
-        let added = &mut updated;
-        let archived = |version: Version| async move {
-            let until = env.now() + source.idle;
-            // The log node that is read may not know yet what the views have applied.
-            while env.now() < until {
-                let (record, catalog) = add_entries(env, source, bucket, added).await?;
-                if catalog.timeline(&record.epochs).last() >= Some(version.index) {
-                    return Ok(());
-                }
-                env.sleep(UPKEEP_EVERY / 20).await;
-            }
-            Err(ContinuousError::Interrupted(format!("no log node has version {version} of the views")))
-        };
-        match Box::pin(writer.write(&mut avoided, archived)).await {
-            Err(error) if error.is_transient() && attempt < BASE_ATTEMPTS => env.sleep(pause.pause()).await,
-            written => return Ok(Updated { base: Some(written?), ..updated }),
+    let options = &WriterOptions { upload_every: Duration::ZERO, ..options.clone() };
+    let writer = Writer { env, source, bucket, options };
+    let claimant = writer.claimant(None);
+    let mut once =
+        Once { writer: &writer, claimant, catalog: Catalog::default(), archiver: None, updated: Updated::default() };
+
+    // Without a quorum, the entries that one node has are still worth saving.
+    let end = source.log.tail(source.log.has_leader().await, env.now() + source.idle).await?;
+    let line = once.catch_up(end).await?;
+    let run =
+        line.run_in(&once.catalog).ok_or_else(|| ContinuousError::Interrupted("the log has no entries yet".into()))?;
+    let Some(due) = Inspection::of(env, bucket, &run.bases).await?.due(env, bucket, options, &run) else {
+        return Ok(once.updated);
+    };
+
+    let base_writer = writer.base_writer(&line, &run, None);
+    let mut avoided = BTreeSet::new();
+    let mut attempts = Attempts::new();
+    let written = loop {
+        let once = &mut once;
+        let archived = |version| async move { once.catch_up(version).await.map(drop) };
+        match Box::pin(base_writer.write(&mut avoided, archived)).await {
+            Ok(written) => break written,
+            Err(error) => attempts.pause_after(env, error).await?,
         }
-    }
+    };
+    writer.renew_entries(due, &line, &run, &written).await?;
+    Ok(Updated { base: Some(written), ..once.updated })
 }
 
-async fn add_entries(
-    env: &Env,
-    source: &Source<impl Views>,
-    bucket: &Bucket,
-    updated: &mut Updated,
-) -> Result<(EpochRecord, Catalog)> {
-    let mut catalog = Catalog::load(env, bucket).await?;
-    let mut archiver = Archiver::start(env, source, bucket, &catalog, false).await?;
-    while let Some((chunk, bytes)) = archiver.next().await? {
-        updated.entries += chunk.last.0 - chunk.first.0 + 1;
-        updated.bytes += bytes;
-        catalog.chunks.insert(chunk, bytes);
-    }
-    Ok((archiver.record, catalog))
-}
-
-/// Keeps the backup up to date, or stands by while another writer does. Failures are reported and retried. It returns only if the bucket
-/// is that of another database.
+/// Keeps the backup up to date, or stands by while another writer does. Failures are reported and retried. It returns only if the
+/// cluster may not extend the backup, and once the cluster knows that.
 pub async fn follow(
     env: &Env,
     source: &Source<impl Views>,
     bucket: &Bucket,
     options: &WriterOptions,
 ) -> ContinuousError {
-    let writer = env.random_u64();
+    let writer = Writer { env, source, bucket, options };
+    let number = env.random_u64().max(1);
+    let mut claimant = writer.claimant(Some(number));
     loop {
-        let progress = Progress::take_over(env, &source.log, bucket.url(), writer).await;
-        tracing::info!("this writer keeps {} up to date", bucket.url());
-        let active = Active { env, source, bucket, options, progress: &progress };
+        let progress = Progress::await_turn(env, &source.log, bucket.url(), number, options).await;
         tokio::select! { biased;
             () = progress.report_until_replaced() => {}
-            error = Box::pin(active.run()) => return error,
+            error = Box::pin(writer.work(&mut claimant, &progress)) => return error,
         }
     }
 }
 
-/// The writer that does the work.
-struct Active<'a, V> {
-    env: &'a Env,
-    source: &'a Source<V>,
-    bucket: &'a Bucket,
-    options: &'a WriterOptions,
-    progress: &'a Progress,
+/// What all parts of a writer use.
+pub(super) struct Writer<'a, V> {
+    pub env: &'a Env,
+    pub source: &'a Source<V>,
+    pub bucket: &'a Bucket,
+    pub options: &'a WriterOptions,
 }
 
-impl<V: Views> Active<'_, V> {
-    async fn run(&self) -> ContinuousError {
+/// The run that a writer extends under one claim.
+pub(super) struct Line {
+    pub record: EpochRecord,
+    pub author: Author,
+    /// The first entry of the run.
+    pub first: LogIndex,
+}
+
+impl Line {
+    fn of(archiver: &Archiver) -> Line {
+        Line {
+            record: archiver.claim.cluster.record.clone(),
+            author: archiver.claim.author(),
+            first: archiver.run_first,
+        }
+    }
+
+    /// The run, once it has a chunk.
+    pub fn run_in(&self, catalog: &Catalog) -> Option<Run> {
+        catalog.timeline(&self.record.epochs).runs.into_iter().find(|run| run.last() >= self.first)
+    }
+}
+
+impl<V: Views> Writer<'_, V> {
+    /// Works as the active writer, with one claim after the other.
+    async fn work(&self, claimant: &mut Claimant, progress: &Progress) -> ContinuousError {
+        let mut upkeep = Upkeep::new(self, progress);
         let mut pause = PAUSE;
         loop {
-            let before = self.progress.state.read(|state| state.archived);
-            let Err(error) = self.archive().await;
-            if matches!(error, ContinuousError::OtherLog { .. } | ContinuousError::OtherCluster { .. }) {
-                return error;
+            let began = self.env.now();
+            let Err(error) = Box::pin(self.archive(claimant, progress, &mut upkeep)).await;
+            match error {
+                ContinuousError::Refused { .. } => return error,
+                ContinuousError::Deleted { .. } => progress.state.update(|state| {
+                    state.catalog = Catalog::default();
+                    state.restorable_from = None;
+                }),
+                _ => {}
             }
-            if self.progress.state.read(|state| state.archived) > before {
+
+            let failing_for = progress.note_problem(Work::Entries, Some(&error));
+            if failing_for < self.env.now() - began {
                 pause.reset();
             }
-            self.note_problem(|state| &mut state.log_problem, Some(&error));
+            pause.at_least((failing_for / LASTING_PAUSE_SHARE).min(LASTING_PAUSE_MAX));
             self.env.sleep(pause.jittered(|n| self.env.random_below(n))).await;
         }
     }
 
-    /// Archives one run of one epoch, and keeps it restorable.
-    async fn archive(&self) -> Result<Infallible> {
-        let Active { env, source, bucket, progress, .. } = *self;
-        let catalog = Catalog::load(env, bucket).await?;
-        let mut archiver = Archiver::start(env, source, bucket, &catalog, true).await?;
-        let (record, first) = (archiver.record.clone(), archiver.run_first);
-        progress.state.update(|state| {
-            let last = archiver.resumed_after.or(catalog.timeline(&record.epochs).last());
-            state.archived = last.map(|index| Version { epoch: record.epoch(), index });
-            state.catalog = catalog;
-            state.restorable_from = restorable_from(state, &record, first);
-        });
+    /// Archives one run under one claim, and keeps it restorable.
+    async fn archive(
+        &self,
+        claimant: &mut Claimant,
+        progress: &Progress,
+        upkeep: &mut Upkeep<'_, V>,
+    ) -> Result<Infallible> {
+        let mut catalog = progress.state.update_silently(|state| std::mem::take(&mut state.catalog));
+        let started = self.start(claimant, &mut catalog).await;
+        progress.state.update_silently(|state| state.catalog = catalog);
+        let mut archiver = started?;
+        let line = Line::of(&archiver);
+        let ownership = archiver.claim.cluster.ownership.clone();
+        upkeep.begin(&line, archiver.archived).await?;
+
         let adding = async {
             loop {
-                let next = archiver.next().await?;
-                let (chunk, bytes) = next.ok_or_else(|| ContinuousError::Interrupted("the log has ended".into()))?;
+                let (chunk, bytes) = archiver.next(None).await?;
                 progress.state.update(|state| {
                     state.catalog.chunks.insert(chunk, bytes);
-                    state.archived = Some(Version { epoch: chunk.epoch, index: chunk.last });
+                    state.place = archiver.archived;
                 });
-                self.note_problem(|state| &mut state.log_problem, None);
+                progress.note_problem(Work::Entries, None);
             }
         };
         let idle = async {
             // An idle log writes no chunk that would show that the last problem is over.
-            env.sleep(source.idle).await;
-            self.note_problem(|state| &mut state.log_problem, None);
-            std::future::pending().await
+            self.env.sleep(IDLE_AFTER).await;
+            progress.note_problem(Work::Entries, None);
+            progress.until_disputed_after(&ownership).await;
+            ContinuousError::Interrupted("the cluster does not know that it owns the backup".into())
         };
         tokio::select! { biased;
             failed = adding => failed,
-            error = Box::pin(self.upkeep(&record, first)) => Err(error),
-            never = idle => never,
+            error = Box::pin(upkeep.run(&line)) => Err(error),
+            error = idle => Err(error),
         }
     }
 
-    /// Writes bases, combines chunks and runs drills, when they are due. `first` is the first entry of the current run.
-    /// It returns if the bucket has lost what the archiver builds on.
-    async fn upkeep(&self, record: &EpochRecord, first: LogIndex) -> ContinuousError {
-        let Active { env, bucket, options, progress, .. } = *self;
-        let (mut listed_at, mut combined_at) = (env.now(), env.now());
-        let mut avoided = BTreeSet::new();
-        loop {
-            let round = async {
-                let chunks = progress.state.read(|state| state.catalog.chunks.len());
-                let pause = LIST_PAUSE_PER_CHUNK.mul_f64(chunks as f64).clamp(LIST_PAUSE_MIN, LIST_PAUSE_MAX);
-                if env.now() >= listed_at + pause {
-                    self.list(record, first).await?;
-                    listed_at = env.now();
-                }
-                if env.now() >= combined_at + options.combine_every {
-                    combined_at = env.now();
-                    let catalog = progress.state.read(|state| state.catalog.clone());
-                    let combined = combine(env, bucket, record, &catalog).await?;
-                    progress.state.update_silently(|state| state.catalog.chunks.extend(combined));
-                }
-                let run = progress.state.wait_for(|state| current_run(state, record, first)).await;
-                if is_base_due(env, bucket, options, &run).await? {
-                    self.write_base(record, run.first(), &mut avoided).await?;
-                    self.list(record, first).await?;
-                }
-                self.drill_if_due().await
-            };
-            let failure = match round.await {
-                Err(error @ ContinuousError::Deleted { .. }) => return error,
-                outcome => outcome.err(),
-            };
-            self.note_problem(|state| &mut state.upkeep_problem, failure.as_ref());
-            env.sleep(UPKEEP_EVERY).await;
+    fn claimant(&self, follower: Option<u64>) -> Claimant {
+        Claimant {
+            env: self.env.clone(),
+            bucket: self.bucket.clone(),
+            log: self.source.log.clone(),
+            cluster: self.source.cluster.clone(),
+            patience: self.source.idle,
+            follower,
+            takes_over: self.options.take_over,
+            silent: None,
         }
     }
 
-    async fn list(&self, record: &EpochRecord, first: LogIndex) -> Result<()> {
-        let (before, had_base) = self.progress.state.read(|state| (state.archived, state.restorable_from.is_some()));
-        let mut catalog = Catalog::load(self.env, self.bucket).await?;
-        let is_intact = |archived: Version| {
-            let runs = catalog.timeline(&record.epochs).runs;
-            let run = runs.iter().find(|run| run.last() >= archived.index);
-            !catalog.epochs.is_empty() && run.is_some_and(|run| !had_base || !run.bases.is_empty())
-        };
-        if !before.is_none_or(is_intact) {
-            return Err(ContinuousError::Deleted { url: self.bucket.url().to_owned() });
+    async fn start(&self, claimant: &mut Claimant, catalog: &mut Catalog) -> Result<Archiver> {
+        let claim = Box::pin(claimant.claim(catalog)).await?;
+        Box::pin(Archiver::start(self.env, self.source, self.bucket, self.options, catalog, claim)).await
+    }
+
+    /// With `damaged_before`, the base shares no older part.
+    pub fn base_writer(&self, line: &Line, run: &Run, damaged_before: Option<Timestamp>) -> BaseWriter<'_, V> {
+        let Writer { env, source, bucket, options } = *self;
+        let Author { log, epoch, .. } = line.author;
+        let shares_since = options.reupload_after.map(|age| now(env).before(age)).max(damaged_before);
+        BaseWriter {
+            env,
+            bucket,
+            views: &source.views,
+            log,
+            epoch,
+            first: run.first(),
+            shares_since,
+            uploads: &options.uploads,
         }
-        self.progress.state.update(|state| {
-            // The list may lack the chunks that were written while it was made.
-            let newer = state
-                .catalog
-                .chunks
-                .iter()
-                .filter(|(chunk, _)| Some(Version { epoch: chunk.epoch, index: chunk.last }) > before);
-            catalog.chunks.extend(newer);
-            state.catalog = catalog;
-            state.restorable_from = restorable_from(state, record, first);
-        });
-        Ok(())
     }
 
-    async fn write_base(&self, record: &EpochRecord, first: LogIndex, avoided: &mut BTreeSet<Name>) -> Result<()> {
-        let Active { env, source, bucket, progress, .. } = *self;
-        let writer = BaseWriter { env, bucket, views: &source.views, log: record.log, epoch: record.epoch(), first };
-        let archived =
-            |version| progress.state.wait_for(move |state| (state.archived >= Some(version)).then_some(Ok(())));
-        let Written { name, bytes, uploaded_bytes } = writer.write(avoided, archived).await?;
-        tracing::info!("wrote a base of version {}: {bytes} bytes, of which {uploaded_bytes} are new", name.version);
-        Ok(())
-    }
-
-    async fn drill_if_due(&self) -> Result<()> {
-        let Active { env, source, bucket, options, progress } = *self;
-        let Some((every, scratch)) = &options.drill else { return Ok(()) };
-        let last = progress.state.read(|state| state.drill.as_ref().map(|drill| drill.time));
-        if last.is_some_and(|last| Timestamp::from_unix(env.unix_time()).since(last) < *every) {
+    /// Uploads the entries again that a renewed base needs. In an idle database, they are as old as its parts were.
+    pub async fn renew_entries(&self, due: Due, line: &Line, run: &Run, base: &Written) -> Result<()> {
+        if due != Due::Reupload {
             return Ok(());
         }
-        let outcome = Box::pin(drill::drill(env, source, bucket, scratch)).await;
-        let Some(report) = drill::report(env, &source.log, bucket, &outcome).await else { return outcome.map(drop) };
-        progress.state.update_silently(|state| state.drill = Some(report));
-        match outcome {
-            Ok(drilled) => {
-                tracing::info!("the drill has restored version {}, and it equals the live data", drilled.version)
+        let needed = &run.spans[run.spans.partition_point(|span| span.last < base.name.after)..];
+        rewrite(self.env, self.bucket, line.author, needed, &mut Combined::default()).await
+    }
+}
+
+/// The state of [`update`].
+struct Once<'a, V> {
+    writer: &'a Writer<'a, V>,
+    claimant: Claimant,
+    catalog: Catalog,
+    archiver: Option<Archiver>,
+    updated: Updated,
+}
+
+impl<V: Views> Once<'_, V> {
+    /// Adds the entries up to a version. A writer that follows the log may outbid this one meanwhile.
+    async fn catch_up(&mut self, goal: Version) -> Result<Line> {
+        let mut attempts = Attempts::new();
+        loop {
+            match Box::pin(self.attempt(goal)).await {
+                Err(error @ ContinuousError::Interrupted(_)) => attempts.pause_after(self.writer.env, error).await?,
+                outcome => return outcome,
             }
-            Err(error) => tracing::error!("the drill has failed: {error}"),
         }
+    }
+
+    async fn attempt(&mut self, goal: Version) -> Result<Line> {
+        let mut archiver = match self.archiver.take() {
+            Some(archiver) => archiver,
+            None => self.writer.start(&mut self.claimant, &mut self.catalog).await?,
+        };
+        while archiver.archived.is_none_or(|place| place.version < goal) {
+            let (chunk, bytes) = archiver.next(Some(self.writer.source.idle)).await?;
+            self.updated.entries += chunk.last.0 - chunk.first.0 + 1;
+            self.updated.bytes += bytes;
+            self.catalog.chunks.insert(chunk, bytes);
+        }
+        Ok(Line::of(self.archiver.insert(archiver)))
+    }
+}
+
+/// The attempts that [`update`] has left at one step.
+struct Attempts {
+    left: u32,
+    pause: Backoff,
+}
+
+impl Attempts {
+    fn new() -> Attempts {
+        Attempts { left: ATTEMPTS, pause: PAUSE }
+    }
+
+    /// Waits for the next attempt, or returns the error if there is none.
+    async fn pause_after(&mut self, env: &Env, error: ContinuousError) -> Result<()> {
+        self.left -= 1;
+        if self.left == 0 || !error.is_transient() {
+            return Err(error);
+        }
+        env.sleep(self.pause.jittered(|n| env.random_below(n))).await;
         Ok(())
-    }
-
-    /// Sets or clears a problem, and logs that once.
-    fn note_problem(&self, field: fn(&mut State) -> &mut Option<String>, error: Option<&ContinuousError>) {
-        let problem = error.map(ToString::to_string);
-        let before = self.progress.state.update_silently(|state| std::mem::replace(field(state), problem.clone()));
-        match problem {
-            Some(problem) if before.as_ref() != Some(&problem) => tracing::warn!("{problem}. The writer tries again"),
-            None if before.is_some() => tracing::info!("the backup goes on"),
-            _ => {}
-        }
-    }
-}
-
-/// The run that the archiver writes, once it has a chunk.
-fn current_run(state: &State, record: &EpochRecord, first: LogIndex) -> Option<Run> {
-    state.catalog.timeline(&record.epochs).runs.pop().filter(|run| run.last() >= first)
-}
-
-fn restorable_from(state: &State, record: &EpochRecord, first: LogIndex) -> Option<Timestamp> {
-    Some(current_run(state, record, first)?.bases.first()?.time)
-}
-
-async fn is_base_due(env: &Env, bucket: &Bucket, options: &WriterOptions, run: &Run) -> Result<bool> {
-    let Some(base) = run.bases.last() else { return Ok(true) };
-    let since = || run.spans.iter().filter(|span| span.last > base.version.index);
-    let is_old = Timestamp::from_unix(env.unix_time()).since(base.time) >= options.base_every;
-    let has_first_times = !base.has_times && since().any(|span| span.chunk.time.is_some());
-    if (is_old && since().next().is_some()) || has_first_times {
-        return Ok(true);
-    }
-    let bytes: u64 = since().filter(|span| span.first > base.version.index).map(|span| span.bytes).sum();
-    if bytes < options.base_after_bytes {
-        return Ok(false);
-    }
-    match Manifest::read(env, bucket, base, BASES).await {
-        Ok(manifest) => Ok(bytes >= manifest.files().map(|file| file.hashes.bytes).sum::<u64>() / 2),
-        Err(error) if error.is_transient() => Err(error),
-        // A base that cannot be read needs a successor all the more.
-        Err(_) => Ok(true),
     }
 }

@@ -57,7 +57,7 @@ impl<'a> Backup<'a> {
     /// The name of the cluster that was backed up.
     pub fn cluster(&self) -> Option<&Name> {
         match &self.kind {
-            Kind::Continuous(catalog) => catalog.epochs.values().next_back().map(|record| &record.cluster),
+            Kind::Continuous(catalog) => catalog.current().map(|record| &record.cluster),
             Kind::Directory(directory) => Some(directory.cluster()),
         }
     }

@@ -1,7 +1,8 @@
 //! Whether the continuous backups would save the database, and how the status says that.
 
-use super::finding::{Cause, Finding, Remedy};
-use beam_wire::message::backup::{BackupStatus, DrillReport, Period};
+use super::finding::{Cause, Finding, Remedy, Severity};
+use beam_wire::message::backup::{DrillReport, Period};
+use beam_wire::message::ownership::{BackupDetails, BackupRefusal, RefusalKind, Upload};
 use beam_wire::time::display_duration;
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -9,6 +10,10 @@ use std::time::Duration;
 
 /// A backup that lags more is a finding. Another writer takes over, or systemd restarts one, well within this time.
 const LAG_MAX: Duration = Duration::from_secs(60);
+/// A problem of a writer is a finding after this time, in which it has tried several times.
+const FAILING_MAX: Duration = Duration::from_secs(30);
+/// A report that is older says nothing about what its writer is doing now.
+const CURRENT_FOR: Duration = Duration::from_secs(10);
 
 /// What is wrong with a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,22 +32,81 @@ pub enum BackupFault {
     },
     /// Its last drill has failed, for this reason.
     DrillFailed(String),
+    /// The writer keeps failing at a base, a drill or a list, for this reason.
+    Failing(String),
+    /// The cluster was restored from the backup, and no writer has continued it.
+    NotContinued,
+    /// The cluster may not extend the backup.
+    Refused(BackupRefusal),
 }
 
-pub(super) fn findings(backups: &[BackupStatus]) -> impl Iterator<Item = Finding> {
-    backups.iter().filter_map(|status| {
-        let (url, problem) = (status.report.url.clone(), status.report.problem.clone());
-        let failure = status.drill.clone().and_then(|drill| drill.outcome.err());
-        let (fault, remedy) = match failure {
-            _ if status.lag() > LAG_MAX => {
-                (BackupFault::Behind { lag: status.lag(), problem }, Remedy::ResumeBackup(url.clone()))
+pub(super) fn findings(backups: &[BackupDetails]) -> impl Iterator<Item = Finding> {
+    backups.iter().filter_map(|backup| {
+        let url = backup.status.report.url.clone();
+        let fault = fault_of(backup)?;
+        let remedy = match &fault {
+            BackupFault::Behind { .. } | BackupFault::Failing(_) | BackupFault::NotContinued => {
+                Remedy::ResumeBackup(url.clone())
             }
-            _ if status.report.restorable.is_none() => (BackupFault::NoBase { problem }, Remedy::AwaitBase),
-            Some(why) => (BackupFault::DrillFailed(why), Remedy::DrillBackup(url.clone())),
-            None => return None,
+            BackupFault::NoBase { .. } => Remedy::AwaitBase,
+            BackupFault::DrillFailed(_) => Remedy::DrillBackup(url.clone()),
+            BackupFault::Refused(refusal) => Remedy::DecideBackup(url.clone(), refusal.kind),
         };
-        Some(Finding::degraded(Cause::Backup { url, fault }, Some(remedy)))
+        let severity = if is_fenced(backup) { Severity::Unavailable } else { Severity::Degraded };
+        Some(Finding { severity, cause: Cause::Backup { url, fault }, remedy: Some(remedy) })
     })
+}
+
+/// The worst fault of a backup.
+fn fault_of(backup: &BackupDetails) -> Option<BackupFault> {
+    let status = &backup.status;
+    let problem = status.report.problem.clone();
+    let is_behind = status.lag() > LAG_MAX;
+
+    if let Some(refusal) = &backup.refusal {
+        return Some(BackupFault::Refused(refusal.clone()));
+    }
+    if backup.awaits_writer && problem.is_none() {
+        return is_behind.then_some(BackupFault::NotContinued);
+    }
+    if is_behind {
+        return Some(BackupFault::Behind { lag: status.lag(), problem });
+    }
+    if status.report.restorable.is_none() {
+        return Some(BackupFault::NoBase { problem });
+    }
+    let failed_drill = status.drill.clone().and_then(|drill| drill.outcome.err()).map(BackupFault::DrillFailed);
+    failed_drill.or(problem.filter(|_| backup.activity.failing_for > FAILING_MAX).map(BackupFault::Failing))
+}
+
+/// Whether the cluster refuses writes, because a successor has taken this backup over.
+pub(crate) fn is_fenced(backup: &BackupDetails) -> bool {
+    backup.refusal.as_ref().is_some_and(|refusal| refusal.kind == RefusalKind::Fenced)
+}
+
+/// What the writer is uploading now.
+pub(crate) fn upload_of(backup: &BackupDetails) -> Option<Upload> {
+    backup.activity.upload.filter(|_| backup.status.age < CURRENT_FOR)
+}
+
+/// What an admin can do about a refusal, with a line for each choice.
+pub fn refusal_choices(url: &str, kind: RefusalKind) -> String {
+    let leave = format!("stop its writers, back it up to another URL, and run: beam backup forget {url}");
+    match kind {
+        RefusalKind::OtherOwner => format!(
+            "if this cluster is a test copy, {leave}\n\
+             if it is to replace the owner, whose later writes a restore then skips: beam backup {url} --take-over"
+        ),
+        RefusalKind::OtherHistory => format!(
+            "to keep the data of this cluster, {leave}\n\
+             to get the data of the backup instead, start all nodes in empty directories with --restore-from {url}"
+        ),
+        RefusalKind::Fenced => format!(
+            "save the writes that only this cluster has (docs/fail-over.md): beam backup diverged {url}\n\
+             if the successor is a mistake: beam backup {url} --take-over\n\
+             if this cluster is to go on as a separate database, {leave}"
+        ),
+    }
 }
 
 impl BackupFault {
@@ -59,6 +123,16 @@ impl BackupFault {
                 format!("the newest data cannot be restored from {url} yet, because it needs a base{}", reason(problem))
             }
             BackupFault::DrillFailed(why) => format!("the last drill of the backup in {url} has failed: {why}"),
+            BackupFault::Failing(why) => format!("the writer of the backup in {url} keeps failing: {why}"),
+            BackupFault::NotContinued => {
+                format!("this cluster was restored from {url}, and no writer has continued that backup")
+            }
+            BackupFault::Refused(BackupRefusal { kind: RefusalKind::Fenced, why }) => {
+                format!("this cluster is fenced, and refuses writes, because it has lost its backup in {url}: {why}")
+            }
+            BackupFault::Refused(BackupRefusal { why, .. }) => {
+                format!("nothing is archived, because this cluster does not own the backup in {url}: {why}")
+            }
         }
     }
 
@@ -69,14 +143,27 @@ impl BackupFault {
             }
             BackupFault::NoBase { problem } => json!({ "kind": "backup_without_base", "url": url, "error": problem }),
             BackupFault::DrillFailed(why) => json!({ "kind": "backup_drill_failed", "url": url, "error": why }),
+            BackupFault::Failing(why) => json!({ "kind": "backup_failing", "url": url, "error": why }),
+            BackupFault::NotContinued => json!({ "kind": "backup_not_continued", "url": url }),
+            BackupFault::Refused(BackupRefusal { kind, why }) => {
+                let kind = if *kind == RefusalKind::Fenced { "fenced" } else { "backup_refused" };
+                json!({ "kind": kind, "url": url, "error": why })
+            }
         }
     }
 }
 
 /// The line of `beam status` about a backup.
-pub fn backup_sentence(status: &BackupStatus) -> String {
+pub fn backup_sentence(backup: &BackupDetails) -> String {
+    let status = &backup.status;
+    let url = &status.report.url;
+    if backup.refusal.is_some() {
+        return format!("backup in {url}: this cluster does not own it");
+    }
+
     let restorable = match status.report.restorable {
         Some(Period { from, to }) => format!("restorable from {from} to {to}"),
+        None if backup.awaits_writer => "no writer has continued it since the restore".to_owned(),
         None => "not restorable yet".to_owned(),
     };
     let drill = match &status.drill {
@@ -88,10 +175,18 @@ pub fn backup_sentence(status: &BackupStatus) -> String {
     };
     let problem =
         status.report.problem.as_ref().map(|why| format!("\n  its writer reports: {why}")).unwrap_or_default();
-    format!("backup in {}: {restorable}, lag {}; {drill}{problem}", status.report.url, seconds(status.lag()))
+    let upload = upload_of(backup).map(|upload| format!("\n  {}", upload_sentence(upload))).unwrap_or_default();
+    format!("backup in {url}: {restorable}, lag {}; {drill}{upload}{problem}", seconds(status.lag()))
 }
 
-pub(super) fn document(status: &BackupStatus) -> Value {
+/// How far an upload is.
+pub fn upload_sentence(Upload { sent_bytes, total_bytes }: Upload) -> String {
+    let mebibytes = |bytes: u64| bytes as f64 / f64::from(1 << 20);
+    format!("uploading, {:.1} of at most {:.1} MiB", mebibytes(sent_bytes), mebibytes(total_bytes))
+}
+
+pub(super) fn document(backup: &BackupDetails) -> Value {
+    let status = &backup.status;
     let report = &status.report;
     json!({
         "url": report.url,
@@ -100,6 +195,12 @@ pub(super) fn document(status: &BackupStatus) -> Value {
         "restorable_to": report.restorable.map(|period| period.to.to_string()),
         "lag_seconds": status.lag().as_secs_f64(),
         "error": report.problem,
+        "refused": backup.refusal.is_some(),
+        "fenced": is_fenced(backup),
+        "upload": upload_of(backup).map(|upload| json!({
+            "sent_bytes": upload.sent_bytes,
+            "total_bytes": upload.total_bytes,
+        })),
         "drill": status.drill.as_ref().map(|drill| json!({
             "time": drill.time.to_string(),
             "restore_seconds": drill.outcome.as_ref().ok().map(Duration::as_secs_f64),

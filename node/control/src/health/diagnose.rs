@@ -10,12 +10,12 @@ use crate::coverage::{Newest, RangeReplicas, Spare};
 use crate::expiry::Expiring;
 use crate::truncation::{self, TruncateOptions, Truncation};
 use beam_wire::message::api::{ApiLoadReply, ApiStatusReply};
-use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::config::ConfigReport;
 use beam_wire::message::contain::Suspect;
 use beam_wire::message::health::ApiHealthReply;
 use beam_wire::message::history::Past;
 use beam_wire::message::log::LogStatusReply;
+use beam_wire::message::ownership::BackupDetails;
 use beam_wire::probe::{Bug, is_planted};
 use beam_wire::topology::{Node, Topology};
 use beam_wire::{Name, Role};
@@ -43,7 +43,7 @@ pub struct Reports<'a> {
     /// How far back the database can be read, if an api node knows that.
     pub past: Option<Past>,
     /// The continuous backups, or why they are unknown.
-    pub backups: Result<&'a [BackupStatus], &'a (dyn Error + Sync)>,
+    pub backups: Result<&'a [BackupDetails], &'a (dyn Error + Sync)>,
     /// What the cluster should be.
     pub topology: &'a Topology,
 }
@@ -80,7 +80,7 @@ pub struct Health {
     /// How far back the database can be read, if that is known.
     pub past: Option<Past>,
     /// The continuous backups.
-    pub backups: Vec<BackupStatus>,
+    pub backups: Vec<BackupDetails>,
     /// What the log is retained for, and the limits; none if no log node responds.
     pub truncation: Option<(Truncation, TruncateOptions)>,
 }
@@ -111,7 +111,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     let options = TruncateOptions::of(topology).with(status.views.iter().map(|view| &view.datacenter));
     let options = TruncateOptions { keep_from: past.and_then(|past| past.log_kept_from), ..options };
     let known_backups = reports.backups.unwrap_or_default();
-    let options = options.with_backups(known_backups);
+    let options = options.with_backups(known_backups.iter().map(|backup| &backup.status));
     let log_infos = status.log.iter().filter_map(|node| node.status.as_ref().ok());
     let truncation = truncation::decide(&options, &views.responding, log_infos);
 

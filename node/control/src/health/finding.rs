@@ -7,6 +7,7 @@ use super::survival::Loss;
 use crate::coverage::{self, Gap};
 use crate::truncation::{TruncateOptions, Truncation};
 use beam_wire::message::contain::Suspect;
+use beam_wire::message::ownership::RefusalKind;
 use beam_wire::message::view::{Served, ViewProblem};
 use beam_wire::{LogIndex, Name};
 
@@ -342,6 +343,8 @@ pub enum Remedy {
     ResumeBackup(String),
     /// Wait while the writer of a backup copies a base.
     AwaitBase,
+    /// Decide whether the cluster takes the backup at this URL over, leaves it, or is given up.
+    DecideBackup(String, RefusalKind),
     /// Repair the backup at this URL, and run a drill again.
     DrillBackup(String),
 }

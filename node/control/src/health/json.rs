@@ -184,6 +184,7 @@ fn remedy_fields(remedy: &Remedy) -> Value {
         Remedy::Config(remedy) => remedy.document(),
         Remedy::RenewCertificates => json!({ "kind": "renew_certificates" }),
         Remedy::ResumeBackup(url) => json!({ "kind": "resume_backup", "url": url }),
+        Remedy::DecideBackup(url, _) => json!({ "kind": "decide_backup", "url": url }),
         Remedy::AwaitBase => json!({ "kind": "wait_for_base" }),
         Remedy::DrillBackup(url) => json!({ "kind": "drill_backup", "url": url }),
         Remedy::AllowQuery(id) => json!({ "kind": "allow_query", "id": format!("{id:016x}") }),

@@ -9,7 +9,7 @@
 //! or queries fail wherever they are sent, and otherwise *degraded*. A topology of a single node declares that there is no
 //! redundancy, so its lack is no finding there, and [`Health::is_single_node`] says so instead.
 
-mod backups;
+pub(crate) mod backups;
 mod config;
 mod datacenters;
 mod diagnose;
@@ -26,7 +26,7 @@ mod tests;
 mod text;
 mod views;
 
-pub use backups::{BackupFault, backup_sentence};
+pub use backups::{BackupFault, backup_sentence, refusal_choices, upload_sentence};
 pub use config::{ConfigFault, ConfigRemedy, Expiries};
 pub use diagnose::{Health, Reports, diagnose};
 pub use document::{document, load_document};

@@ -372,11 +372,12 @@ impl fmt::Display for Remedy {
                 "start its writer with its key, or repair what that reports: beam backup {url} --follow\n\
                  if the backup is no longer wanted: beam backup forget {url}"
             ),
+            Remedy::DecideBackup(url, kind) => f.write_str(&super::refusal_choices(url, *kind)),
             Remedy::AwaitBase => f.write_str("wait while the writer copies a base, or repair what it reports"),
             Remedy::DrillBackup(url) => {
                 write!(
                     f,
-                    "repair the backup, or begin one at another URL. Then check it again: beam backup drill {url}"
+                    "a running writer repairs the backup with a new base. Then check it again: beam backup drill {url}"
                 )
             }
             Remedy::AllowQuery(id) => {
@@ -433,7 +434,7 @@ impl Remedy {
             Remedy::AllowQuery(id) => vec![format!("beam allow {id:016x}")],
             Remedy::ResumeBackup(url) => vec![format!("beam backup {url} --follow")],
             Remedy::DrillBackup(url) => vec![format!("beam backup drill {url}")],
-            Remedy::AwaitBase => Vec::new(),
+            Remedy::AwaitBase | Remedy::DecideBackup(..) => Vec::new(),
             Remedy::RenewCertificates => vec!["beam cert renew".to_owned()],
             Remedy::Config(remedy) => remedy.commands(),
             Remedy::Replicas(Replicas::Wait(_) | Replicas::Add(_) | Replicas::Restore)

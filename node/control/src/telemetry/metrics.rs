@@ -1,12 +1,13 @@
 //! The name and the meaning of each metric. Names and labels are promises: only add.
 
 use super::prometheus::{Exposition, Labels};
+use crate::health::backups::{is_fenced, upload_of};
 use crate::health::{Cause, Health, Restoring, Severity};
 use crate::partitions::describe;
 use beam_wire::message::api::{ApiLoadReply, NodeStatus};
-use beam_wire::message::backup::BackupStatus;
 use beam_wire::message::log::LogStatusReply;
 use beam_wire::message::metrics::{Histogram, NodeMetricsReply};
+use beam_wire::message::ownership::BackupDetails;
 use beam_wire::message::view::{ViewInstancesReply, ViewState};
 use beam_wire::{Name, Timestamp};
 use std::collections::BTreeMap;
@@ -179,11 +180,23 @@ fn of_log(to: &mut Exposition, node: &Labels<'_>, status: &LogStatusReply) {
     }
 }
 
-fn of_backup(to: &mut Exposition, backup: &BackupStatus) {
+fn of_backup(to: &mut Exposition, details: &BackupDetails) {
+    let backup = &details.status;
     let labels = [("url", backup.report.url.as_str())];
     let mut add = |name, help, value: f64| to.add(name, help, &labels, value);
     let seconds = |time: Timestamp| time.0 as f64 / 1000.0;
     add("backup_lag_seconds", "Age of the oldest write that the backup may lack.", backup.lag().as_secs_f64());
+    add("backup_refused", "Whether the cluster may not extend the backup.", details.refusal.is_some().into());
+    add("backup_fenced", "Whether a successor owns the backup, so that writes are refused.", is_fenced(details).into());
+    add(
+        "backup_failing_seconds",
+        "How long the writer's problem has lasted.",
+        details.activity.failing_for.as_secs_f64(),
+    );
+    if let Some(upload) = upload_of(details) {
+        add("backup_upload_sent_bytes", "Bytes sent of the current upload.", upload.sent_bytes as f64);
+        add("backup_upload_size_bytes", "Size of the current upload before compression.", upload.total_bytes as f64);
+    }
     let restorable = backup.report.restorable;
     add(
         "backup_restorable",

@@ -85,9 +85,9 @@ impl TruncateOptions {
     }
 
     /// Adds the continuous backups. The log does not wait for one that has no entry yet.
-    pub fn with_backups(self, backups: &[BackupStatus]) -> TruncateOptions {
+    pub fn with_backups<'a>(self, backups: impl IntoIterator<Item = &'a BackupStatus>) -> TruncateOptions {
         let archived = |status: &BackupStatus| Some((status.report.url.clone(), status.report.archived?));
-        TruncateOptions { backups: backups.iter().filter_map(archived).collect(), ..self }
+        TruncateOptions { backups: backups.into_iter().filter_map(archived).collect(), ..self }
     }
 
     /// Takes the datacenters from a topology that has changed.

@@ -151,7 +151,7 @@ fn timed_out(last: Option<CallError>) -> CallError {
     match last {
         // The error is of a whole stream. The node, or another, may have accepted this entry before, and the
         // caller would conclude from the error that nothing was done.
-        Some(CallError { code: Code::Overloaded, message: why, retry }) => {
+        Some(CallError { code: Code::Overloaded | Code::Unsupported, message: why, retry }) => {
             CallError { code: Code::Deadline, message: format!("{message}. The last log node: {why}"), retry }
         }
         Some(other) => other,
@@ -219,8 +219,11 @@ impl Stream {
             self.log.stream_failed(&node.node, &e);
             if !e.is_retryable() {
                 for job in self.unsent.drain(..) {
+                    // Another log node may have taken the entry before the fence.
+                    let is_unknown = e.is_fenced() && job.sends.into_inner() > 1;
+                    let code = if is_unknown { Code::OutcomeUnknown } else { e.code };
                     // The receiver is gone if its caller is.
-                    let _ = job.done.send(Err(e.clone()));
+                    let _ = job.done.send(Err(CallError { code, ..e.clone() }));
                 }
             }
             let acknowledged = !self.set_error(e);

@@ -2,7 +2,9 @@
 
 use super::{RemoteLog, no_log_node};
 use beam_wire::message::Call;
-use beam_wire::message::backup::{Backups, LogBackupNote, LogBackups};
+use beam_wire::message::backup::{BackupReport, Backups, LogBackupNote, LogBackups};
+use beam_wire::message::log::Place;
+use beam_wire::message::ownership::{DetailedBackups, LogBackupDetails, LogBackupUpdate, WriterActivity};
 use beam_wire::{CallError, Code, Name, Version};
 use futures::StreamExt;
 use futures::future::join_all;
@@ -10,17 +12,29 @@ use futures::stream::FuturesUnordered;
 use tokio::time::Instant;
 
 impl RemoteLog {
-    /// The backups that any responding log node knows. Nodes of older releases know none.
+    /// The backups that any responding log node knows.
     pub async fn backups(&self, deadline: Instant) -> Result<Backups, CallError> {
-        let (mut known, mut failure) = (Vec::new(), no_log_node());
-        for (_, answer) in self.ask_all(&LogBackups { archived: None }, deadline).await {
+        self.backup_details(deadline).await.map(Backups::from)
+    }
+
+    /// All that the responding log nodes know of backups. Nodes of older releases know less, or no backups.
+    pub async fn backup_details(&self, deadline: Instant) -> Result<DetailedBackups, CallError> {
+        let ask = async |node: Name| match self.ask_one(&node, &LogBackupDetails, deadline).await {
+            Err(error) if error.code == Code::UnknownKind => {
+                self.ask_one(&node, &LogBackups { archived: None }, deadline).await.map(DetailedBackups::from)
+            }
+            answer => answer,
+        };
+        let mut known = Vec::new();
+        let mut failure = no_log_node();
+        for answer in join_all(self.nodes().into_iter().map(|at| ask(at.node))).await {
             match answer {
                 Ok(backups) => known.push(backups),
-                Err(error) if error.code == Code::UnknownKind => known.push(Backups::default()),
+                Err(error) if error.code == Code::UnknownKind => known.push(DetailedBackups::default()),
                 Err(error) => failure = error,
             }
         }
-        if known.is_empty() { Err(failure) } else { Ok(Backups::merged(known)) }
+        if known.is_empty() { Err(failure) } else { Ok(DetailedBackups::merged(&known)) }
     }
 
     /// Waits until a log node knows that a version can be restored from a backup.
@@ -38,14 +52,19 @@ impl RemoteLog {
         Err(failure)
     }
 
-    /// Changes what one log node knows of a backup. Returns what it knew before.
-    pub async fn note_backup(
+    /// Reports the progress of a writer to one log node. Returns what the node knew before.
+    pub async fn report_backup(
         &self,
         node: &Name,
-        note: &LogBackupNote,
+        (report, place, activity): (BackupReport, Option<Place>, WriterActivity),
         deadline: Instant,
-    ) -> Result<Backups, CallError> {
-        self.ask_one(node, note, deadline).await
+    ) -> Result<DetailedBackups, CallError> {
+        match self.ask_one(node, &LogBackupUpdate::Report(report.clone(), place, activity), deadline).await {
+            Err(error) if error.code == Code::UnknownKind => {
+                self.ask_one(node, &LogBackupNote::Report(report), deadline).await.map(DetailedBackups::from)
+            }
+            answer => answer,
+        }
     }
 
     /// The answer of each log node.

@@ -52,7 +52,7 @@ impl Operator {
     /// What `beam status` concludes.
     pub async fn health(&self, site: &Site) -> Result<Health> {
         let client = &self.client;
-        let backups = async { Ok(client.backups().await) };
+        let backups = async { Ok(client.backup_details().await) };
         let (status, (node, load), checks, quarantined, metrics, backups) = tokio::try_join!(biased; client.status(), client.api_load(), client.health(), client.quarantined(), client.metrics(), backups)?;
         let reports = metrics.nodes.iter().filter_map(|node| Some((&node.node, node.status.as_ref().ok()?)));
         let now = site.env.unix_time();

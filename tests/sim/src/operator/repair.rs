@@ -234,12 +234,14 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
         | Remedy::AwaitBase
         | Remedy::ResumeBackup(_)
         | Remedy::AwaitElection
+        | Remedy::Config(_)
         | Remedy::FreeDisk(_)
         | Remedy::RepairDisks(_)
         | Remedy::Replicas(Replicas::Wait(_)) => {}
         Remedy::Replicas(Replicas::Restore)
         | Remedy::PassEntry { .. }
         | Remedy::AllowQuery(_)
+        | Remedy::DecideBackup(..)
         | Remedy::DrillBackup(_) => {
             bail!("no fault of a run justifies that")
         }

@@ -1,8 +1,11 @@
 //! Continuous backups: their writers, pruning, drills, restores and standbys.
 
+mod clocks;
 mod erase;
+mod owner;
 mod prune;
 mod recovery;
+mod repair;
 mod restore;
 mod standby;
 mod writer;
@@ -10,6 +13,7 @@ mod writer;
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Catalog;
+use beam_backup::continuous::drill::{Drilled, drill, report};
 use beam_backup::continuous::writer::{Updated, WriterOptions, update};
 use beam_backup::database::Source;
 use beam_client::{BackupStatus, Client, Position, Version};
@@ -58,17 +62,15 @@ struct Site {
 
 fn story<F: Future<Output = Result<()>>>(shape: fn(&mut Topology), story: impl FnOnce(Site) -> F + Send + 'static) {
     with_large_stack(move || {
-        SimWorld::run(40, |world| async move {
-            let mut cluster = SimCluster::start(world, 0.0, |topology| {
-                (topology.verdicts.slots_log2, topology.view.checkpoint) = (12, Some(20));
-                shape(topology);
-            })
-            .await?;
-            let (env, client) = (cluster.env(), connect(&mut cluster).await?);
-            let (source, store) = (cluster.backup_source(&name("va"))?, Memory::new(&env));
-            Box::pin(story(Site { cluster, env, client, source, store, written: Vec::new() })).await
-        })
+        SimWorld::run(40, |world| async move { Box::pin(story(Box::pin(Site::start(world, shape)).await?)).await })
     });
+}
+
+/// Checks that something has failed with these words.
+fn fails_with<T, E: Into<anyhow::Error>>(outcome: Result<T, E>, words: &str) -> Result<()> {
+    let error = outcome.err().with_context(|| format!("no error says: {words}"))?.into();
+    ensure!(format!("{error:#}").contains(words), "the error does not say `{words}`: {error:#}");
+    Ok(())
 }
 
 /// A client, once the cluster serves.
@@ -80,6 +82,19 @@ async fn connect(cluster: &mut SimCluster) -> Result<Client> {
 }
 
 impl Site {
+    async fn start(world: SimWorld, shape: fn(&mut Topology)) -> Result<Site> {
+        let mut cluster = SimCluster::start(world, 0.0, |topology| {
+            topology.verdicts.slots_log2 = 12;
+            topology.view.checkpoint = Some(20);
+            shape(topology);
+        })
+        .await?;
+        let env = cluster.env();
+        let client = connect(&mut cluster).await?;
+        let source = cluster.backup_source(&name("va"))?;
+        Ok(Site { cluster, store: Memory::new(&env), env, client, source, written: Vec::new() })
+    }
+
     /// Each write adds a fact with a blank node and a long text, and replaces a counter.
     async fn write(&mut self, writes: usize) -> Result<Version> {
         for _ in 0..writes {
@@ -149,7 +164,7 @@ impl Site {
 
     async fn health(&self) -> Result<Health> {
         let client = &self.client;
-        let (status, checks, backups) = tokio::try_join!(client.status(), client.health(), client.backups())?;
+        let (status, checks, backups) = tokio::try_join!(client.status(), client.health(), client.backup_details())?;
         Ok(diagnose(&Reports {
             status: &status,
             load: None,
@@ -162,6 +177,28 @@ impl Site {
             backups: Ok(&backups),
             topology: &self.cluster.topology,
         }))
+    }
+
+    /// Waits for a finding with these words.
+    async fn finds(&self, words: &str) -> Result<()> {
+        let findings = async || Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<String>());
+        eventually(format!("a finding says: {words}"))
+            .within(PATIENCE)
+            .sees(findings, |text| text.contains(words))
+            .await
+            .map(drop)
+    }
+
+    /// Runs a drill on a store, and reports its outcome.
+    async fn drill_in(&self, store: &Arc<Memory>) -> Result<Drilled> {
+        let outcome = Box::pin(drill(&self.env, &self.source, &bucket(store), &self.cluster.scratch())).await;
+        report(&self.env, &self.source.log, &bucket(store), &outcome).await;
+        Ok(outcome?)
+    }
+
+    /// The names of the objects in a folder.
+    fn objects_in(&self, folder: &str) -> Vec<String> {
+        self.store.objects().keys().filter(|name| name.starts_with(folder)).cloned().collect()
     }
 
     /// Connects to the cluster that has replaced the old one, and waits until that is healthy.

@@ -51,22 +51,24 @@ fn pruning_that_is_killed_at_any_step_keeps_the_kept_times() {
     story(single, |mut site| async move {
         let [first, second, _] = site.three_days().await?;
         site.store.objects().insert("log/notes.txt".into(), "not ours".into());
-        let keep = || site.client.now().since(second);
+        // The period of an idle database ends at its last write.
+        site.env.sleep(seconds(300)).await;
+        let keep = site.catalog().await?.timeline(&[]).runs[0].time().context("a write")?.since(second);
         let before = site.store.objects().clone();
-        let plan = prune(&site.env, &bucket(&site.store), keep(), true).await?;
+        let plan = prune(&site.env, &bucket(&site.store), keep, true).await?;
         ensure!(plan.bases == 1 && plan.objects > 24 && *site.store.objects() == before, "{plan:?}");
         let whole = site.store.copy();
-        assert_eq!(prune(&site.env, &bucket(&whole), keep(), false).await?, plan);
+        assert_eq!(prune(&site.env, &bucket(&whole), keep, false).await?, plan);
         ensure!(whole.objects().contains_key("log/notes.txt"));
         ensure!(site.can_restore(&whole, first).await.unwrap_err().to_string().contains("cannot be restored"));
 
         for steps in 0..whole.requests() {
             let store = site.store.copy();
             store.cut_after(Some(steps));
-            let is_complete = prune(&site.env, &bucket(&store), keep(), false).await.is_ok();
+            let is_complete = prune(&site.env, &bucket(&store), keep, false).await.is_ok();
             store.cut_after(None);
             site.can_restore(&store, second).await.with_context(|| format!("after {steps} steps"))?;
-            prune(&site.env, &bucket(&store), keep(), false).await?;
+            prune(&site.env, &bucket(&store), keep, false).await?;
             ensure!(*store.objects() == *whole.objects(), "after {steps} steps");
             if is_complete {
                 break;

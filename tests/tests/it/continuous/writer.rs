@@ -19,7 +19,7 @@ use beam_wire::{Code, Position, Role};
 use futures::future::{join, join_all};
 
 #[test]
-fn a_write_is_archived_within_two_seconds_and_an_idle_log_writes_nothing() {
+fn a_write_is_archived_within_two_seconds_and_an_idle_log_leaves_only_signs() {
     story(small, |mut site| async move {
         let version = site.write(1).await?;
         assert_eq!(site.client.archived(version).await.unwrap_err().code(), Some(Code::Unsupported));
@@ -33,9 +33,11 @@ fn a_write_is_archived_within_two_seconds_and_an_idle_log_writes_nothing() {
             ensure!(newest >= version.index, "{version} was acknowledged, and the bucket ends at {newest}");
         }
         let objects = site.store.objects().len();
+        let signs = site.objects_in("owner/").len();
         site.env.sleep(seconds(70)).await;
         let backup = site.backup().await?;
-        assert_eq!(site.store.objects().len(), objects);
+        assert_eq!(site.store.objects().len(), objects + 2);
+        assert_eq!(site.objects_in("owner/").len(), signs + 2);
         ensure!(backup.lag() < seconds(3), "{backup:?}");
         ensure!(site.client.now().since(backup.report.restorable.context("a period")?.to) < seconds(3));
 

@@ -3,10 +3,11 @@
 use super::site::{PATIENCE, Setup, Site};
 use anyhow::{Context, Result};
 use beam_backup::continuous::drill::{drill, report};
-use beam_backup::continuous::writer::WriterOptions;
+use beam_backup::continuous::writer::{WriterOptions, update};
 use beam_testbed::{eventually, name};
 use beam_tests::backups::bucket;
 use beam_wire::env::Task;
+use std::sync::Arc;
 
 pub async fn the_writer_of_a_backup_has_stopped(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy().await?;
@@ -17,8 +18,17 @@ pub async fn the_writer_of_a_backup_has_stopped(setup: Setup) -> Result<Site> {
 
 pub async fn a_backup_has_no_base_yet(setup: Setup) -> Result<Site> {
     let mut site = setup.healthy().await?;
-    // The store takes the first chunk, and then nothing.
+    // The store answers the first lists, and then nothing.
     site.store.cut_after(Some(5));
+    site.start_writer()?.detach();
+    Ok(site)
+}
+
+pub async fn the_backup_is_of_another_cluster(setup: Setup) -> Result<Site> {
+    let mut site = setup.healthy().await?;
+    let mut source = Arc::into_inner(site.cluster.backup_source(&name("va"))?).context("the source is new")?;
+    source.cluster = name("other");
+    Box::pin(update(&site.env, &source, &bucket(&site.store), &WriterOptions::default())).await?;
     site.start_writer()?.detach();
     Ok(site)
 }

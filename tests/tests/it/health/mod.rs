@@ -109,6 +109,7 @@ stories! {
     a_certificate_expires: Cause::CertificatesExpire { .. } => Some(Remedy::RenewCertificates),
     the_writer_of_a_backup_has_stopped: Cause::Backup { .. } => Some(Remedy::ResumeBackup(_)),
     a_backup_has_no_base_yet: Cause::Backup { .. } => Some(Remedy::AwaitBase),
+    the_backup_is_of_another_cluster: Cause::Backup { .. } => Some(Remedy::DecideBackup(..)),
     a_drill_has_failed: Cause::Backup { .. } => Some(Remedy::DrillBackup(_)),
     the_backups_cannot_be_listed_in_time: Cause::BackupsUnknown(_) => None,
     a_query_is_quarantined: Cause::QueryQuarantined(_) => Some(Remedy::AllowQuery(_)),

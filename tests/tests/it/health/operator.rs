@@ -162,6 +162,7 @@ async fn carry_out(site: &mut Site, remedy: &Remedy) -> Result<()> {
             }
         }
         Remedy::ResumeBackup(_) => site.start_writer()?.detach(),
+        Remedy::DecideBackup(..) => site.cluster.forget_backup().await?,
         Remedy::AwaitBase => site.store.cut_after(None),
         Remedy::DrillBackup(_) => site.drill().await?,
         Remedy::AllowQuery(fingerprint) => {

@@ -131,7 +131,7 @@ impl Site {
             reports.filter_map(|(node, report)| Expiring::of(node, report.not_before, report.not_after, now)).collect();
         Ok(diagnose(&Reports {
             past: None,
-            backups: client.backups().await.as_deref().map_err(|error| error as _),
+            backups: client.backup_details().await.as_deref().map_err(|error| error as _),
             status: &status,
             load: Some((&node, &load)),
             checks: Some(&checks),

@@ -20,7 +20,7 @@ pub(crate) async fn choose_point(
     consent: Consent,
 ) -> Result<Point> {
     let point = catalog.find(env, bucket, goal).await?;
-    let record = catalog.epochs.values().next_back().unwrap_or(&point.record);
+    let record = catalog.current().unwrap_or(&point.record);
     let current = CurrentHistory { env, bucket, record, timeline: catalog.timeline(&record.epochs) };
     let extent = Extent {
         version: point.version(),

@@ -11,6 +11,7 @@ use beam_wire::message::log::{
     LogPlace, LogProve, LogProveReply, LogRead, LogStamps, LogStatus, LogStatusReply, LogTail, Member, Place, Stamps,
     Standing, shared_up_to,
 };
+use beam_wire::message::ownership::{DetailedBackups, LogBackupDetails};
 use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, LogIndex, Version};
@@ -44,6 +45,7 @@ impl StandbyLog {
             Kind::LogInfo => call.open::<LogInfo>()?.reply(&self.status().info).await,
             Kind::LogStatus => call.open::<LogStatus>()?.reply(&self.status()).await,
             Kind::LogBackups => call.open::<LogBackups>()?.reply(&Backups::default()).await,
+            Kind::LogBackupDetails => call.open::<LogBackupDetails>()?.reply(&DetailedBackups::default()).await,
             Kind::LogProve => {
                 let mut call: Handle<LogProve> = call.open()?;
                 let reply = prove(&*self.point()?, &call.request.places);

@@ -28,7 +28,7 @@ impl Site {
             topology: &self.cluster.topology,
             status: &status,
             checks: Some(&checks),
-            backups: self.client.backups().await.as_deref().map_err(|error| error as _),
+            backups: self.client.backup_details().await.as_deref().map_err(|error| error as _),
             load: None,
             past: None,
             log: &[],

@@ -1,0 +1,101 @@
+//! `beam backup list` and `beam verify-backup` for a continuous backup.
+
+use super::{offline, text_of};
+use crate::cli::bucket::BucketArgs;
+use crate::cli::plural::count;
+use anyhow::{Result, bail, ensure};
+use beam_backup::bucket::{Bucket, Keys, key_name};
+use beam_backup::continuous::catalog::{Catalog, Goal, Restorable};
+use beam_backup::continuous::keys::periods_by_key;
+use beam_backup::continuous::verify;
+use beam_wire::Version;
+use beam_wire::env::Env;
+use indicatif::ProgressBar;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+/// Prints what can be restored. Fails unless that includes the newest version.
+pub async fn list(url: &str, args: &BucketArgs) -> Result<()> {
+    let env = offline()?;
+    let bucket = args.open(url)?;
+    let mut catalog = Catalog::of_backup(&env, &bucket, None).await?;
+    let incomplete = catalog.remove_incomplete_bases(&env, &bucket).await?;
+    for (base, fault) in &incomplete {
+        println!("the base of version {} is incomplete: {fault}", base.version);
+    }
+
+    print_periods(&catalog.periods());
+    print_forks(&catalog.forks());
+    print_keys(&env, &bucket, &catalog, &args.keys).await?;
+    if !incomplete.is_empty() && catalog.locate(&env, &bucket, Goal::Latest).await.is_err() {
+        bail!("no complete base leads to the newest version. A writer that follows the cluster repairs that");
+    }
+    Ok(catalog.check_newest()?)
+}
+
+/// `beam verify-backup` for a continuous backup.
+pub async fn verify(target: &Path, args: &BucketArgs) -> Result<()> {
+    let env = offline()?;
+    let bucket = args.open(text_of(target)?)?;
+    let catalog = Catalog::of_backup(&env, &bucket, None).await?;
+    let progress = ProgressBar::new(0);
+    let report = |read, all| {
+        progress.set_length(all);
+        progress.set_position(read);
+    };
+    let verified = verify::verify(&env, &bucket, &catalog, report).await;
+    progress.finish_and_clear();
+    let verified = verified?;
+    verified.damage.iter().for_each(|damage| println!("{damage}"));
+    if verified.of_other_keys > 0 {
+        let objects = count(verified.of_other_keys, "object");
+        println!("not read: {objects} of other keys. That is no damage: add a --key for each key to read them");
+    }
+    ensure!(
+        verified.damage.is_empty(),
+        "{} of {} are damaged or missing. Delete the damaged ones: a writer then repairs the newest version",
+        verified.damage.len(),
+        count(verified.objects, "object")
+    );
+    catalog.check_newest()?;
+    println!("intact: {}", count(verified.objects - verified.of_other_keys, "object"));
+    print_periods(&catalog.periods());
+    print_keys(&env, &bucket, &catalog, &args.keys).await
+}
+
+pub fn print_periods(periods: &[Restorable]) {
+    periods.iter().for_each(|period| println!("restorable: {period}"));
+    if periods.is_empty() {
+        println!("nothing can be restored yet: the backup has no complete base");
+    }
+}
+
+pub fn print_forks(forks: &[Version]) {
+    for fork in forks {
+        println!(
+            "another cluster has archived up to version {fork}, which only a restore with --to {fork} gives. Pruning keeps \
+             that branch, unless it gets --discard-epoch {}",
+            fork.epoch
+        );
+    }
+}
+
+/// Prints what each key restores by itself, if the backup has several.
+async fn print_keys(env: &Env, bucket: &Bucket, catalog: &Catalog, files: &[PathBuf]) -> Result<()> {
+    let by_key = if files.is_empty() { BTreeMap::new() } else { periods_by_key(env, bucket, catalog).await? };
+    if by_key.len() < 2 {
+        return Ok(());
+    }
+
+    let mut given = BTreeMap::new();
+    for file in files {
+        given.extend(Keys::read(&[file])?.ids().into_iter().map(|id| (id, file.display().to_string())));
+    }
+    for (key, periods) in &by_key {
+        let file = given.get(key).map_or("not given", String::as_str);
+        let periods: Vec<String> = periods.iter().map(ToString::to_string).collect();
+        let what = if periods.is_empty() { "nothing".to_owned() } else { periods.join(", and ") };
+        println!("key {} ({file}) restores {what}", key_name(key));
+    }
+    Ok(())
+}

@@ -1,0 +1,80 @@
+//! With a wrong clock, a restore by time is exact or refused, and pruning keeps what it should.
+
+use super::{Site, fails_with, single, story};
+use anyhow::{Result, ensure};
+use beam_backup::continuous::catalog::Goal;
+use beam_backup::continuous::prune::prune;
+use beam_backup::continuous::writer::{WriterOptions, update};
+use beam_tests::backups::bucket;
+use beam_tests::seconds;
+use beam_wire::env::Env;
+use beam_wire::{Timestamp, Version};
+
+const MINUTE_MS: i64 = 60_000;
+const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
+
+impl Site {
+    /// Moves the clock of a machine, and returns its environment.
+    fn shift(&self, host: &str, by_ms: i64) -> Env {
+        let env = self.cluster.world.env(host);
+        self.cluster.world.host(host).shift_clock(by_ms);
+        env
+    }
+
+    async fn version_at(&self, time: Timestamp) -> Result<Version> {
+        Ok(self.catalog().await?.find(&self.env, &bucket(&self.store), Goal::Time(time)).await?.version())
+    }
+}
+
+#[test]
+fn the_times_that_a_wrong_clock_obscures_are_refused() {
+    for error_ms in [3 * DAY_MS, -30 * MINUTE_MS, MINUTE_MS / 2] {
+        story(single, move |mut site| async move {
+            let first = site.write(1).await?;
+            site.add_base().await?;
+            let early = site.moment().await;
+            site.write(1).await?;
+            let before_the_mistake = site.moment().await;
+            site.shift("log-va", error_ms);
+            site.write(1).await?;
+            site.shift("log-va", -error_ms);
+            site.write(2).await?;
+            let after_the_mistake = site.moment().await;
+            site.add_base().await?;
+
+            fails_with(site.version_at(before_the_mistake).await, "a clock was wrong")?;
+            fails_with(site.version_at(after_the_mistake).await, "a clock was wrong")?;
+            if error_ms == MINUTE_MS / 2 {
+                assert_eq!(site.version_at(early).await?, first);
+                site.env.sleep(seconds(60)).await;
+                let last = site.write(1).await?;
+                site.add_base().await?;
+                assert_eq!(site.version_at(site.moment().await).await?, last);
+            }
+            Ok(())
+        });
+    }
+}
+
+#[test]
+fn the_clocks_of_writers_and_of_pruning_decide_nothing() {
+    story(single, |mut site| async move {
+        let ahead = site.shift("ahead", 400 * DAY_MS);
+        let behind = site.shift("behind", -400 * DAY_MS);
+        let bucket = bucket(&site.store);
+        for (env, base_every) in
+            [(&site.env.clone(), 3), (&ahead, 3), (&site.env.clone(), 3), (&behind, 0), (&ahead, 3)]
+        {
+            site.write(1).await?;
+            let options = WriterOptions { base_every: seconds(base_every), ..WriterOptions::default() };
+            ensure!(Box::pin(update(env, &site.source, &bucket, &options)).await?.base.is_some());
+        }
+
+        for env in [&ahead, &behind, &site.env] {
+            assert_eq!(prune(env, &bucket, seconds(35 * 86_400), false).await?.bases, 0);
+        }
+        assert_eq!(prune(&site.env, &bucket, seconds(0), false).await?.bases, 4);
+        assert_eq!(site.drill_in(&site.store).await?.version, site.written[4]);
+        Ok(())
+    });
+}

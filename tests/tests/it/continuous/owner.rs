@@ -1,0 +1,255 @@
+//! A backup has one owner, whatever other clusters do with its URL.
+
+use super::{Site, connect, fails_with, single, small, story};
+use anyhow::{Context, Result, ensure};
+use beam_backup::continuous::catalog::Goal;
+use beam_backup::continuous::prune::{prune, prune_discarding};
+use beam_backup::continuous::writer::{WriterOptions, update};
+use beam_disk::sim::{Loss, SimDisk};
+use beam_testbed::name;
+use beam_tests::backups::bucket;
+use beam_tests::{ms, seconds, with_large_stack};
+use beam_wire::env::sim::SimWorld;
+use beam_wire::topology::Topology;
+use std::time::Duration;
+
+/// A story of two clusters that share nothing but a store. The second is a single node.
+fn two_sites<F>(shape: fn(&mut Topology), story: impl FnOnce(Site, Site) -> F + Send + 'static)
+where
+    F: Future<Output = Result<()>>,
+{
+    with_large_stack(move || {
+        SimWorld::run(40, |world| async move {
+            let mut second = Box::pin(Site::start(SimWorld::new(41), single)).await?;
+            let first = Box::pin(Site::start(world, shape)).await?;
+            second.store = first.store.client();
+            Box::pin(story(first, second)).await
+        })
+    });
+}
+
+impl Site {
+    pub async fn write_archived(&mut self, writes: usize) -> Result<()> {
+        self.write(writes).await?;
+        self.archived().await
+    }
+
+    /// Becomes a plain restore of the backup, which must have all writes of another site.
+    async fn succeed(&mut self, other: &Site) -> Result<()> {
+        self.restore(Goal::Latest, |_| {}).await?;
+        self.written.clone_from(&other.written);
+        self.has(self.written.len()).await
+    }
+
+    async fn take_over(&self) -> Result<()> {
+        let options = WriterOptions { take_over: true, ..WriterOptions::default() };
+        Ok(Box::pin(update(&self.env, &self.source, &bucket(&self.store), &options)).await.map(drop)?)
+    }
+
+    fn log_snapshot(&self) -> Result<SimDisk> {
+        Ok(self.cluster.disk(&name("log-va")).context("a disk")?.copy())
+    }
+
+    /// Starts a single node from a copy of a log.
+    async fn start_with(&mut self, log: SimDisk) -> Result<()> {
+        self.cluster.lose_everything(|_| {}).await?;
+        self.cluster.set_disk(&name("log-va"), log);
+        self.cluster.return_datacenter(&name("va")).await?;
+        self.client = connect(&mut self.cluster).await?;
+        Ok(())
+    }
+}
+
+#[test]
+fn a_restored_test_copy_takes_nothing_from_a_live_owner() {
+    two_sites(single, |mut production, mut staging| async move {
+        let writer = production.follow();
+        production.write_archived(3).await?;
+        staging.succeed(&production).await?;
+        let dropped = staging.client.update("DROP ALL").await?.version;
+        fails_with(staging.add_base().await, "was found alive")?;
+        staging.finds("does not own the backup").await?;
+        fails_with(staging.client.archived(dropped).await, "cannot be archived")?;
+
+        // The refusal holds while the owner's writer restarts.
+        drop(writer);
+        fails_with(staging.add_base().await, "was found alive")?;
+        let _writer = production.follow();
+        production.write_archived(2).await?;
+        fails_with(staging.add_base().await, "its owner has archived up to version")?;
+
+        production.reconnect().await?;
+        staging.succeed(&production).await
+    });
+}
+
+#[test]
+fn an_old_site_that_was_cut_off_is_fenced_until_an_admin_decides() {
+    two_sites(small, |mut old, mut new| async move {
+        let _old_writer = old.follow();
+        old.write_archived(3).await?;
+        old.store.fail(100);
+        new.succeed(&old).await?;
+        let _new_writer = new.follow();
+        new.write_archived(1).await?;
+
+        // The log node that takes this client's writes misses the writer's report.
+        let unarchived = old.write(2).await?;
+        old.cluster.kill_node(&name("log-va"), Loss::Unsynced).await;
+        old.store.fail(0);
+        old.finds("is fenced").await?;
+        old.cluster.start_node(&name("log-va")).await?;
+        old.env.sleep(seconds(5)).await;
+        old.cluster.lose_datacenter(&name("va"), Loss::Unsynced).await;
+        old.cluster.return_datacenter(&name("va")).await?;
+        old.has(5).await?;
+        fails_with(old.write(1).await, "is fenced")?;
+        fails_with(old.client.archived(unarchived).await, "cannot be archived")?;
+        fails_with(old.drill_in(&old.store).await, "which this cluster does not have")?;
+
+        old.cluster.forget_backup().await?;
+        old.env.sleep(seconds(3)).await;
+        old.write(1).await?;
+        old.has(6).await?;
+        new.write_archived(1).await
+    });
+}
+
+#[test]
+fn a_backup_is_taken_over_and_back_and_pruning_spares_the_other_branch() {
+    two_sites(single, |mut first, mut second| async move {
+        let _writer = first.follow();
+        first.write_archived(3).await?;
+        second.succeed(&first).await?;
+        first.write_archived(2).await?;
+        let of_second = second.write(1).await?;
+        second.take_over().await?;
+        first.finds("is fenced").await?;
+
+        // A flag that is left in a service takes nothing back.
+        let stale = WriterOptions { take_over: true, ..WriterOptions::default() };
+        let _stale = first.cluster.start_writer(&first.source, &first.store, stale);
+        first.env.sleep(seconds(10)).await;
+        assert_eq!(first.catalog().await?.newest(), Some(of_second));
+        first.take_over().await?;
+        first.write(1).await?;
+        first.add_base().await?;
+
+        let bucket = bucket(&first.store);
+        let goal = Goal::Index(Some(of_second.epoch), of_second.index);
+        assert_eq!(prune(&first.env, &bucket, Duration::ZERO, false).await?.forks, [of_second]);
+        first.catalog().await?.find(&first.env, &bucket, goal).await?;
+        first.store.objects().retain(|name, _| !name.starts_with("pins/"));
+        prune_discarding(&first.env, &bucket, Duration::ZERO, &[of_second.epoch], false).await?;
+        fails_with(first.catalog().await?.find(&first.env, &bucket, goal).await, "cannot be restored")?;
+        second.succeed(&first).await
+    });
+}
+
+#[test]
+fn a_clone_archives_nothing_beside_its_original() {
+    two_sites(single, |mut original, mut clone| async move {
+        let writer = original.follow();
+        original.write_archived(2).await?;
+        clone.start_with(original.log_snapshot()?).await?;
+        let _clone_writer = clone.follow();
+        clone.finds("was found alive").await?;
+
+        let version = clone.write(5).await?;
+        original.write_archived(2).await?;
+        fails_with(clone.client.archived(version).await, "cannot be archived")?;
+        drop(writer);
+        fails_with(clone.take_over().await, "different entries")?;
+        clone.succeed(&original).await
+    });
+}
+
+#[test]
+fn a_disk_that_is_put_back_under_a_running_writer_archives_nothing() {
+    story(single, |mut site| async move {
+        let _writer = site.follow();
+        site.write_archived(2).await?;
+        let snapshot = site.log_snapshot()?;
+        site.write_archived(10).await?;
+
+        // Without its bucket, the writer goes on reporting what it has archived.
+        site.store.fail(100);
+        site.start_with(snapshot).await?;
+        let version = site.write(1).await?;
+        fails_with(site.client.within(seconds(10)).archived(version).await, "no backup has it")?;
+        site.store.fail(0);
+        site.finds("put back to an earlier state").await?;
+        fails_with(site.drill_in(&site.store).await, "differs from the live data")?;
+
+        site.restore(Goal::Latest, |_| {}).await?;
+        site.has(12).await
+    });
+}
+
+#[test]
+fn of_two_databases_that_begin_at_one_url_one_gets_it() {
+    two_sites(single, |mut first, mut second| async move {
+        first.write(1).await?;
+        second.write(3).await?;
+        for delay in 0..12 {
+            first.store.objects().clear();
+            let later = async {
+                second.env.sleep(ms(delay * 15)).await;
+                second.add_base().await
+            };
+            let (winner, lost) = match tokio::join!(first.add_base(), later) {
+                (Ok(_), lost) => (&first, lost),
+                (lost, won) => won.map(|_| (&second, lost))?,
+            };
+            fails_with(lost, "another database")?;
+            winner.drill_in(&winner.store).await?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn a_writer_outlives_restores_and_a_restored_cluster_expects_one() {
+    story(single, |mut site| async move {
+        site.write(1).await?;
+        let writer = site.follow();
+        site.archived().await?;
+        site.write_archived(4).await?;
+        for version in [site.written[2], site.written[3]] {
+            site.restore(Goal::Index(Some(version.epoch), version.index), |_| {}).await?;
+            site.client.archived(site.client.version_of(beam_wire::Position::Latest).await?.version).await?;
+        }
+
+        drop(writer);
+        site.restore(Goal::Latest, |_| {}).await?;
+        site.has(4).await?;
+        site.finds("no writer has continued").await?;
+        site.cluster.forget_backup().await?;
+        site.reconnect().await
+    });
+}
+
+#[test]
+fn a_single_update_works_beside_a_busy_writer() {
+    story(single, |mut site| async move {
+        let _writer = site.follow();
+        site.write_archived(1).await?;
+        let writing = async {
+            for number in 0..30 {
+                let update = format!("INSERT DATA {{ <urn:s> <urn:p> {number} }}");
+                site.client.within(seconds(10)).archived(site.client.update(&update).await?.version).await?;
+            }
+            anyhow::Ok(())
+        };
+        let updating = async {
+            for _ in 0..4 {
+                site.env.sleep(seconds(3)).await;
+                site.add_base().await?;
+            }
+            Ok(())
+        };
+        tokio::try_join!(writing, updating)?;
+        ensure!(site.drill_in(&site.store).await?.facts == 32);
+        Ok(())
+    });
+}
