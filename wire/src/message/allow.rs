@@ -30,7 +30,9 @@ fn callers(kind: Kind) -> (&'static [Role], Option<ClientRole>) {
         // Only log nodes vote and replicate, not even operators.
         RaftPipe | RaftVote | RaftSnapshot | RaftTransfer | RaftHeartbeat => (&[Log], None),
         // Views look for replicas to copy from.
-        ViewStatus | ViewInstances | ViewProblems => (&[View, Api], Some(ClientRole::Admin)),
+        ViewStatus | ViewProblems => (&[View, Api], Some(ClientRole::Admin)),
+        // The log node of a standby also follows how far the views are.
+        ViewInstances => (&[Log, View, Api], Some(ClientRole::Admin)),
         ViewLookup | ViewTerms | ViewVerdict | ViewVerdicts | ViewCount | ViewRules | ViewLoad => {
             (&[Api], Some(ClientRole::Admin))
         }
@@ -126,7 +128,7 @@ mod tests {
         ViewCopy       - V A  - - a
         ViewCheckpoint - V -  - - a
         ViewRules      - - A  - - a
-        ViewInstances  - V A  - - a
+        ViewInstances  L V A  - - a
         ViewHold       - - -  - - a
         ViewDrop       - - -  - - a
         ViewVerdicts   - - A  - - a
