@@ -1,8 +1,8 @@
 //! Checks the configuration of a running node, for `beam status`.
 //!
 //! An open connection outlives a change of the peer's address, so a wrong address would show only after the next
-//! restart. A node therefore tries each address that changes. For a report, it also tries each address that differs from
-//! the one at which the asking api node reaches that peer. If all addresses agree, a report opens no connection.
+//! restart. A node therefore tries each address that changes. For a report, it also tries each address that differs
+//! from the one at which the asking api node reaches that peer. If all addresses agree, a report opens no connection.
 
 use crate::trust::Trust;
 use beam_wire::env::Env;
@@ -45,7 +45,7 @@ impl ConfigChecks {
         call.reply(&NodeConfigReply { reports }).await
     }
 
-    /// Nodes of older releases have no report. Nor have those that do not respond, which the status of the api node lists.
+    /// Skips the nodes of older releases, and those that do not respond, which the status of the api node lists.
     async fn ask_all(&self) -> Vec<ConfigReport> {
         let connecting = self.directory.all_nodes().into_iter().map(|node| async move {
             self.env.timeout(CONNECT_TIMEOUT, self.peers.peer(&node.target(), Lane::Calls)).await.ok()?.ok()

@@ -237,7 +237,7 @@ impl fmt::Display for ConfigRemedy {
         match self {
             Self::CorrectTopology(nodes) => write!(
                 f,
-                "correct the file, and check it with beam topology check; if the change is intended, {}",
+                "correct the file, and check it with beam topology check; if an intended change needs a restart, {}",
                 restart(nodes)
             ),
             Self::RestartNodes(nodes) => write!(f, "{}, or undo the change", restart(nodes)),

@@ -127,7 +127,7 @@ impl Follower {
 }
 
 impl Background {
-    /// Takes over the datacenters and the nodes of a topology, and asks DNS again. Known nodes of the `kept` roles stay.
+    /// Takes over the datacenters and the nodes of a topology, and asks DNS again. Nodes of the `kept` roles stay.
     fn take_over(&self, known: &Arc<Known>, topology: &Arc<Topology>, kept: &[Role]) {
         let mut table = known.table();
         let before = std::mem::take(&mut table.services);
