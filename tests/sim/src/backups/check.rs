@@ -1,6 +1,6 @@
 //! What a continuous backup promises.
 
-use super::{run_drill, standby};
+use super::{run_drill, standby, take_over};
 use crate::check::Checker;
 use crate::check::log::Step;
 use crate::operator::repair;
@@ -56,6 +56,10 @@ pub async fn at_the_end(site: &Rc<Site>) {
     let until = site.env.now() + CAUGHT_UP_WITHIN;
     let attempt = async || {
         let client = &site.operator.client;
+        // The status may have been HEALTHY before a writer has compared the new epoch with the bucket.
+        if client.backup_details().await?.iter().any(|backup| backup.refusal.is_some()) {
+            take_over(site).await?;
+        }
         let version = client.version_of(Position::Latest).await?.version;
         client.archived(version).await?;
         is_intact(site, Some(version)).await;

@@ -16,7 +16,7 @@ use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::ContinuousError;
 use beam_backup::continuous::drill::{Scratch, drill};
 use beam_backup::continuous::prune::prune;
-use beam_backup::continuous::writer::{WriterOptions, follow};
+use beam_backup::continuous::writer::{WriterOptions, follow, update};
 use beam_backup::database::Source;
 use beam_remote::view::RemoteViews;
 use beam_tests::SimCluster;
@@ -140,6 +140,15 @@ fn start_writer(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
             }
         }
     });
+    Ok(())
+}
+
+/// Runs `beam backup URL --take-over`. Only a recovery or a restore that has given up archived entries justifies that.
+pub async fn take_over(site: &Site) -> Result<()> {
+    ensure!(site.has_had_disaster.get(), "the only cluster is refused by its backup, although it has lost no entry");
+    let backups = &site.backups;
+    let options = WriterOptions { take_over: true, ..WriterOptions::default() };
+    Box::pin(update(&site.env, &backups.sources[0], &bucket(&backups.others), &options)).await?;
     Ok(())
 }
 

@@ -157,7 +157,8 @@ async fn recover_despite_faults(site: &Site, dead: &[Rc<Machine>]) -> Result<()>
     }
 }
 
-/// As `beam log recover --apply`. As its plan demands, the operator goes on only if all log nodes that do not respond are `dead`.
+/// Does what `beam log recover --apply --without-backup URL` does. As its plan demands, the operator goes on only if
+/// all log nodes that do not respond are `dead`.
 pub(super) async fn recover(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
     let (env, log, topology) = (&site.env, &site.operator.log, site.topology());
     let nodes: Vec<Name> = topology.nodes_with(Role::Log).map(|node| node.name.clone()).collect();

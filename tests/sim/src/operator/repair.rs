@@ -227,6 +227,7 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
         },
         // Machines differ in speed. This one gets a faster processor.
         Remedy::CheckLoad(node) => machine(node)?.host.set_work(FAST),
+        Remedy::DecideBackup(..) => crate::backups::take_over(site).await?,
         Remedy::RenewCertificates => renew_certificates(site)?,
         Remedy::PublishNodes(_) => site.cluster.borrow().publish_dns(),
         // Their causes have ended with the faults.
@@ -241,7 +242,6 @@ async fn follow(site: &Rc<Site>, finding: &Finding) -> Result<()> {
         Remedy::Replicas(Replicas::Restore)
         | Remedy::PassEntry { .. }
         | Remedy::AllowQuery(_)
-        | Remedy::DecideBackup(..)
         | Remedy::DrillBackup(_) => {
             bail!("no fault of a run justifies that")
         }

@@ -54,7 +54,7 @@ kinds! {
     datacenters:
         AddDatacenter, ReplaceDatacenter, RetireDatacenter;
     shared_bucket:
-        FailOver, RestoreBeside, RestoreInPlace, CloneDisks, PutDisksBack, RecoverWithBackup,
+        FailOver, RestoreBeside, RestoreCopy, RestoreInPlace, CloneDisks, PutDisksBack, RecoverWithBackup, TakeOver,
         BackUpOnce, PauseWriter;
 }
 
@@ -153,8 +153,8 @@ pub fn draw(chance: &Chance, length: Duration) -> Vec<Event> {
 /// Draws a few events that fork the history of a database, and lesser ones between them.
 pub fn draw_for_shared_bucket(chance: &Chance) -> Vec<Event> {
     use Kind::*;
-    let forks = [FailOver, FailOver, RestoreBeside, RestoreInPlace, CloneDisks, CloneDisks, PutDisksBack];
-    let lesser = [Kind::OF_ANY_BUCKET, &[Prune, BackUpOnce, PauseWriter]].concat();
+    let forks = [FailOver, FailOver, RestoreBeside, RestoreCopy, RestoreInPlace, CloneDisks, CloneDisks, PutDisksBack];
+    let lesser = [Kind::OF_ANY_BUCKET, &[Prune, TakeOver, TakeOver, BackUpOnce, PauseWriter]].concat();
 
     let mut kinds = Vec::new();
     for _ in 0..1 + chance.below(4) {

@@ -43,7 +43,7 @@ pub async fn plain_restore(shared: &Rc<SharedBucket>) -> Result<Writes> {
 pub async fn newest(shared: &SharedBucket, store: &Arc<Memory>) -> Result<Point> {
     let bucket = bucket(&store.copy());
     let catalog = Catalog::load(&shared.env, &bucket).await?;
-    Ok(catalog.find(&shared.env, &bucket, Goal::Latest).await?)
+    catalog.find(&shared.env, &bucket, Goal::Latest).await.context("a plain restore fails")
 }
 
 /// A cluster was fenced or refused, which must not happen to a live owner.
@@ -51,6 +51,12 @@ pub fn may_lose_backup(cluster: &Cluster, how: impl Display) {
     if cluster.standing.is_live_owner() {
         let text = format!("{} owns the backup, is alive and reaches the bucket, but {how}", cluster.name);
         cluster.shared.recorder.violate(Checker::Ownership, text);
+    }
+}
+
+pub fn has_archived_nothing(copy: &Cluster) {
+    if copy.standing.last_archived().is_some() {
+        copy.shared.recorder.violate(Checker::Ownership, format!("the test copy {} has archived a write", copy.name));
     }
 }
 

@@ -158,5 +158,5 @@ impl RunningClient {
 }
 
 fn is_fence(error: &ClientError) -> bool {
-    error.to_string().contains("fenced")
+    error.to_string().contains("this cluster is fenced")
 }

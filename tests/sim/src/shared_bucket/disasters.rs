@@ -9,8 +9,10 @@ use crate::chance::Chance;
 use crate::check::Checker;
 use crate::scenario::Event;
 use anyhow::Result;
+use beam_backup::continuous::recovery::{RecoveryRefused, check_backups, read_backups};
 use beam_log::recovery::conduct::{carry_out, survey};
 use beam_log::recovery::plan::plan;
+use beam_tests::backups::bucket;
 use std::rc::Rc;
 
 /// The owner seems lost, and the backup is restored elsewhere. Mostly the old site returns, and sometimes so early that
@@ -64,26 +66,32 @@ pub async fn put_disks_back(shared: &Rc<SharedBucket>, event: &Event, chance: &C
     client::start(&cluster).await.map(drop)
 }
 
-/// One of three nodes is down while writes are archived, and is then the only one that survives.
+/// Only one of three nodes survives. Half of the time, it was down while the last writes were archived.
 pub async fn lose_majority(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
     let cluster = shared.owner();
-    let mut lost = cluster.running_nodes();
-    if lost.len() < 3 {
+    let nodes = cluster.running_nodes();
+    if nodes.len() < 3 {
         shared.skip(event, "the owner has a single node");
         return Ok(());
     }
-    let survivor = [lost.remove(chance.below(lost.len()))];
-    shared.fire(event, format!("node {} of {} is down, and then the others are lost", survivor[0], cluster.name));
+    let survivor = [chance.pick(&nodes)];
+    shared.fire(event, format!("only node {} of {} will survive", survivor[0], cluster.name));
     let _disruption = cluster.standing.disrupt();
     let before = client::of(&cluster);
     before.wake.notify_one();
-    cluster.cut_power(&survivor).await?;
+    if chance.one_in(2) {
+        cluster.cut_power(&survivor).await?;
+    }
     shared.env.sleep(event.lasts).await;
     client::stop(&cluster);
-    cluster.cut_power(&lost).await?;
+    cluster.cut_power(&nodes).await?;
     cluster.start_nodes(&survivor);
 
-    shared.patiently(async || recover(&cluster).await).await?;
+    if let Err(RecoveryRefused(backup)) = shared.patiently(async || recover(&cluster).await).await? {
+        shared.recorder.note("operator", format!("the recovery is refused in favour of a restore. {backup}"));
+        cluster.destroy().await?;
+        return restore_elsewhere(shared, chance).await;
+    }
     let after = client::start(&cluster).await?;
     let skipped = shared.ledger.borrow().skipped(before.epoch);
     shared.ledger.borrow_mut().skip(after.epoch, skipped);
@@ -98,10 +106,15 @@ pub async fn lose_majority(shared: &Rc<SharedBucket>, event: &Event, chance: &Ch
 }
 
 /// Does what `beam log recover --apply` does.
-async fn recover(cluster: &Cluster) -> Result<()> {
-    let SharedBucket { env, recorder, .. } = &*cluster.shared;
+async fn recover(cluster: &Cluster) -> Result<Result<(), RecoveryRefused>> {
+    let SharedBucket { env, recorder, store, .. } = &*cluster.shared;
     let log = &cluster.source.log;
-    let plan = plan(&cluster.topology.cluster, &survey(env, log, &cluster.all_nodes()).await)?;
-    plan.to_string().lines().for_each(|line| recorder.note("operator", line));
-    Ok(carry_out(env, log, &plan, env.now() + PATIENCE, |step| recorder.note("operator", step)).await?)
+    let survey = survey(env, log, &cluster.all_nodes()).await;
+    let plan = plan(&cluster.topology.cluster, &survey)?;
+    let verdict = check_backups(&read_backups(env, &survey, &plan, &[bucket(store)]).await);
+    if verdict.is_ok() {
+        plan.to_string().lines().for_each(|line| recorder.note("operator", line));
+        carry_out(env, log, &plan, env.now() + PATIENCE, |step| recorder.note("operator", step)).await?;
+    }
+    Ok(verdict)
 }

@@ -9,6 +9,7 @@ use crate::scenario::{Event, Kind, single_node};
 use anyhow::Result;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::prune::prune;
+use beam_backup::continuous::writer::WriterOptions;
 use beam_node::node::BackupUse;
 use beam_tests::backups::bucket;
 use beam_wire::LogIndex;
@@ -27,7 +28,9 @@ pub async fn happen(shared: &Rc<SharedBucket>, event: &Event) -> Result<()> {
             shared.fire(event, "the backup is restored elsewhere");
             restore_elsewhere(shared, chance).await?;
         }
+        Kind::RestoreCopy => restore_copy(shared, event, chance).await?,
         Kind::CloneDisks => clone_disks(shared, event, chance).await?,
+        Kind::TakeOver => take_over(shared, event, chance).await?,
         Kind::FailOver => disasters::fail_over(shared, event, chance).await?,
         Kind::RestoreInPlace => disasters::restore_in_place(shared, event, chance).await?,
         Kind::PutDisksBack => disasters::put_disks_back(shared, event, chance).await?,
@@ -116,6 +119,23 @@ pub async fn restore(cluster: &Rc<Cluster>, chance: &Chance) -> Result<()> {
     Ok(())
 }
 
+/// Makes a test copy, whose writer is pointed at the backup by mistake. The copy is destroyed when the event ends.
+async fn restore_copy(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
+    let copy = shared.new_cluster("copy", &single_node())?;
+    shared.fire(event, &copy.name);
+    let no_pruning = shared.pruning.lock().await;
+    copy.start_from(&shared.store, BackupUse::Copy(Goal::Latest)).await;
+    client::start(&copy).await?;
+    drop(no_pruning);
+
+    let options = WriterOptions { take_over: chance.one_in(2), ..WriterOptions::default() };
+    writers::run_once(copy.clone(), options).await;
+    writers::start(&copy);
+    shared.env.sleep(event.lasts).await;
+    check::has_archived_nothing(&copy);
+    copy.destroy().await
+}
+
 async fn clone_disks(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
     let original = shared.victim(chance);
     let clone = shared.new_cluster("clone", &original.topology)?;
@@ -127,6 +147,30 @@ async fn clone_disks(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) 
     Snapshot::take(&original).await?.start_in(&clone).await?;
     shared.put_to_work(&clone).await?;
     start_first_writer(&clone, chance);
+    Ok(())
+}
+
+/// Runs `beam backup URL --take-over`, which gives up the writes that the cluster lacks by then.
+async fn take_over(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
+    let current = check::newest(shared, &shared.store).await?.record.epoch();
+    let mut candidates = shared.clusters();
+    candidates.retain(|cluster| client::of(cluster).epoch != current);
+    if candidates.is_empty() {
+        shared.skip(event, "all clusters are in the current epoch");
+        return Ok(());
+    }
+    let cluster = chance.pick(&candidates);
+    check::plain_restore(shared).await?;
+
+    shared.fire(event, format!("by {}", cluster.name));
+    let _disruptions = Vec::from_iter(shared.clusters().iter().map(|cluster| cluster.standing.disrupt()));
+    maybe_interrupt(&cluster, chance);
+    writers::run_once(cluster.clone(), WriterOptions { take_over: true, ..writers::draw_options(&cluster) }).await;
+
+    let client = client::of(&cluster);
+    let mut ledger = shared.ledger.borrow_mut();
+    let lacking = &ledger.of_others(client.id) - &client.found;
+    ledger.skip(client.epoch, lacking);
     Ok(())
 }
 

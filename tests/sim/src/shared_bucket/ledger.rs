@@ -66,6 +66,11 @@ impl Ledger {
         self.archived.clone()
     }
 
+    /// Returns the writes that all other clients have begun.
+    pub fn of_others(&self, client: ClientId) -> Writes {
+        (0..self.writes.len()).filter(|number| self.writes[*number].client != client).collect()
+    }
+
     /// Whether some cluster may have had exactly this database. A write without an answer may commit late.
     pub fn has_existed(&self, database: &Writes) -> bool {
         let Some(newest) = database.last() else { return true };

@@ -64,6 +64,7 @@ async fn keep_following(cluster: Rc<Cluster>) {
     loop {
         let following = follow(&env, &cluster.source, &bucket, &options);
         let Some(error) = interruptible(&cluster, following).await else { continue };
+        let error = error.to_string().replace('\n', " | ");
         cluster.shared.recorder.note(env.name(), format!("ends: {error}"));
         cluster.shared.recorder.count(Seen::WriterRefused);
         check::may_lose_backup(&cluster, format!("has its writer refused: {error}"));
