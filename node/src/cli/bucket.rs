@@ -3,7 +3,9 @@
 use anyhow::{Result, ensure};
 use beam_backup::bucket::{Bucket, Credentials, Keys, is_url};
 use beam_wire::message::log::LogIdentity;
+use beam_wire::time::parse_duration;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 #[derive(clap::Args)]
 pub struct BucketArgs {
@@ -36,4 +38,11 @@ impl BucketArgs {
 pub fn is_continuous(target: &Path) -> bool {
     target.to_str().is_some_and(is_url)
         || ["epochs", "owner", "bases"].iter().any(|folder| target.join(folder).is_dir())
+}
+
+/// Parses the time between two looks into a bucket.
+pub fn parse_pace(text: &str) -> Result<Duration> {
+    let pace = parse_duration(text)?;
+    ensure!((Duration::from_millis(100)..=Duration::from_secs(3600)).contains(&pace), "choose from 100ms to 1h");
+    Ok(pace)
 }

@@ -3,7 +3,7 @@
 //! The file `backup.json` in the data directory says what the node was first started with. So the flags may stay in a
 //! unit file, and a directory with other data is refused, instead of being taken for a restored one.
 
-use super::bucket::BucketArgs;
+use super::bucket::{BucketArgs, parse_pace};
 use super::logging::note;
 use crate::node::{BackupUse, FromBackup, RestoreKind, RestoreRequest};
 use anyhow::{Context, Result, bail, ensure};
@@ -56,6 +56,9 @@ pub struct FromBackupArgs {
     #[arg(long, env = "BEAM_DELAY", value_name = "DURATION", requires = "follow", conflicts_with_all = ["to", "restore_from"],
           value_parser = parse_duration)]
     delay: Option<Duration>,
+    /// How often a standby looks for new writes while the backup changes; by default 500ms
+    #[arg(long, env = "BEAM_POLL_EVERY", value_name = "DURATION", requires = "follow", value_parser = parse_pace)]
+    poll_every: Option<Duration>,
     #[command(flatten)]
     bucket: BucketArgs,
 }
@@ -132,7 +135,10 @@ impl FromBackupArgs {
 
     fn open(&self) -> Result<Option<Bucket>> {
         let Some(url) = self.restore_from.as_ref().or(self.follow.as_ref()) else { return Ok(None) };
-        let bucket = self.bucket.open(url)?;
+        let mut bucket = self.bucket.open(url)?;
+        if let Some(pace) = self.poll_every {
+            bucket = bucket.polled_every(pace);
+        }
         ensure!(
             self.follow.is_none() || !DirectoryBackup::is_at(bucket.url()),
             "a standby needs a continuous backup, and {url} is a directory backup. To read it, start with \

@@ -192,6 +192,9 @@ fn print(reports: &Reports<'_>, health: &Health) {
     if let Some((node, load)) = load {
         println!("{}", load_text(node, load));
     }
+    if let Some(standby) = &health.standby {
+        println!("{standby}");
+    }
     if let Some(Past { oldest, earliest, .. }) = health.past {
         let time = earliest.map(|earliest| format!(", and by time from {earliest}")).unwrap_or_default();
         println!("the past can be read from version {oldest}{time}");

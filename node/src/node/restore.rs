@@ -16,9 +16,10 @@ use anyhow::{Result, ensure};
 use beam_backup::bucket::{Bucket, BucketError};
 use beam_backup::continuous::ContinuousError;
 use beam_backup::continuous::catalog::Goal;
-use beam_backup::continuous::standby::{Limit, StandbyLog};
+use beam_backup::continuous::standby::{Limit, StandbyLog, StandbyNode};
 use beam_backup::restore::{Consent, Relation};
 use beam_log::types::LogNode;
+use beam_remote::view::RemoteViews;
 use beam_wire::Role;
 use beam_wire::env::Env;
 use beam_wire::resilience::Backoff;
@@ -147,9 +148,11 @@ fn start_standby(start: &Start, bucket: &Bucket, limit: Limit) -> Result<()> {
         count == 1,
         "the topology of a standby needs one node with the role log, which reads the backup, and not {count}"
     );
-    if node.has_role(Role::Log) {
+    if let Some(disk) = start.log_disk.clone() {
         let member = LogNode { node: node.name.clone(), datacenter: node.datacenter.clone() };
-        let standby = StandbyLog::start(env, bucket.clone(), topology.cluster.clone(), member, limit);
+        let views = RemoteViews::start(env, start.peers.clone(), start.directory.clone(), node.datacenter.clone());
+        let node = StandbyNode { cluster: topology.cluster.clone(), member, disk, views };
+        let standby = StandbyLog::start(env, bucket.clone(), node, limit);
         start.roles.start(|running| running.standby = Some(standby));
     }
     Ok(())

@@ -116,6 +116,9 @@ fn whole_life(url: &str, mut variables: Vec<(&'static str, String)>) {
     fails(&standby.update("", "INSERT DATA { [] <urn:p> 9 }"), 1, &["standby"]);
     over_http(&live, url);
     standby.has("1 2 3");
+    let status = standby.status();
+    assert!(status["standby"]["age_seconds"].is_f64() && status["backups"] == serde_json::json!([]), "{status}");
+    assert!(succeeds(&standby.run("status")).contains(&format!("standby of {url}: its data is ")));
 
     assert!(succeeds(&live.run("backup drill")).contains("equals the live data at version"));
     assert!(live.status()["backups"][0]["drill"]["restore_seconds"].is_f64());
@@ -146,6 +149,8 @@ fn whole_life(url: &str, mut variables: Vec<(&'static str, String)>) {
     restored.node = None;
     assert!(succeeds(&restored.run(&format!("backup prune {url} --keep 1d"))).contains("deleted 0 bases"));
 
+    // An idle standby looks for a new owner only rarely, and a start does so at once.
+    standby.start(&format!("--follow {url} --poll-every 1s"));
     standby.has("1 2 4");
     standby.start(&format!("--restore-from {url}"));
     succeeds(&standby.update("", "INSERT DATA { [] <urn:p> 5 }"));

@@ -1,25 +1,41 @@
-//! The log of a standby: it serves the entries of a bucket to views and api nodes, as a log node would, and refuses appends.
+//! The log of a standby: it serves the entries of a bucket to views and api nodes, as a log node would, and refuses
+//! appends. So a standby is an ordinary cluster but for its log role, and needs no connection to the cluster that is
+//! backed up.
 //!
-//! So a standby is an ordinary cluster but for its log role, and needs no connection to the cluster that is backed up.
+//! A standby is needed most when its bucket is gone, too. It keeps no entries, but a [`head`] on its disk says whose
+//! log it is. While entries do not reach the views, the log ends at the version that the views have.
+//!
+//! | module | its job |
+//! | --- | --- |
+//! | [`follow`] | looks into the bucket, and moves the head |
+//! | [`serve`] | answers the calls of log nodes |
+//! | [`deliveries`] | knows which readers wait for entries |
+//! | [`report`] | says how old the data is, and why it does not advance |
 
+mod deliveries;
+mod follow;
+mod head;
+mod report;
 mod serve;
 
+use super::ContinuousError;
 use super::catalog::{Goal, Point};
-use super::watch::Watch;
-use super::{ContinuousError, Result};
+use super::image::split_among;
 use crate::bucket::Bucket;
+use beam_disk::Disk;
 use beam_log::types::LogNode;
+use beam_remote::view::{RemoteViews, Views};
 use beam_wire::env::{Env, Watched};
-use beam_wire::{Name, Timestamp};
+use beam_wire::message::view::{Served, ViewState};
+use beam_wire::{Name, Range, Space, Version};
+use deliveries::Deliveries;
+use head::Head;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::time::Instant;
 
-/// How often the bucket is asked for new chunks.
-const POLL_EVERY: Duration = Duration::from_millis(500);
-/// The same for a standby that is far behind on purpose.
-const LOOK_EVERY_MAX: Duration = Duration::from_secs(30);
-/// Every so many times, it is also asked for new epochs and bases.
-const EPOCHS_EVERY: u32 = 10;
+/// The pause of a standby that is far behind on purpose, or has reached its goal.
+const FAR_PAUSE: Duration = Duration::from_secs(30);
 
 /// How far a standby follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,66 +46,96 @@ pub enum Limit {
     Until(Goal),
 }
 
+impl Limit {
+    /// Where the standby gets in the end.
+    fn goal(self) -> Goal {
+        match self {
+            Limit::Delay(_) => Goal::Latest,
+            Limit::Until(goal) => goal,
+        }
+    }
+}
+
+/// The node that runs the log of a standby.
+pub struct StandbyNode {
+    /// Its cluster.
+    pub cluster: Name,
+    /// Its name and its datacenter.
+    pub member: LogNode,
+    /// The directory of its log role.
+    pub disk: Arc<dyn Disk>,
+    /// The views of the standby.
+    pub views: RemoteViews,
+}
+
 /// See the top of this file.
 pub struct StandbyLog {
     env: Env,
     bucket: Bucket,
-    node: LogNode,
+    node: StandbyNode,
+    limit: Limit,
+    /// Whether the standby had a head before this start. Its views then serve before they have caught up.
+    is_restarted: bool,
     state: Watched<State>,
+    deliveries: Deliveries,
 }
 
-#[derive(Default)]
 struct State {
-    /// The newest version that is served.
+    /// The end of the log; none until the standby has found a version for the first time.
+    head: Option<Arc<Head>>,
+    /// The chunks that lead to the head; none until this process has found them.
     point: Option<Arc<Point>>,
-    /// Why that does not advance.
+    /// Why the head does not advance.
     problem: Option<String>,
+    /// Since when the standby has been waiting for the bucket.
+    looking_since: Option<Instant>,
+    /// How long the backup's writer had been silent at the last look.
+    silence: Duration,
 }
 
 impl StandbyLog {
     /// Starts to follow a bucket, for as long as the tasks of `env` run.
-    pub fn start(env: &Env, bucket: Bucket, cluster: Name, node: LogNode, limit: Limit) -> Arc<StandbyLog> {
-        let log = Arc::new(StandbyLog { env: env.clone(), bucket, node, state: Watched::default() });
-        env.tasks().own::<ContinuousError>("standby.follow", log.clone().follow(cluster, limit)).detach();
+    pub fn start(env: &Env, bucket: Bucket, node: StandbyNode, limit: Limit) -> Arc<StandbyLog> {
+        let head = Head::load(&*node.disk).and_then(|head| head.for_goal(limit.goal())).map(Arc::new);
+        let state = State { head, point: None, problem: None, looking_since: None, silence: Duration::ZERO };
+        let log = Arc::new(StandbyLog {
+            env: env.clone(),
+            bucket,
+            node,
+            limit,
+            is_restarted: state.head.is_some(),
+            state: Watched::new(state),
+            deliveries: Deliveries::default(),
+        });
+        env.tasks().own::<ContinuousError>("standby.follow", follow::follow(log.clone())).detach();
         log
     }
 
-    async fn follow(self: Arc<Self>, cluster: Name, limit: Limit) -> Result<()> {
-        let mut watch = Watch::default();
-        loop {
-            let problem = self.poll(&mut watch, &cluster, limit).await.err().map(|error| error.to_string());
-            let pause = match (limit, &problem) {
-                (_, Some(_)) => POLL_EVERY * EPOCHS_EVERY,
-                (Limit::Until(Goal::Latest), None) => POLL_EVERY,
-                // Each look at a time reads a chunk.
-                (Limit::Delay(delay), None) => (delay / 100).clamp(POLL_EVERY, LOOK_EVERY_MAX),
-                (Limit::Until(_), None) => LOOK_EVERY_MAX,
-            };
-            let before = self.state.update_silently(|state| std::mem::replace(&mut state.problem, problem.clone()));
-            if let Some(problem) = problem.filter(|problem| Some(problem) != before.as_ref()) {
-                tracing::warn!("this standby does not advance, and tries again: {problem}");
-            }
-            self.env.sleep(pause).await;
-        }
+    /// The pause between two polls while the bucket changes.
+    fn pace(&self) -> Duration {
+        let least = match self.limit {
+            Limit::Delay(delay) => (delay / 100).min(FAR_PAUSE),
+            Limit::Until(Goal::Latest) => Duration::ZERO,
+            Limit::Until(_) => FAR_PAUSE,
+        };
+        least.max(self.bucket.poll_every())
     }
 
-    async fn poll(&self, watch: &mut Watch, cluster: &Name, limit: Limit) -> Result<()> {
-        let StandbyLog { env, bucket, .. } = self;
-        watch.poll(env, bucket, cluster).await?;
-        let goal = match limit {
-            Limit::Delay(delay) => Goal::Time(Timestamp::from_unix(env.unix_time()).before(delay)),
-            Limit::Until(goal) => goal,
+    /// The newest version up to the head at which serving views have all ranges.
+    fn applied(&self, head: &Head) -> Option<Version> {
+        let table = self.node.views.table();
+        let serving = table.iter().map(|view| &view.status).filter(|view| view.state == ViewState::Serving);
+        let views: Vec<(Version, &[Served])> = serving
+            .filter_map(|view| Some((Version { epoch: view.epoch?, index: view.applied }, &view.serves[..])))
+            .filter(|(version, _)| head.continues(*version))
+            .collect();
+
+        let everything = Space::ALL.map(|space| Served { space, range: Range::ALL });
+        let is_complete = |version: &Version| {
+            let holders = views.iter().filter(|(applied, _)| applied.epoch == version.epoch && applied >= version);
+            split_among(&everything, &Vec::from_iter(holders.map(|(_, serves)| *serves))).is_some()
         };
-        let point = watch.catalog().locate(env, bucket, goal).await?;
-        let served = self.state.read(|state| state.point.clone());
-        if served.as_ref().is_some_and(|served| served.record.log != point.record.log) {
-            let why = "it was replaced while this standby followed it".into();
-            return Err(ContinuousError::OtherLog { url: bucket.url().to_owned(), why });
-        }
-        // Views have applied what was served, so it is never taken back, whatever a clock or a list says.
-        if served.is_none_or(|served| served.version() <= point.version()) {
-            self.state.update(|state| state.point = Some(Arc::new(point)));
-        }
-        Ok(())
+        let newest = views.iter().map(|(version, _)| *version).filter(is_complete).max()?;
+        Some(newest.min(head.version()))
     }
 }

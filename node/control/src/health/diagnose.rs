@@ -75,6 +75,8 @@ pub struct Health {
     pub is_single_node: bool,
     /// It follows a backup, and refuses writes.
     pub is_standby: bool,
+    /// What a standby has of its backup.
+    pub standby: Option<standby::StandbyData>,
     /// What the lag of views is measured against.
     pub newest: Newest,
     /// How far back the database can be read, if that is known.
@@ -110,7 +112,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
     let (log, views) = (Log::of(reports), Views::of(reports));
     let options = TruncateOptions::of(topology).with(status.views.iter().map(|view| &view.datacenter));
     let options = TruncateOptions { keep_from: past.and_then(|past| past.log_kept_from), ..options };
-    let known_backups = reports.backups.unwrap_or_default();
+    let known_backups = reports.backups.ok().filter(|_| standby::log_node(reports).is_none()).unwrap_or_default();
     let options = options.with_backups(known_backups.iter().map(|backup| &backup.status));
     let log_infos = status.log.iter().filter_map(|node| node.status.as_ref().ok());
     let truncation = truncation::decide(&options, &views.responding, log_infos);
@@ -175,6 +177,7 @@ pub fn diagnose(reports: &Reports<'_>) -> Health {
         is_fully_replicated: views.is_fully_replicated(),
         is_single_node: single_node.is_some(),
         is_standby: standby.is_some(),
+        standby: standby::StandbyData::of(reports),
         newest: views.newest,
         past,
         backups: known_backups.to_vec(),

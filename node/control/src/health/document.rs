@@ -57,6 +57,7 @@ pub fn document(status: &ApiStatusReply, load: Option<(&Name, &ApiLoadReply)>, h
         "datacenters": datacenters.collect::<Vec<_>>(),
         "spares": spares.collect::<Vec<_>>(),
         "single_node": health.is_single_node,
+        "standby": health.standby.as_ref().map(|standby| standby.document()),
         "sound_voters": health.sound_voters,
         "answered_by": status.node.as_str(),
         "datacenter": status.datacenter.as_str(),

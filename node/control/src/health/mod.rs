@@ -34,5 +34,6 @@ pub use excerpt::{excerpt, one_line};
 pub use finding::{Cause, Finding, Quorum, Remedy, Severity};
 pub use log::{Standing, standing};
 pub use restoring::Restoring;
+pub use standby::StandbyData;
 pub use survival::Loss;
 pub use text::silent;

@@ -2,7 +2,7 @@
 
 use super::prometheus::{Exposition, Labels};
 use crate::health::backups::{is_fenced, upload_of};
-use crate::health::{Cause, Health, Restoring, Severity};
+use crate::health::{Cause, Health, Restoring, Severity, StandbyData};
 use crate::partitions::describe;
 use beam_wire::message::api::{ApiLoadReply, NodeStatus};
 use beam_wire::message::log::LogStatusReply;
@@ -29,6 +29,7 @@ pub fn of_cluster(to: &mut Exposition, health: Option<&Health>) {
         quarantined.count(),
     );
     health.backups.iter().for_each(|backup| of_backup(to, backup));
+    health.standby.iter().for_each(|standby| of_standby(to, standby));
     to.add("cluster_sound_voters", "Voters that are members and keep up with the log.", &[], health.sound_voters);
     if let Some(expiry) = health.expiries.authority {
         let help = "When the certificate authority expires, in Unix time.";
@@ -216,6 +217,19 @@ fn of_backup(to: &mut Exposition, details: &BackupDetails) {
             "How long the last drill took for its slowest partition.",
             took.as_secs_f64(),
         );
+    }
+}
+
+fn of_standby(to: &mut Exposition, standby: &StandbyData) {
+    let labels = [("url", standby.url.as_str())];
+    to.add(
+        "standby_advancing",
+        "Whether the standby follows its backup.",
+        &labels,
+        u8::from(standby.problem.is_none()),
+    );
+    if let Some(age) = standby.age {
+        to.add("standby_age_seconds", "Age of the oldest write that the standby may lack.", &labels, age.as_secs_f64());
     }
 }
 

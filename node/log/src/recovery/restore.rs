@@ -10,6 +10,7 @@ use crate::storage::lineage_file;
 use crate::storage::machine_state::MachineState;
 use crate::storage::marker_file::MarkerFile;
 use crate::storage::options::StoreOptions;
+use crate::storage::standby_file;
 use crate::types::{Course, Entry, EntryContent, EpochStart, LogCommand};
 use beam_disk::Disk;
 use beam_wire::ids::LogIndex;
@@ -52,7 +53,8 @@ impl Stage {
 
     /// Whether a disk has no log, or only that of an interrupted restore.
     pub fn is_vacant(disk: &dyn Disk) -> Result<bool, StoreError> {
-        Ok(Stage::read(disk)? == Some(Stage::Writing) || disk.list()?.iter().all(|name| name == STAGE.temporary_name))
+        let is_no_log = |name: &String| name == STAGE.temporary_name || standby_file::has_name(name);
+        Ok(Stage::read(disk)? == Some(Stage::Writing) || disk.list()?.iter().all(is_no_log))
     }
 
     /// Whether a disk has a log that was restored completely, or that has been a member of a cluster.

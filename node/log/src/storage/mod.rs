@@ -26,6 +26,7 @@ pub(crate) mod promise_file;
 pub(crate) mod read_budget;
 pub mod rejoin_marker;
 pub(crate) mod reserve_file;
+pub mod standby_file;
 pub mod store;
 pub mod verify;
 pub(crate) mod witness_file;

@@ -1,17 +1,18 @@
 //! A standby answers from a bucket, and can be promoted.
 
-use super::{PATIENCE, Site, connect, single, story};
-use anyhow::{Result, ensure};
+use super::{PATIENCE, Site, connect, single, small, story};
+use anyhow::{Context, Result, ensure};
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::standby::Limit;
 use beam_disk::sim::Loss;
 use beam_node::node::BackupUse;
-use beam_testbed::{eventually, name};
+use beam_testbed::{eventually, name, partition};
 use beam_tests::seconds;
-use beam_wire::Position;
 use beam_wire::topology::Topology;
+use beam_wire::{Position, Role};
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// The objects of a bucket at some time.
 type Objects = BTreeMap<String, Bytes>;
@@ -39,6 +40,17 @@ impl Site {
         self.cluster.start_from(&self.store, usage).await
     }
 
+    /// Waits until the only finding has a text.
+    async fn warns(&self, text: &str) -> Result<()> {
+        let findings = async || Ok(self.health().await?.findings.iter().map(ToString::to_string).collect::<Vec<_>>());
+        let is_it = |found: &Vec<String>| matches!(&found[..], [only] if only.contains(text));
+        eventually(format!("the standby warns: {text}")).within(PATIENCE).sees(findings, is_it).await.map(drop)
+    }
+
+    async fn age_of_data(&self) -> Result<Duration> {
+        self.health().await?.standby.and_then(|standby| standby.age).context("the age is unknown")
+    }
+
     /// As [`Site::has`], for a node that may ask to be restarted.
     pub async fn gets(&mut self, writes: usize) -> Result<()> {
         let until = self.env.now() + PATIENCE;
@@ -64,15 +76,14 @@ fn a_standby_follows_the_bucket_refuses_writes_and_is_promoted() {
         let refusal = site.client.update("INSERT DATA { <urn:a> <urn:b> <urn:c> }").await.unwrap_err();
         ensure!(refusal.to_string().contains("standby") && !refusal.may_be_known_later(), "{refusal}");
         *site.store.objects() = late;
-        site.env.sleep(seconds(2)).await;
+        site.env.sleep(seconds(11)).await;
         assert_eq!(site.writes().await?, 35);
         let history = site.client.history(None, Position::Latest, &Default::default(), 3).await?;
         ensure!(history.transactions.iter().all(|transaction| transaction.writer.is_some()), "{history:?}");
 
         // It answers without its bucket, and says that it does not advance.
         site.store.fail(100);
-        let findings = async || Ok(site.health().await?.findings.iter().map(ToString::to_string).collect::<String>());
-        eventually("it warns").within(PATIENCE).sees(findings, |text| text.contains("does not advance")).await?;
+        site.warns("does not advance").await?;
         assert_eq!(site.writes().await?, 35);
         site.store.fail(0);
 
@@ -82,6 +93,85 @@ fn a_standby_follows_the_bucket_refuses_writes_and_is_promoted() {
         site.reconnect().await?;
         site.write(1).await?;
         site.has(36).await
+    });
+}
+
+#[test]
+fn a_standby_restarts_without_its_bucket_and_knows_the_age_of_its_data() {
+    // The log node and the views of two partitions are nodes of their own.
+    let apart = |topology: &mut Topology| {
+        small(topology);
+        topology.nodes.retain(|node| node.datacenter == name("va"));
+        topology.datacenters.truncate(1);
+        topology.links.clear();
+        let views = topology.nodes.iter_mut().filter(|node| node.has_role(Role::View));
+        views.zip(1..).for_each(|(view, number)| view.serves = partition(number, 2));
+    };
+    story(apart, |mut site| async move {
+        let (early, late) = (site.after(25).await?, site.after(3).await?);
+        site.become_standby(early, Limit::Until(Goal::Latest)).await?;
+        site.has(25).await?;
+        let age = site.age_of_data().await?;
+
+        site.store.fail(100);
+        site.env.sleep(seconds(20)).await;
+        site.restart(BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
+        site.has(25).await?;
+        ensure!(site.age_of_data().await? >= age + seconds(20));
+
+        *site.store.objects() = late;
+        site.store.fail(0);
+        site.has(28).await
+    });
+}
+
+#[test]
+fn a_standby_answers_from_what_it_has_if_entries_are_damaged_or_lost() {
+    story(single, |mut site| async move {
+        let (early, late) = (site.after(5).await?, site.after(3).await?);
+        let mut damaged = late.clone();
+        for (name, bytes) in &mut damaged {
+            if name.starts_with("log/") && !early.contains_key(name) {
+                bytes.truncate(bytes.len() / 2);
+            }
+        }
+        site.become_standby(early.clone(), Limit::Until(Goal::Latest)).await?;
+
+        *site.store.objects() = damaged;
+        site.warns("damaged").await?;
+        assert_eq!(site.writes().await?, 5);
+        site.restart(BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
+        site.has(5).await?;
+
+        *site.store.objects() = late;
+        site.has(8).await?;
+        site.env.sleep(seconds(3)).await;
+        *site.store.objects() = early;
+        site.restart(BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
+        site.has(8).await?;
+        site.warns("has lost entries").await
+    });
+}
+
+#[test]
+fn an_idle_standby_asks_rarely_and_notices_a_silent_writer() {
+    story(single, |mut site| async move {
+        site.after(2).await?;
+        let before = site.moment().await;
+        site.env.sleep(seconds(100)).await;
+        let objects = site.after(1).await?;
+
+        for limit in [Limit::Delay(seconds(100)), Limit::Until(Goal::Time(before)), Limit::Until(Goal::Latest)] {
+            site.become_standby(objects.clone(), limit).await?;
+            site.has(if limit == Limit::Until(Goal::Latest) { 3 } else { 2 }).await?;
+            ensure!(site.health().await?.findings.is_empty(), "{limit:?}");
+
+            let earlier = site.store.requests();
+            site.env.sleep(seconds(60)).await;
+            let requests = site.store.requests() - earlier;
+            ensure!(requests <= 12, "{requests} requests in a minute with {limit:?}");
+        }
+        site.warns("has been silent for 3m").await
     });
 }
 
@@ -137,10 +227,17 @@ fn a_standby_follows_a_backup_over_a_gap_and_into_a_restored_epoch() {
 
         site.become_standby(early, Limit::Until(Goal::Latest)).await?;
         site.has(5).await?;
-        *site.store.objects() = with_gap;
+        *site.store.objects() = with_gap.clone();
         site.gets(70).await?;
         *site.store.objects() = restored;
-        site.gets(67).await
+        site.gets(67).await?;
+
+        // The backup returns to the first epoch.
+        site.env.sleep(seconds(3)).await;
+        *site.store.objects() = with_gap;
+        site.restart(BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
+        site.has(67).await?;
+        site.warns("start the standby with empty directories").await
     });
 }
 

@@ -1,27 +1,32 @@
 //! The calls of log nodes, answered from a bucket.
 
 use super::StandbyLog;
+use super::deliveries::Delivery;
+use super::follow::IDLE_PAUSE;
+use super::head::Head;
 use crate::continuous::ContinuousError;
 use crate::continuous::catalog::{Point, Run, Timeline};
 use crate::continuous::chunks::{self, ChunkReader};
 use beam_wire::command::Stamp;
-use beam_wire::message::backup::{Backups, LogBackups};
+use beam_wire::message::backup::LogBackups;
 use beam_wire::message::log::{
-    CONTACT_EVERY, Entries, Entry, Followed, Lineage, LogContact, LogContactReply, LogFollow, LogInfo, LogInfoReply,
-    LogPlace, LogProve, LogProveReply, LogRead, LogStamps, LogStatus, LogStatusReply, LogTail, Member, Place, Stamps,
-    Standing, shared_up_to,
+    CONTACT_EVERY, Entries, Entry, Followed, Lineage, LogContact, LogContactReply, LogFollow, LogInfo, LogPlace,
+    LogProve, LogProveReply, LogRead, LogStamps, LogStatus, LogTail, Place, Stamps, Standing, shared_up_to,
 };
-use beam_wire::message::ownership::{DetailedBackups, LogBackupDetails};
+use beam_wire::message::ownership::LogBackupDetails;
 use beam_wire::message::{Call, Kind};
 use beam_wire::quic::{Handle, Incoming};
 use beam_wire::{CallError, Code, LogIndex, Version};
 use futures::future::BoxFuture;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The entries in one frame, as a log node sends them.
 const FRAME_BYTES: usize = 64 << 10;
 /// The standby is the only member of its log.
-const RAFT_ID: u64 = 1;
+pub const RAFT_ID: u64 = 1;
+/// After a start, views wait this long for the bucket before they serve what they have.
+const LISTED_WITHIN: Duration = Duration::from_secs(2);
 
 impl StandbyLog {
     /// Answers a call of a kind that belongs to log nodes.
@@ -41,21 +46,21 @@ impl StandbyLog {
                 let request = LogFollow { read: call.request.clone(), place: None };
                 Box::pin(self.stream(request, call, |followed| followed.entries)).await
             }
-            Kind::LogTail => call.open::<LogTail>()?.reply(&self.point()?.version()).await,
+            Kind::LogTail => call.open::<LogTail>()?.reply(&self.tail().await?).await,
             Kind::LogInfo => call.open::<LogInfo>()?.reply(&self.status().info).await,
             Kind::LogStatus => call.open::<LogStatus>()?.reply(&self.status()).await,
-            Kind::LogBackups => call.open::<LogBackups>()?.reply(&Backups::default()).await,
-            Kind::LogBackupDetails => call.open::<LogBackupDetails>()?.reply(&DetailedBackups::default()).await,
+            Kind::LogBackups => call.open::<LogBackups>()?.reply(&self.backups()).await,
+            Kind::LogBackupDetails => call.open::<LogBackupDetails>()?.reply(&self.backups().into()).await,
             Kind::LogProve => {
                 let mut call: Handle<LogProve> = call.open()?;
-                let reply = prove(&*self.point()?, &call.request.places);
+                let reply = prove(&*self.head()?, &call.request.places);
                 call.reply(&reply).await
             }
             Kind::LogPlace => {
                 let mut call: Handle<LogPlace> = call.open()?;
-                let (point, place) = (self.point()?, call.request.place);
-                check(&point, &place)?;
-                call.reply(&Place { log: Some(point.record.log), ..place }).await
+                let (head, place) = (self.head()?, call.request.place);
+                check(&head, &place)?;
+                call.reply(&Place { log: Some(head.log), ..place }).await
             }
             Kind::LogStamps => {
                 let mut call: Handle<LogStamps> = call.open()?;
@@ -79,90 +84,102 @@ impl StandbyLog {
         }
     }
 
-    /// The state of the log, as that of a single voter. It takes no disk space, so nothing asks to truncate it.
-    pub fn status(&self) -> LogStatusReply {
-        let (point, problem) = self.state.read(|state| (state.point.clone(), state.problem.clone()));
-        let (node, datacenter) = (self.node.node.clone(), self.node.datacenter.clone());
-        let last = point.as_ref().map(|point| point.index);
-        let info = LogInfoReply {
-            node: node.clone(),
-            raft_id: RAFT_ID,
-            epoch: point.as_ref().map(|point| point.record.epoch()),
-            first: point.as_ref().map(|point| point.run.first()).unwrap_or_default(),
-            last,
-            committed: last,
-            bytes: 0,
-            term: 1,
-            leader: Some(node.clone()),
-            members: vec![Member { node, datacenter, raft_id: RAFT_ID, voter: true, matched: last }],
-        };
-        LogStatusReply {
-            info,
-            last_term: Some(1),
-            epochs: point.map(|point| point.record.epochs.clone()).unwrap_or_default(),
-            drained: Vec::new(),
-            free_bytes: None,
-            full: false,
-            heartbeat_ms: 0,
-            lease_ms: 0,
-            round_trips: Vec::new(),
-            warnings: problem.map(|problem| format!("this standby does not advance: {problem}")).into_iter().collect(),
+    /// The version that `latest` stands for: the head, or what the views have while they cannot get there soon.
+    async fn tail(&self) -> Result<Version, CallError> {
+        let head = self.head()?;
+        // Earlier data must not pass for that of the time or the version that was asked for.
+        if head.is_goal {
+            return Ok(head.version());
+        }
+        match self.point() {
+            Ok(_) if self.deliveries.end_in_time(&self.env).await => Ok(head.version()),
+            Ok(_) => Ok(self.applied(&head).unwrap_or(head.version())),
+            Err(error) => self.applied(&head).ok_or(error),
         }
     }
 
+    fn head(&self) -> Result<Arc<Head>, CallError> {
+        self.state.read(|state| state.head.clone()).ok_or_else(|| self.not_read())
+    }
+
     fn point(&self) -> Result<Arc<Point>, CallError> {
-        self.state.read(|state| {
-            let why = state.problem.as_deref().unwrap_or("it is being listed");
-            let message = || format!("this standby has not read {} yet: {why}", self.bucket.url());
-            state.point.clone().ok_or_else(|| CallError::later(Code::Unavailable, 500, message()))
-        })
+        self.state.read(|state| state.point.clone()).ok_or_else(|| self.not_read())
+    }
+
+    fn not_read(&self) -> CallError {
+        let why = self.state.read(|state| state.problem.clone()).unwrap_or_else(|| "it is being listed".to_owned());
+        CallError::later(Code::Unavailable, 500, format!("this standby has not read {} yet: {why}", self.bucket.url()))
     }
 
     async fn stream<C: Call<Reply: Sync>>(
         &self,
         LogFollow { read, place }: LogFollow,
-        mut call: Handle<C>,
+        call: Handle<C>,
         reply: fn(Followed) -> C::Reply,
     ) -> Result<(), CallError> {
-        let first = self.point()?;
-        let (epoch, log) = (first.record.epoch(), Some(first.record.log));
+        let listed = self.state.wait_for(|state| (state.point.is_some() || state.problem.is_some()).then_some(()));
+        if self.env.timeout(LISTED_WITHIN, listed).await.is_err() {
+            tracing::debug!("a reader begins before the bucket is listed");
+        }
+
+        let head = self.head()?;
         // Without a place, the reader has the entries before those that it asks for.
         let before = read.epoch.map(|epoch| Version { epoch, index: LogIndex(read.from.0.saturating_sub(1)) });
-        place.or(before.map(Place::of)).map_or(Ok(()), |place| check(&first, &place))?;
-        let (mut next, mut has_replied) = (read.from, false);
+        place.or(before.map(Place::of)).map_or(Ok(()), |place| check(&head, &place))?;
+
+        let mut stream = Stream { call, reply, head, next: read.from, has_replied: false };
+        if !read.follow {
+            return self.send(&mut stream, &self.deliveries.begin(&self.env)).await;
+        }
+        if self.is_restarted {
+            stream.announce_end().await?;
+        }
         loop {
             let seen = self.state.version();
-            let point = self.point()?;
-            if point.record.epoch() != epoch {
-                return Err(CallError::elsewhere(Code::Unavailable, "the backup has begun a new epoch"));
+            if self.point().is_ok() {
+                self.send_patiently(&mut stream).await?;
             }
-            if next < point.run.first() {
-                let message = format!("the backup goes on at entry {}, and lacks entry {next}", point.run.first());
-                return Err(CallError::never(Code::Discarded, message));
-            }
-            let frame = |first, entries| {
-                reply(Followed {
-                    entries: Entries { epoch, committed: point.index, first, entries },
-                    log,
-                    leader: None,
-                })
-            };
-            let mut reader = self.reader(&point, next);
-            while let Some((_, entries)) = reader.next(point.index).await.map_err(unreadable)? {
-                for some in frames(entries) {
-                    let count = some.len() as u64;
-                    call.reply(&frame(next, some)).await?;
-                    (next, has_replied) = (LogIndex(next.0 + count), true);
-                }
-            }
-            if !read.follow {
-                return Ok(());
-            }
-            if !std::mem::replace(&mut has_replied, true) {
-                call.reply(&frame(next, Vec::new())).await?;
-            }
+            stream.announce_end().await?;
             self.state.changed_since(seen).await;
         }
+    }
+
+    /// Sends the entries up to the head, however long the bucket fails.
+    async fn send_patiently<C: Call<Reply: Sync>>(&self, stream: &mut Stream<C>) -> Result<(), CallError> {
+        let delivery = self.deliveries.begin(&self.env);
+        loop {
+            match self.send(stream, &delivery).await {
+                Err(error) if error.code == Code::Storage => delivery.note(Some(error.message)),
+                outcome => return outcome,
+            }
+            stream.announce_end().await?;
+            self.env.sleep(IDLE_PAUSE).await;
+        }
+    }
+
+    /// Sends the entries up to the head.
+    async fn send<C: Call<Reply: Sync>>(
+        &self,
+        stream: &mut Stream<C>,
+        delivery: &Delivery<'_>,
+    ) -> Result<(), CallError> {
+        let point = self.point()?;
+        if point.record.epoch() != stream.head.epoch() {
+            return Err(CallError::elsewhere(Code::Unavailable, "the backup has begun a new epoch"));
+        }
+        if stream.next < point.run.first() {
+            let message = format!("the backup goes on at entry {}, and lacks entry {}", point.run.first(), stream.next);
+            return Err(CallError::never(Code::Discarded, message));
+        }
+
+        let mut reader = self.reader(&point, stream.next);
+        while let Some((_, entries)) = reader.next(point.index).await.map_err(unreadable)? {
+            delivery.note(None);
+            for frame in frames(entries) {
+                stream.send(point.index, frame).await?;
+            }
+        }
+        Ok(())
     }
 
     fn reader(&self, point: &Point, from: LogIndex) -> ChunkReader {
@@ -196,6 +213,37 @@ impl StandbyLog {
     }
 }
 
+/// The entries on their way to one reader.
+struct Stream<C: Call> {
+    call: Handle<C>,
+    reply: fn(Followed) -> C::Reply,
+    /// The head at which the reader's place was checked.
+    head: Arc<Head>,
+    next: LogIndex,
+    has_replied: bool,
+}
+
+impl<C: Call<Reply: Sync>> Stream<C> {
+    async fn send(&mut self, committed: LogIndex, entries: Vec<Entry>) -> Result<(), CallError> {
+        let count = entries.len() as u64;
+        let entries = Entries { epoch: self.head.epoch(), committed, first: self.next, entries };
+        let frame = (self.reply)(Followed { entries, log: Some(self.head.log), leader: None });
+        self.call.reply(&frame).await?;
+        self.next.0 += count;
+        self.has_replied = true;
+        Ok(())
+    }
+
+    /// Tells a reader that has got nothing that the log ends where it is. A view that has just started then serves.
+    async fn announce_end(&mut self) -> Result<(), CallError> {
+        if self.has_replied {
+            return Ok(());
+        }
+        let end = LogIndex(self.next.0.saturating_sub(1)).min(self.head.last);
+        self.send(end, Vec::new()).await
+    }
+}
+
 /// Splits entries into frames of [`FRAME_BYTES`], or of one larger entry.
 fn frames(entries: Vec<Entry>) -> Vec<Vec<Entry>> {
     let (mut frames, mut bytes): (Vec<Vec<Entry>>, _) = (Vec::new(), 0);
@@ -214,41 +262,39 @@ fn frames(entries: Vec<Entry>) -> Vec<Vec<Entry>> {
 }
 
 fn unreadable(error: ContinuousError) -> CallError {
-    tracing::warn!("this standby cannot read the next entries: {error}");
     CallError::later(Code::Storage, 1000, error.to_string())
 }
 
-fn prove(point: &Point, places: &[Place]) -> LogProveReply {
+fn prove(head: &Head, places: &[Place]) -> LogProveReply {
     LogProveReply {
         raft_id: RAFT_ID,
-        epoch: Some(point.record.epoch()),
-        epochs: point.record.epochs.clone(),
-        first: point.run.first(),
-        lineage: Some(Lineage { log: point.record.log, base: None }),
+        epoch: Some(head.epoch()),
+        epochs: head.epochs.clone(),
+        first: head.first,
+        lineage: Some(Lineage { log: head.log, base: None }),
         last_leader: None,
         members_at: None,
-        standings: places.iter().map(|place| standing(point, place)).collect(),
+        standings: places.iter().map(|place| standing(head, place)).collect(),
     }
 }
 
 /// A bucket has only committed entries, and one history for each epoch. So the log's identity and a version name an entry.
-fn standing(point: &Point, place: &Place) -> Standing {
+fn standing(head: &Head, place: &Place) -> Standing {
     let (epoch, index) = (place.version.epoch, place.version.index);
-    match shared_up_to(&point.record.epochs, epoch) {
-        _ if place.log.is_some_and(|log| log != point.record.log) => Standing::Foreign,
-        None if epoch > point.record.epoch() => Standing::Newer,
+    match shared_up_to(&head.epochs, epoch) {
+        _ if place.log.is_some_and(|log| log != head.log) => Standing::Foreign,
+        None if epoch > head.epoch() => Standing::Newer,
         None => Standing::Foreign,
         Some(shared) if index > shared => Standing::Lost,
-        Some(_) if index > point.index => Standing::NotYet,
-        Some(_) if index.next() < point.run.first() => Standing::Truncated,
+        Some(_) if index > head.last => Standing::NotYet,
+        Some(_) if index.next() < head.first => Standing::Truncated,
         Some(_) => Standing::Holds,
     }
 }
 
-fn check(point: &Point, place: &Place) -> Result<(), CallError> {
-    let message =
-        || format!("the backup is in epoch {}, and does not have version {}", point.record.epoch(), place.version);
-    match standing(point, place) {
+fn check(head: &Head, place: &Place) -> Result<(), CallError> {
+    let message = || format!("the backup is in epoch {}, and does not have version {}", head.epoch(), place.version);
+    match standing(head, place) {
         Standing::Holds | Standing::Truncated | Standing::NotYet => Ok(()),
         Standing::Newer => Err(CallError::later(Code::Unavailable, 1000, message())),
         Standing::Lost | Standing::Foreign => Err(CallError::never(Code::WrongEpoch, message())),
