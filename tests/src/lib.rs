@@ -266,6 +266,11 @@ impl SimCluster {
 
     /// The disks with the segments of a node's views.
     pub fn segment_disks(&self, name: &Name) -> Vec<SimDisk> {
+        // A view deletes the real directory of the files that it has set aside, which leaves their simulated disk.
+        let aside = self.view_directory(name).join("aside");
+        if !aside.exists() {
+            self.segments.remove_below(&aside);
+        }
         self.segments.below(&self.view_directory(name))
     }
 

@@ -11,8 +11,11 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use beam_backup::continuous::catalog::Catalog;
 use beam_client::{Client, ClientError, FactChange, SETTINGS_GRAPH, Subset, When};
 use beam_rdf::read::patch;
+use beam_remote::log::RemoteLog;
+use beam_wire::env::Env;
 use beam_wire::message::condition::Receipt;
 use beam_wire::message::log::{EpochStart, LogProve, shared_up_to};
+use beam_wire::message::ownership::RefusalKind;
 use beam_wire::{Code, Epoch, Term, Version};
 use std::io::{BufWriter, Write};
 use std::time::Duration;
@@ -35,20 +38,37 @@ pub struct Args {
 
 pub async fn run(args: Args) -> Result<()> {
     let export = async |client: &Client| {
+        let (log, env) = args.connection.open_log().await?;
+        warn_unless_fenced(&env, &log).await?;
+        let (_, epochs) = log.epochs(env.now() + args.connection.limit()).await?;
         let newest = client.named_version(When::Latest).await?;
         let fork = match args.since {
             Some(When::Index(epoch, index)) => Version { epoch: epoch.unwrap_or(newest.epoch), index },
             Some(since) => client.named_version(since).await?,
-            None => find_fork(&args, newest).await?,
+            None => {
+                let fork = find_fork(&args, &env, &log, &epochs).await?;
+                // A site that returns with older disks may not even have the fork.
+                Version { index: fork.index.min(newest.index), ..fork }
+            }
         };
+        let is_ours = fork.index <= newest.index && shared_up_to(&epochs, fork.epoch) >= Some(fork.index);
+        ensure!(is_ours, "this cluster has no version {fork}: `beam history` lists its versions, up to {newest}");
+
         write_patch(&client.within(TIMEOUT), fork, newest).await
     };
     args.connection.with_client(export).await
 }
 
+async fn warn_unless_fenced(env: &Env, log: &RemoteLog) -> Result<()> {
+    let backups = log.backup_details(env.now() + ANSWER_WITHIN).await?.backups;
+    if !backups.iter().flat_map(|backup| &backup.refusal).any(|refusal| refusal.kind == RefusalKind::Fenced) {
+        eprintln!("warning: this cluster is not fenced, so it may still take writes that the patch lacks");
+    }
+    Ok(())
+}
+
 /// The newest version that both this cluster and the current epoch of its backup have.
-async fn find_fork(args: &Args, newest: Version) -> Result<Version> {
-    let (log, env) = args.connection.open_log().await?;
+async fn find_fork(args: &Args, env: &Env, log: &RemoteLog, ours: &[EpochStart]) -> Result<Version> {
     let url = match &args.url {
         Some(url) => url.clone(),
         None => match &log.backups(env.now() + ANSWER_WITHIN).await?.backups[..] {
@@ -60,10 +80,9 @@ async fn find_fork(args: &Args, newest: Version) -> Result<Version> {
         },
     };
     let cluster = topology_at(&args.connection.topology)?.cluster;
-    let catalog = Catalog::of_backup(&env, &args.bucket.open(&url)?, Some(&cluster)).await?;
+    let catalog = Catalog::of_backup(env, &args.bucket.open(&url)?, Some(&cluster)).await?;
     let theirs = catalog.current().with_context(|| format!("{url} has no entries yet"))?;
 
-    let (_, ours) = log.epochs(env.now() + args.connection.limit()).await?;
     let proofs = log.ask_all(&LogProve { places: Vec::new() }, env.now() + ANSWER_WITHIN).await;
     let lineage = proofs.into_iter().find_map(|(_, proof)| proof.ok()?.lineage);
     let lineage = lineage.context("no log node has reported the identity of its log: see `beam status`")?;
@@ -75,10 +94,7 @@ async fn find_fork(args: &Args, newest: Version) -> Result<Version> {
          with --since",
         theirs.epoch()
     );
-
-    let fork = fork_of(&ours, &theirs.epochs);
-    // A site that returns with older disks may not even have the fork.
-    Ok(Version { index: fork.index.min(newest.index), ..fork })
+    Ok(fork_of(ours, &theirs.epochs))
 }
 
 /// The newest version that two different histories of one log share.

@@ -76,6 +76,7 @@ fn an_export_comes_back_with_its_blank_nodes(home: &Home) {
 fn a_patch_needs_the_history_and_its_last_row(home: &Home) {
     succeeds(&home.run(&["erase", "--yes"]));
     fails(&home.run(&["backup", "diverged", "--since", "1.3"]), 1, &["--follow URL --to 1.3"]);
+    fails(&home.run(&["backup", "diverged", "--since", "77.3"]), 1, &["not fenced", "no version 77.3"]);
 
     std::fs::write(home.path().join("cut.rdfp"), "TX .\nA <urn:cut> <urn:p> <urn:o> .\n").unwrap();
     fails(&home.run(&["patch", "cut.rdfp"]), 1, &["nothing was changed", "cut.rdfp", "incomplete"]);
