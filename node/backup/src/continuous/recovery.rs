@@ -9,7 +9,7 @@
 
 mod text;
 
-use super::catalog::{Catalog, Goal};
+use super::catalog::{Catalog, Goal, newest_version};
 use super::{ContinuousError, Result};
 use crate::bucket::{Bucket, BucketError};
 use beam_log::recovery::plan::{Plan, Source};
@@ -87,7 +87,7 @@ pub enum BackupState {
         /// The version that the recovery would continue from.
         kept: Version,
     },
-    /// The backup has entries that the recovery would lose, but a restore would not bring them back either.
+    /// The backup has entries that the recovery would lose, but a restore would not bring all of them back.
     NotRestorable {
         /// The last entry of the backup.
         newest: Version,
@@ -125,11 +125,11 @@ async fn read(env: &Env, bucket: &Bucket, kept: &Kept) -> Result<BackupState> {
     };
     let state = kept.compare(newest);
 
-    let catalog = match Catalog::load(env, bucket).await {
+    let catalog = match Catalog::of_backup(env, bucket, None).await {
         Err(ContinuousError::Bucket(BucketError::WrongKey { .. })) => return Ok(state),
         catalog => catalog?,
     };
-    if let (Some(record), Some(log)) = (catalog.epochs.get(&newest.epoch), kept.log)
+    if let (Some(record), Some(log)) = (catalog.current(), kept.log)
         && record.log != log
     {
         let why = format!("it is of another database, with log {} instead of {log}", record.log);
@@ -139,17 +139,12 @@ async fn read(env: &Env, bucket: &Bucket, kept: &Kept) -> Result<BackupState> {
         return Ok(state);
     }
 
-    let restores_more = match catalog.find(env, bucket, Goal::Latest).await {
-        Ok(point) => !kept.compare(point.version()).allows_recovery(),
+    let is_restorable = match catalog.find(env, bucket, Goal::Latest).await {
+        Ok(point) => point.version() >= newest,
         Err(ContinuousError::NotRestorable(_)) => false,
         Err(error) => return Err(error),
     };
-    Ok(if restores_more { state } else { BackupState::NotRestorable { newest } })
-}
-
-async fn newest_version(env: &Env, bucket: &Bucket) -> Result<Option<Version>> {
-    let catalog = Catalog::load(env, bucket).await?;
-    Ok(catalog.chunks.keys().map(|chunk| Version { epoch: chunk.epoch, index: chunk.last }).max())
+    Ok(if is_restorable { state } else { BackupState::NotRestorable { newest } })
 }
 
 /// The history that a recovery continues.

@@ -31,7 +31,7 @@ impl Display for BackupCopy {
             BackupState::Ignored => write!(
                 f,
                 "is ignored. If it has later entries, the recovery loses those archived writes, and its writer is \
-                 refused until you run `beam backup {url} --follow --take-over`."
+                 refused until you run `beam backup {url} --take-over` once."
             ),
         }
     }
@@ -51,6 +51,11 @@ impl Display for RecoveryRefused {
             BackupState::Diverged { .. } => writeln!(
                 f,
                 "If another cluster has taken over from this one, keep using that cluster, and leave this one stopped."
+            )?,
+            BackupState::NotRestorable { .. } => writeln!(
+                f,
+                "If `beam backup list {url}` shows a later version than the nodes have, restore that one: start all \
+                 nodes in empty directories with `--restore-from {url} --to VERSION`."
             )?,
             _ => {}
         }
