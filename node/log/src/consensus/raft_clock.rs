@@ -1,12 +1,12 @@
 //! The clock that openraft reads. Its speed sets the timers of a running node.
 //!
-//! openraft takes its timers once, at its start, but it takes the time from its [runtime](crate::runtime). On a clock of
-//! half the speed, a heartbeat of 100 ms and a lease of 300 ms last 200 ms and 600 ms. The clock never jumps and never
-//! goes back. So a lease that spans a change lasts at least as long as the shorter of the old and the new one. A sleep or
-//! a timeout that has begun keeps its real length.
+//! openraft takes its timers once, at its start, but it takes the time from its [runtime](crate::runtime). On a clock
+//! of half the speed, a heartbeat of 100 ms and a lease of 300 ms last 200 ms and 600 ms. The clock never jumps and
+//! never goes back. So a lease that spans a change lasts at least as long as the shorter of the old and the new one. A
+//! sleep or a timeout that has begun keeps its real length.
 //!
-//! Raft's safety does not depend on the speed of any clock, and no other node sees this one. [Read leases](super::lease)
-//! are counted in real time.
+//! Raft's safety does not depend on the speed of any clock, and no other node sees this one.
+//! [Read leases](super::lease) are counted in real time.
 
 use super::timers::Timers;
 use beam_wire::env::Env;

@@ -68,11 +68,12 @@ impl Tuning {
     /// Puts other timers in force.
     ///
     /// [Read leases](super::lease) need two things of each promise: that openraft refuses other candidates for as long,
-    /// and that the disk has at least its length, for a restart. Both hold after each step here. Timers and the recorded
-    /// length shrink only when all longer promises have ended, and promises grow only after those two have.
+    /// and that the disk has at least its length, for a restart. Both hold after each step here. Timers and the
+    /// recorded length shrink only when all longer promises have ended, and promises grow only after those two have.
     ///
     /// No other node needs to know, whatever its release. A leader trusts each promise for the length that the promise
-    /// states, and one so old that it would count by its own timers gets none. The interval of keepalives stays the same.
+    /// states, and one so old that it would count by its own timers gets none. The interval of keepalives stays the
+    /// same.
     async fn change(&self, timers: Timers) {
         let Group { env, options, clock, .. } = &self.group;
         self.promises.shorten(timers.promise()).await;
