@@ -24,8 +24,11 @@ use tokio::time::Instant;
 
 const FILE: MarkerFile = MarkerFile { name: "backups", temporary_name: "backups.new", format: 1, if_damaged: "" };
 
-/// How often progress is saved. An outdated file only makes truncation wait longer.
+/// How often progress is saved while it goes on.
 const SAVE_EVERY: Duration = Duration::from_secs(30);
+
+/// Progress that has stood still for this long is saved at once.
+const SETTLED_AFTER: Duration = Duration::from_secs(2);
 
 /// How long a report waits for its newest entry, which may still be on its way to this node.
 const PROVED_WITHIN: Duration = Duration::from_millis(500);
@@ -100,6 +103,21 @@ impl KnownBackups {
         let committed = readiness.epoch().ok().zip(readiness.store.state().committed);
         let committed = committed.map(|(epoch, id)| Version { epoch, index: LogIndex(id.index) });
         DetailedBackups { backups, ownerships, committed }
+    }
+
+    /// Saves the last progress of a writer that is idle or has stopped. Once the log is truncated, only this file shows a later
+    /// writer that the backup's newest entry is of this cluster.
+    pub async fn save_settled_progress(self: Arc<Self>) {
+        let progress = |table: &Table| Vec::from_iter(table.reports.values().map(|known| known.report.archived));
+        let mut saved = self.known.read(progress);
+        loop {
+            let newer = self.known.wait_for(|table| Some(progress(table)).filter(|now| *now != saved)).await;
+            self.env.sleep(SETTLED_AFTER).await;
+            if self.known.read(progress) == newer {
+                saved = newer;
+                self.save(Save::Now).await.unwrap_or_else(|error| tracing::warn!("{error}"));
+            }
+        }
     }
 
     async fn until_archived(&self, readiness: &Readiness, version: Version) -> Result<(), CallError> {

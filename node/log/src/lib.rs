@@ -62,6 +62,7 @@ pub mod types;
 pub use backups::fence::expect_backup;
 pub use consensus::options::LogOptions;
 pub use start::LogError;
+pub use time::is_setback;
 
 use beam_disk::Disk;
 use beam_wire::env::Env;

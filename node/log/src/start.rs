@@ -216,6 +216,7 @@ fn start_tasks(
     tasks.serve("log.finish_change", change::finish(log.changes())).detach();
     tasks.serve("log.tuning", log.tuning().run(round_trips)).detach();
     tasks.serve("log.clocks", read_clocks(group(), network(), log.clocks.clone())).detach();
+    tasks.serve("log.backups", log.backups.clone().save_settled_progress()).detach();
     tasks.serve("log.fence", fence::spread(log.backups.clone(), group(), network(), log.readiness.clone())).detach();
     tasks.serve("log.superseded", superseded::watch(group(), network(), store(), superseded.clone())).detach();
     tasks

@@ -68,6 +68,11 @@ impl Clocks {
     }
 }
 
+/// Whether a clock was set back between two times. Smaller steps are those between two leaders on either side of the median.
+pub fn is_setback(earlier: Timestamp, later: Timestamp) -> bool {
+    later.after(SKEW_MAX * 2) < earlier
+}
+
 /// Of an even number of clocks, the earlier one in the middle is the median: the log can catch up with a time, but not go back.
 fn trusted(own: Timestamp, mut times: Vec<Timestamp>) -> Timestamp {
     times.push(own);

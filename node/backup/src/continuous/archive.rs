@@ -3,7 +3,7 @@
 //! The archiver reads the log as a view does. If the log no longer has the entry after the bucket's last one, the archiver leaves a
 //! gap, and goes on where a new base can begin.
 
-use super::catalog::{Catalog, is_setback};
+use super::catalog::Catalog;
 use super::chunks::{self, CHUNK_BYTES, Stretch};
 use super::names::{ChunkName, Mark};
 use super::owner::{Claim, Continuation};
@@ -12,6 +12,7 @@ use super::writer::WriterOptions;
 use super::{ContinuousError, Result};
 use crate::bucket::Bucket;
 use crate::database::Source;
+use beam_log::is_setback;
 use beam_remote::copy::replicas::usable;
 use beam_remote::log::Reader;
 use beam_remote::view::Views;

@@ -23,7 +23,6 @@ pub(super) use bases::{Parts, list_bases, list_parts};
 pub use find::{Goal, Point};
 pub use load::newest_version;
 pub use timeline::{Run, Span, Timeline};
-pub(super) use times::is_setback;
 
 use super::names::{BaseName, ChunkName, Mark, SignName};
 use super::{ContinuousError, Result};

@@ -1,11 +1,12 @@
 //! Writes small chunks again as large ones, which are quicker to list and to restore. Pruning deletes the small ones.
 
 use super::Result;
-use super::catalog::{Span, Timeline, is_setback};
+use super::catalog::{Span, Timeline};
 use super::chunks::{self, Author, CHUNK_BYTES, READ_AHEAD, Stretch};
 use super::keys::fingerprint;
 use super::names::ChunkName;
 use crate::bucket::Bucket;
+use beam_log::is_setback;
 use beam_wire::env::Env;
 use futures::{StreamExt, stream};
 

@@ -19,6 +19,7 @@ use super::free_space::SpaceStatus;
 use super::machine_state::MachineState;
 use super::options::StoreOptions;
 use super::read_budget::ReadBudget;
+use crate::time::is_setback;
 use crate::types::{Entry, EntryContent, LogId, Vote, content};
 use beam_disk::{Disk, DiskSpace};
 use beam_wire::Timestamp;
@@ -263,10 +264,11 @@ impl LogStore {
         self.shared.state().newest_mark
     }
 
-    /// The time for the next stamps: that of a clock, unless the log has a later one.
+    /// The time for the next stamps: that of a clock, unless the log has a slightly later one. A [setback](is_setback) shows in
+    /// the stamps, so that a restore by time can refuse the times around it.
     pub fn advance_time(&self, clock: Timestamp) -> Timestamp {
         let mut state = self.shared.state();
-        state.time = state.time.max(clock);
+        state.time = if is_setback(state.time, clock) { clock } else { state.time.max(clock) };
         state.time
     }
 

@@ -57,6 +57,20 @@ fn the_times_that_a_wrong_clock_obscures_are_refused() {
 }
 
 #[test]
+fn a_clock_that_is_set_back_while_the_log_is_idle_is_noticed() {
+    story(single, |mut site| async move {
+        let _writer = site.follow();
+        site.write_archived(1).await?;
+        site.env.sleep(seconds(40)).await;
+        let before_the_mistake = site.moment().await;
+        site.env.sleep(seconds(30)).await;
+        site.shift("log-va", -MINUTE_MS);
+        site.write_archived(1).await?;
+        fails_with(site.version_at(before_the_mistake).await, "a clock was wrong")
+    });
+}
+
+#[test]
 fn the_clocks_of_writers_and_of_pruning_decide_nothing() {
     story(single, |mut site| async move {
         let ahead = site.shift("ahead", 400 * DAY_MS);

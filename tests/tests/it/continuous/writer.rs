@@ -283,6 +283,7 @@ fn a_writer_drills_and_combines_by_itself_through_a_faulty_store() {
         let drill = async || Ok(site.backup().await?.drill.filter(|drill| drill.time > since));
         let drill = eventually("a drill has ended").within(PATIENCE).sees(drill, Option::is_some).await?;
         ensure!(drill.as_ref().is_some_and(|drill| drill.outcome.is_ok()), "{drill:?}");
+        site.env.sleep(seconds(30)).await;
         let catalog = site.catalog().await?;
         let spans = catalog.timeline(&[]).runs[0].spans.len();
         ensure!(spans < 9 && catalog.chunks.len() > 20, "{spans} of {} chunks are needed", catalog.chunks.len());

@@ -6,12 +6,9 @@
 use super::{Catalog, EpochRecord, Point, Span, Timeline};
 use crate::bucket::Bucket;
 use crate::continuous::{ContinuousError, Result, chunks, now};
+use beam_log::is_setback;
 use beam_wire::env::Env;
-use beam_wire::{LogIndex, Timestamp};
-use std::time::Duration;
-
-/// Two leaders may differ by this much without a fault: each is within 5 s of the voters' median.
-const SKEW_MAX: Duration = Duration::from_secs(10);
+use beam_wire::{Epoch, LogIndex, Timestamp};
 
 /// An entry and its time.
 type Stamped = (LogIndex, Timestamp);
@@ -22,7 +19,7 @@ struct Cut {
     /// The last of those entries; none if the backup cannot show which that is.
     index: Option<LogIndex>,
     /// The last stamp up to there.
-    before: Option<Timestamp>,
+    before: Option<Stamped>,
     /// The first later stamp.
     after: Option<Stamped>,
 }
@@ -32,11 +29,6 @@ struct Setback {
     index: LogIndex,
     high: Timestamp,
     low: Timestamp,
-}
-
-/// Whether a clock was set back between two stamps.
-pub fn is_setback(earlier: Timestamp, later: Timestamp) -> bool {
-    later.after(SKEW_MAX) < earlier
 }
 
 impl Catalog {
@@ -63,20 +55,8 @@ impl Catalog {
                 "the state at {time} is not known, because {why}: name a version instead"
             ))
         };
-        let epoch = record.epoch();
-        if let Some(Setback { index, high, low }) = setbacks.iter().find(|setback| setback.obscures(time, &cut)) {
-            return Err(refusal(format!(
-                "a clock was wrong, and went from {high} back to {low} at version {epoch}.{index}"
-            )));
-        }
-        if let Some((index, stamp)) = cut.after.filter(|(_, stamp)| is_setback(*stamp, now(env))) {
-            return Err(refusal(format!(
-                "a clock is or was wrong, and version {epoch}.{index} has the future time {stamp}"
-            )));
-        }
-        let newest = self.heads().get(&epoch).map(|head| head.version.index);
-        if cut.after.is_none() && cut.index.is_some() && cut.index < newest {
-            return Err(refusal("the backup lacks its newest entries".into()));
+        if let Some(why) = self.doubt(env, record.epoch(), time, &cut, &setbacks) {
+            return Err(refusal(why));
         }
 
         let point = cut.index.and_then(|index| timeline.point(record, index));
@@ -86,6 +66,31 @@ impl Catalog {
             ));
         }
         Ok(point)
+    }
+
+    /// Why a cut may not be the true one, if there is a reason.
+    fn doubt(&self, env: &Env, epoch: Epoch, time: Timestamp, cut: &Cut, setbacks: &[Setback]) -> Option<String> {
+        if let Some(Setback { index, high, low }) = setbacks.iter().find(|setback| setback.obscures(time, cut)) {
+            return Some(format!("a clock was wrong, and went from {high} back to {low} at version {epoch}.{index}"));
+        }
+        if let Some((index, stamp)) = cut.after.filter(|(_, stamp)| is_setback(*stamp, now(env))) {
+            return Some(format!("a clock is or was wrong, and version {epoch}.{index} has the future time {stamp}"));
+        }
+        // A clock that is set back while the log is idle leaves no setback, but contradicts the signs of that time.
+        let mut signs = self.signs.iter().filter(|sign| {
+            sign.version.epoch == epoch && Some(sign.version.index) < cut.before.map(|(index, _)| index)
+        });
+        if let Some(sign) = signs.rfind(|sign| is_setback(sign.complete_at, time) && sign.complete_at <= now(env)) {
+            return Some(format!(
+                "a clock was wrong: the log still ended at version {} at {}, and later entries have earlier times",
+                sign.version, sign.complete_at
+            ));
+        }
+        let newest = self.heads().get(&epoch).map(|head| head.version.index);
+        if cut.after.is_none() && cut.index.is_some() && cut.index < newest {
+            return Some("the backup lacks its newest entries".into());
+        }
+        None
     }
 }
 
@@ -108,7 +113,7 @@ async fn cut_at(
             };
             setbacks.extend(setbacks_in(stamps.iter().copied()));
             let earlier = stamps.iter().take_while(|(_, stamp)| *stamp <= time).count();
-            cut.before = stamps[..earlier].last().map(|(_, stamp)| *stamp).or(cut.before);
+            cut.before = stamps[..earlier].last().copied().or(cut.before);
             cut.after = stamps.get(earlier).copied();
             if cut.after.is_some() {
                 break;
@@ -148,7 +153,10 @@ impl Setback {
             // The first later stamp may be that of a clock which was ahead.
             Some((index, stamp)) if index < self.index => stamp > self.low,
             // The last earlier stamp may be that of a clock which was behind, by at least the size of the setback.
-            _ => cut.before < Some(self.high) || time <= self.high.after(self.high.since(self.low)),
+            _ => {
+                cut.before.is_none_or(|(_, stamp)| stamp < self.high)
+                    || time <= self.high.after(self.high.since(self.low))
+            }
         }
     }
 }

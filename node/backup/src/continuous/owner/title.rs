@@ -56,19 +56,24 @@ pub(in crate::continuous) async fn check_history(
     };
 
     let proved = Continuation { index, mark, is_doubtful: false };
+    // An old site may return with older disks, and is fenced all the same.
+    let diverged = |why: String| match fence(catalog, cluster) {
+        Some(fence) => Err(refused(bucket, fence.kind, format!("{}. Besides, {why}", fence.why))),
+        None => other_history(why),
+    };
     let cause = "so this cluster is a clone, or its disks were put back to an earlier state";
     let Some(place) = cluster.place(index).await? else {
         if is_planted(Bug::UnprovedPlaceArchived) {
             return Ok(proved);
         }
-        return other_history(format!("the backup has version {version}, and the log ends before that, {cause}"));
+        return diverged(format!("the backup has version {version}, and the log ends before that, {cause}"));
     };
     match place.proposed.map(Mark::of) {
         Some(in_log) if in_log.contradicts(mark) => {
             if is_planted(Bug::ClonesShareBackup) {
                 return Ok(proved);
             }
-            other_history(format!("the backup and the log have different entries up to version {version}, {cause}"))
+            diverged(format!("the backup and the log have different entries up to version {version}, {cause}"))
         }
         Some(in_log) => Ok(Continuation { mark: in_log, ..proved }),
         None => Ok(Continuation { is_doubtful: !has_seen(catalog, cluster, version), ..proved }),
@@ -79,7 +84,8 @@ pub(in crate::continuous) async fn check_history(
 fn has_seen(catalog: &Catalog, cluster: &Cluster, version: Version) -> bool {
     // A restore or a recovery has begun a later epoch, and log nodes keep only the progress that they have proved.
     let reported = cluster.backup.as_ref().and_then(|backup| backup.status.report.archived);
-    if version.epoch != cluster.record.epoch() || reported >= Some(version) {
+    let kept = cluster.record.epochs.last().map(|start| start.kept);
+    if kept >= Some(version.index) || reported >= Some(version) {
         return true;
     }
     // Without a writer that followed the log, nothing was acknowledged as archived.
@@ -105,14 +111,21 @@ pub(super) fn objection(catalog: &Catalog, cluster: &Cluster, continuation: Cont
             "the log was truncated beyond version {newest} of the backup, and nothing shows that it had that version"
         )),
         Some(_) => None,
-        None if restored_at.is_some() => {
-            other_owner(format!("another cluster has continued it, up to version {newest}"))
+        None => {
+            fence(catalog, cluster).or(other_owner(format!("another cluster has continued it, up to version {newest}")))
         }
-        None => Some(BackupRefusal {
-            kind: RefusalKind::Fenced,
-            why: format!("a successor has continued it in epoch {}", newest.epoch),
-        }),
     }
+}
+
+/// The refusal of a cluster that has a successor. A restored cluster that has never owned the backup has none.
+fn fence(catalog: &Catalog, cluster: &Cluster) -> Option<BackupRefusal> {
+    let epoch = catalog.newest()?.epoch;
+    let has_successor =
+        shared_up_to(&cluster.record.epochs, epoch).is_none() && cluster.ownership.restored_at.is_none();
+    has_successor.then(|| BackupRefusal {
+        kind: RefusalKind::Fenced,
+        why: format!("a successor has continued it in epoch {epoch}"),
+    })
 }
 
 pub(super) fn refused(bucket: &Bucket, kind: RefusalKind, why: String) -> ContinuousError {
