@@ -3,6 +3,7 @@
 //! `BEAM_TEST_S3` is the endpoint of such a server on loopback, with the bucket `backups` and the keys below. `.ci/run` starts one.
 
 mod fail_over;
+mod formats;
 mod recover;
 mod restore;
 
@@ -15,7 +16,6 @@ use beam_wire::Role;
 use beam_wire::env::Env;
 use beam_wire::env::dns::Resolver;
 use serde_json::Value;
-use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::Arc;
 
@@ -186,18 +186,6 @@ fn a_store_that_refuses_is_explained() {
     fails(&site.run("backup list s3://no-such-bucket/db"), 1, &["s3://no-such-bucket/db", "NoSuchBucket"]);
     variables.push(("AWS_SECRET_ACCESS_KEY", "wrong".into()));
     fails(&Site::new(&variables).run(&format!("backup list {url}")), 1, &["403", "SignatureDoesNotMatch"]);
-}
-
-/// `tests/compat/continuous` is encrypted, and has two epochs.
-#[test]
-fn the_sample_of_the_format_is_restored() {
-    let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/compat/continuous");
-    for (to, values) in [("latest", "1 2 4"), ("1.6 --copy", "1 2 3")] {
-        let mut site = Site::new(&[]);
-        assert!(Command::new("cp").arg("-r").arg(&sample).arg(site.home.path()).status().unwrap().success());
-        site.start(&format!("--restore-from continuous/bucket --key continuous/sample.key --to {to}"));
-        site.has(values);
-    }
 }
 
 /// A new URL in the S3 server, and the variables that lead there.

@@ -132,6 +132,8 @@ fn a_backup_is_taken_over_and_back_and_pruning_spares_the_other_branch() {
         first.env.sleep(seconds(10)).await;
         assert_eq!(first.catalog().await?.newest(), Some(of_second));
         first.take_over().await?;
+        fails_with(second.add_base().await, "a successor has continued it in epoch 1")?;
+        fails_with(second.write(1).await, "is fenced")?;
         first.write(1).await?;
         first.add_base().await?;
 

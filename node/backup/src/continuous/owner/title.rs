@@ -102,8 +102,11 @@ pub(super) fn objection(catalog: &Catalog, cluster: &Cluster, continuation: Cont
     if catalog.check_decided().is_err() {
         return other_owner("two clusters have extended it at once, as `beam backup list` shows".into());
     }
-    match shared_up_to(&cluster.record.epochs, newest.epoch) {
-        _ if restored_at == Some(newest) => None,
+    if restored_at == Some(newest) {
+        return None;
+    }
+    fence(catalog, cluster).or(match shared_up_to(&cluster.record.epochs, newest.epoch) {
+        None => other_owner(format!("another cluster has continued it, up to version {newest}")),
         Some(kept) if kept < newest.index => other_owner(format!(
             "its owner has archived up to version {newest}, and this cluster has that epoch only up to entry {kept}"
         )),
@@ -111,21 +114,17 @@ pub(super) fn objection(catalog: &Catalog, cluster: &Cluster, continuation: Cont
             "the log was truncated beyond version {newest} of the backup, and nothing shows that it had that version"
         )),
         Some(_) => None,
-        None => {
-            fence(catalog, cluster).or(other_owner(format!("another cluster has continued it, up to version {newest}")))
-        }
-    }
+    })
 }
 
 /// The refusal of a cluster that has a successor. A restored cluster that has never owned the backup has none.
 fn fence(catalog: &Catalog, cluster: &Cluster) -> Option<BackupRefusal> {
-    let epoch = catalog.newest()?.epoch;
-    let has_successor =
-        shared_up_to(&cluster.record.epochs, epoch).is_none() && cluster.ownership.restored_at.is_none();
-    has_successor.then(|| BackupRefusal {
-        kind: RefusalKind::Fenced,
-        why: format!("a successor has continued it in epoch {epoch}"),
-    })
+    let epoch = catalog.newest().filter(|_| cluster.ownership.restored_at.is_none())?.epoch;
+    let own = cluster.record.epoch();
+    let is_taken_back = epoch != own && catalog.chunks.keys().any(|chunk| chunk.epoch == own);
+    let has_successor = is_taken_back || shared_up_to(&cluster.record.epochs, epoch).is_none();
+    let why = format!("a successor has continued it in epoch {epoch}");
+    has_successor.then_some(BackupRefusal { kind: RefusalKind::Fenced, why })
 }
 
 pub(super) fn refused(bucket: &Bucket, kind: RefusalKind, why: String) -> ContinuousError {
