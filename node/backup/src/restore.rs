@@ -13,7 +13,7 @@ pub use consent::Consent;
 pub use directory::DirectoryBackup;
 pub use identity::Relation;
 pub use progress::Progress;
-pub use source::{Backup, Plan, RunningLog};
+pub use source::{Backup, Plan, RunningLog, Views};
 
 use super::chunk;
 use super::manifest::{Manifest, ManifestError};

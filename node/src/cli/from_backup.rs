@@ -200,7 +200,7 @@ async fn check_restore(env: &Env, bucket: &Bucket, topology: &Topology, request:
         ensure!(time <= now, "--to {time} is in the future: leave it out to restore the newest version");
     }
     if topology.single_node().is_some() || request.kind == RestoreKind::Promotion {
-        Backup::open(env, bucket, Some(&topology.cluster)).await?.plan(request.goal, request.consent).await?;
+        request.plan(&Backup::open(env, bucket, Some(&topology.cluster)).await?).await?;
     }
     Ok(())
 }

@@ -17,7 +17,7 @@ use beam_backup::bucket::{Bucket, BucketError};
 use beam_backup::continuous::ContinuousError;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::standby::{Limit, StandbyLog, StandbyNode};
-use beam_backup::restore::{Consent, Relation};
+use beam_backup::restore::{Backup, Consent, Plan, Relation, Views};
 use beam_log::types::LogNode;
 use beam_remote::view::RemoteViews;
 use beam_wire::Role;
@@ -87,6 +87,14 @@ impl BackupUse {
             BackupUse::Copy(goal) => (RestoreKind::Copy, goal),
         };
         Some(RestoreRequest { kind, goal, consent: Consent::Full })
+    }
+}
+
+impl RestoreRequest {
+    /// Finds the goal in a backup, or says why it is refused.
+    pub async fn plan<'a>(self, backup: &'a Backup<'a>) -> Result<Plan<'a>, ContinuousError> {
+        let views = if self.kind == RestoreKind::Promotion { Views::OfStandby } else { Views::Empty };
+        backup.plan(self.goal, self.consent, views).await
     }
 }
 

@@ -56,7 +56,6 @@ pub async fn restore_log(
     let epochs = point.record.epochs.iter().filter(|start| start.kept < kept).copied().collect();
     let identity = relation.identity(Some(point.record.log), epoch);
     let files = disk.clone();
-    let manifest = Manifest::read(env, bucket, &point.base, BASES).await?;
     let writing = async {
         let mut log =
             env.blocking(move || RestoredLog::create(files, options, first, epochs, identity, new_epoch)).await?;
@@ -75,7 +74,12 @@ pub async fn restore_log(
         }
         Ok(disk.settled().await.map_err(StoreError::from)?)
     };
-    pinned(env, bucket, &point.base, &manifest, writing).await?;
+    match Manifest::read(env, bucket, &point.base, BASES).await {
+        Ok(manifest) => pinned(env, bucket, &point.base, &manifest, writing).await?,
+        // The views of a standby need no base, and other views choose theirs.
+        Err(fault) if is_unusable_object(&fault) => Box::pin(writing).await?,
+        Err(error) => return Err(error),
+    }
     Ok(Restored { first, kept, epoch })
 }
 
@@ -92,8 +96,7 @@ fn with_advice(error: ContinuousError, point: &Point, last: LogIndex) -> Continu
 
 /// Whether one object is at fault, rather than the bucket or a disk.
 fn is_unusable_object(error: &ContinuousError) -> bool {
-    use BucketError::{Missing, Unreadable, WrongKey};
-    matches!(error, ContinuousError::Bucket(Missing { .. } | Unreadable { .. } | WrongKey { .. }))
+    error.is_damage() || error.is_wrong_key()
 }
 
 impl Run {

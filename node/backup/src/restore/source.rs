@@ -36,6 +36,15 @@ enum Entries<'a> {
     Directory(&'a DirectoryBackup, Version),
 }
 
+/// What the views have before a restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Views {
+    /// They have nothing, so the goal needs a complete base.
+    Empty,
+    /// They have followed the backup, so its entries are enough.
+    OfStandby,
+}
+
 /// The running log that a restored view will follow.
 pub struct RunningLog {
     /// Where it comes from.
@@ -73,10 +82,10 @@ impl<'a> Backup<'a> {
     }
 
     /// Finds a goal. Fails if the backup lacks it, or if it leaves out writes without consent.
-    pub async fn plan(&self, goal: Goal, consent: Consent) -> Result<Plan<'_>> {
+    pub async fn plan(&self, goal: Goal, consent: Consent, views: Views) -> Result<Plan<'_>> {
         let entries = match &self.kind {
             Kind::Continuous(catalog) => {
-                let point = choose_point(self.env, self.bucket, catalog, goal, consent).await?;
+                let point = choose_point(self.env, self.bucket, catalog, goal, consent, views).await?;
                 Entries::Continuous(catalog, Box::new(point))
             }
             Kind::Directory(directory) => {

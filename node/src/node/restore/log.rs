@@ -40,7 +40,7 @@ pub async fn restore(start: &Start, bucket: &Bucket, request: RestoreRequest) ->
         }
 
         let backup = Backup::open(env, bucket, Some(&start.topology.cluster)).await?;
-        let plan = backup.plan(request.goal, request.consent).await;
+        let plan = request.plan(&backup).await;
         let expendable = match (&plan, request.kind) {
             (_, RestoreKind::Promotion) => backup.highest_version().max(plan.as_ref().ok().map(Plan::version)),
             (Ok(plan), _) => Some(plan.version()),

@@ -5,10 +5,10 @@
 
 use super::{ViewTarget, is_unusable_object, missing_parts, remove, restore_view};
 use crate::bucket::Bucket;
-use crate::continuous::catalog::{Catalog, EpochRecord, Timeline};
+use crate::continuous::catalog::{Catalog, EpochRecord, Parts, Timeline, list_parts};
 use crate::continuous::chunks::ChunkReader;
 use crate::continuous::image::{FileRecord, ImageRecord, Manifest, split_among};
-use crate::continuous::names::{BASES, BaseName, SEGMENTS};
+use crate::continuous::names::{BASES, BaseName};
 use crate::continuous::{ContinuousError, Result};
 use crate::restore::identity::descends_from;
 use crate::restore::source::other_log;
@@ -21,7 +21,7 @@ use beam_wire::env::Env;
 use beam_wire::message::log::{Entries, shared_up_to};
 use beam_wire::message::view::Served;
 use futures::stream;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use tokio::sync::mpsc;
 
 /// What a bucket has for the views of a running log.
@@ -81,9 +81,7 @@ impl<'a> ViewFill<'a> {
     }
 
     async fn fetch_any_base(&self, target: &ViewTarget, progress: &Progress) -> Result<()> {
-        let listed = self.bucket.list(self.env, SEGMENTS, None).await?;
-        let sizes: BTreeMap<String, u64> = listed.into_iter().map(|object| (object.name, object.bytes)).collect();
-
+        let sizes = list_parts(self.env, self.bucket).await?;
         let mut faults = BTreeSet::new();
         for base in &self.bases {
             match self.fetch_base(base, &sizes, target, progress).await {
@@ -107,13 +105,7 @@ impl<'a> ViewFill<'a> {
     }
 
     /// `sizes` has all parts of the bucket. A base that lacks a part fails before anything is fetched.
-    async fn fetch_base(
-        &self,
-        base: &BaseName,
-        sizes: &BTreeMap<String, u64>,
-        target: &ViewTarget,
-        progress: &Progress,
-    ) -> Result<()> {
+    async fn fetch_base(&self, base: &BaseName, sizes: &Parts, target: &ViewTarget, progress: &Progress) -> Result<()> {
         let ViewFill { env, bucket, .. } = *self;
         let manifest = Manifest::read(env, bucket, base, BASES).await?;
         let images = images_for(&manifest, &target.serves);

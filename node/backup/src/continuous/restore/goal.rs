@@ -5,8 +5,8 @@ use crate::bucket::Bucket;
 use crate::continuous::catalog::{Catalog, EpochRecord, Goal, Point, Timeline};
 use crate::continuous::chunks::ChunkReader;
 use crate::continuous::{ContinuousError, Result};
-use crate::restore::Consent;
 use crate::restore::consent::{Extent, is_write};
+use crate::restore::{Consent, Views};
 use beam_wire::env::Env;
 use beam_wire::message::log::EpochStart;
 use beam_wire::{Epoch, Version};
@@ -18,8 +18,18 @@ pub(crate) async fn choose_point(
     catalog: &Catalog,
     goal: Goal,
     consent: Consent,
+    views: Views,
 ) -> Result<Point> {
-    let point = catalog.find(env, bucket, goal).await?;
+    let point = match catalog.find(env, bucket, goal).await {
+        Err(fault) if is_unusable_object(&fault) && views == Views::OfStandby => {
+            catalog.locate(env, bucket, goal).await?
+        }
+        Err(fault) if fault.is_damage() && goal == Goal::Latest => {
+            tracing::warn!("the newest base cannot be used: {fault}");
+            newest_complete(env, bucket, catalog).await?.ok_or(fault)?
+        }
+        found => found?,
+    };
     let record = catalog.current().unwrap_or(&point.record);
     let current = CurrentHistory { env, bucket, record, timeline: catalog.timeline(&record.epochs) };
     let extent = Extent {
@@ -46,6 +56,16 @@ pub(crate) async fn choose_point(
 
     consent.check(bucket.url(), extent)?;
     Ok(point)
+}
+
+/// The newest point that has a complete base, also before a gap.
+async fn newest_complete(env: &Env, bucket: &Bucket, catalog: &Catalog) -> Result<Option<Point>> {
+    let mut complete = catalog.clone();
+    complete.remove_incomplete_bases(env, bucket).await?;
+    match complete.find(env, bucket, Goal::Latest).await {
+        Err(ContinuousError::NotRestorable(_)) => Ok(None),
+        found => found.map(Some),
+    }
 }
 
 /// The history of the backup's current epoch. Branches that earlier restores have given up are no part of it.

@@ -4,7 +4,7 @@ use crate::continuous::{Site, single, small, story};
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
-use beam_backup::restore::{Backup, Consent};
+use beam_backup::restore::{Backup, Consent, Views};
 use beam_disk::sim::{Loss, SimDisk, SimDiskOptions};
 use beam_node::node::{BackupUse, Ending};
 use beam_testbed::{name, partition};
@@ -18,7 +18,7 @@ const NO_CONSENT: Consent = Consent::Flags { discard_epoch: None, is_relative: f
 impl Site {
     async fn planned_version(&self, goal: Goal, consent: Consent) -> Result<Version> {
         let bucket = bucket(&self.store);
-        Ok(Backup::open(&self.env, &bucket, None).await?.plan(goal, consent).await?.version())
+        Ok(Backup::open(&self.env, &bucket, None).await?.plan(goal, consent, Views::Empty).await?.version())
     }
 
     async fn plan_is_refused(&self, goal: Goal, consent: Consent, advice: &str) -> Result<()> {
@@ -174,7 +174,15 @@ fn a_restore_that_cannot_give_the_newest_entries_names_the_version_that_it_can()
         site.extend_backup(3).await?;
         let reachable = site.planned_version(Goal::Latest, NO_CONSENT).await?;
         let middle = site.extend_backup(3).await?;
-        let later = [middle.clone(), site.extend_backup(3).await?].concat();
+        let later = [middle.clone(), site.extend_backup(25).await?].concat();
+
+        // The entries beyond a gap have bases, but those lack their parts.
+        let intact = site.store.copy();
+        site.store.objects().retain(|name, _| !(name.starts_with("segments/") && later.contains(name)));
+        site.store.objects().retain(|name, _| !middle.contains(name) || !name.starts_with("log/"));
+        site.plan_is_refused(Goal::Latest, NO_CONSENT, &format!("start with --to {reachable}")).await?;
+
+        site.store = intact;
         site.store.objects().retain(|name, _| !(name.starts_with("bases/") && later.contains(name)));
 
         site.damage_objects(&middle, "log/");

@@ -2,14 +2,60 @@
 
 use crate::continuous::{Site, single, small, story};
 use anyhow::{Result, bail, ensure};
+use beam_backup::bucket::memory::Memory;
+use beam_backup::bucket::{Bucket, Keys, Objects, Page, RequestError, Sent};
 use beam_backup::continuous::catalog::Goal;
 use beam_control::health::{Cause, Finding, Health, Reports, Restoring, Severity, diagnose};
 use beam_control::telemetry::metrics::of_cluster;
 use beam_control::telemetry::prometheus::Exposition;
-use beam_node::node::BackupUse;
+use beam_node::node::{BackupUse, FromBackup};
 use beam_testbed::name;
+use beam_tests::backups::URL;
 use beam_tests::seconds;
 use beam_wire::Role;
+use beam_wire::env::Env;
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
+use std::sync::Arc;
+
+/// A store that takes 40 s for each part of a base, and sends it a byte at a time.
+struct SlowParts {
+    env: Env,
+    store: Arc<Memory>,
+}
+
+impl Objects for SlowParts {
+    fn get<'a>(&'a self, name: &'a str, from: u64) -> BoxStream<'a, Result<Bytes, RequestError>> {
+        let pieces = self.store.get(name, from);
+        if !name.starts_with("segments/") {
+            return pieces;
+        }
+        let pause = seconds(40) / self.store.objects()[name].len() as u32;
+        let slowly = move |byte| async move {
+            self.env.sleep(pause).await;
+            Ok(Bytes::from(vec![byte]))
+        };
+        pieces.map_ok(move |piece| stream::iter(piece).then(slowly)).try_flatten().boxed()
+    }
+
+    fn put<'a>(&'a self, name: &'a str, bytes: Bytes, sent: Sent) -> BoxFuture<'a, Result<(), RequestError>> {
+        self.store.put(name, bytes, sent)
+    }
+
+    fn list<'a>(
+        &'a self,
+        folder: &'a str,
+        after: Option<&'a str>,
+        token: Option<String>,
+    ) -> BoxFuture<'a, Result<Page, RequestError>> {
+        self.store.list(folder, after, token)
+    }
+
+    fn delete<'a>(&'a self, names: &'a mut Vec<String>) -> BoxFuture<'a, Result<(), RequestError>> {
+        self.store.delete(names)
+    }
+}
 
 /// The state of each node that restores. Fails if there is any other finding.
 fn states(health: &Health) -> Result<Vec<&Restoring>> {
@@ -64,28 +110,27 @@ fn a_view_reports_the_bytes_of_its_base() {
         let parts = objects.iter().filter(|(name, _)| name.starts_with("segments/"));
         let total_bytes: u64 = parts.map(|(_, bytes)| bytes.len() as u64).sum();
 
-        // The view gets its parts, and cannot make them durable.
         site.cluster.lose_everything(|_| {}).await?;
-        site.store.fail(100);
-        site.cluster.start_from(&site.store, BackupUse::Restore(Goal::Latest)).await?;
-        site.env.sleep(seconds(1)).await;
-        site.cluster.segment_disks(&name("log-va")).iter().for_each(|disk| disk.fail_syncs(true));
-        site.store.fail(0);
-        site.env.sleep(seconds(20)).await;
+        let slow = Arc::new(SlowParts { env: site.env.clone(), store: site.store.clone() });
+        let bucket = Bucket::new(URL, slow, Keys::of(&[[7; 32]]));
+        site.cluster.backup = Some(FromBackup { bucket, usage: BackupUse::Copy(Goal::Latest) });
+        site.cluster.start_node(&name("log-va")).await?;
+        site.env.sleep(seconds(15)).await;
 
         let health = site.health().await?;
         let [state] = states(&health)?[..] else { bail!("{:?}", health.findings) };
-        assert_eq!((state.role, state.done_bytes, state.total_bytes), (Role::View, total_bytes, total_bytes));
+        assert_eq!((state.role, state.total_bytes, &state.obstacle), (Role::View, total_bytes, &None));
+        ensure!((total_bytes / 5..total_bytes).contains(&state.done_bytes), "{state:?}");
 
         let mut metrics = Exposition::new(&site.cluster.topology.cluster);
         of_cluster(&mut metrics, Some(&health));
-        let value = format!("role=\"view\"}} {total_bytes}");
-        for metric in ["beam_restore_done_bytes{", "beam_restore_size_bytes{"] {
-            ensure!(
-                metrics.to_string().lines().any(|line| line.starts_with(metric) && line.ends_with(&value)),
-                "{metrics}"
-            );
+        let metrics = metrics.to_string();
+        for (metric, value) in
+            [("beam_restore_done_bytes{", state.done_bytes), ("beam_restore_size_bytes{", total_bytes)]
+        {
+            let end = format!("role=\"view\"}} {value}");
+            ensure!(metrics.lines().any(|line| line.starts_with(metric) && line.ends_with(&end)), "{metrics}");
         }
-        Ok(())
+        site.has(25).await
     });
 }
