@@ -177,16 +177,13 @@ impl Catalog {
         )))
     }
 
-    /// As [`Catalog::check_newest`], but accepts a gap that a writer has left because the log was truncated. The entries after
-    /// such a gap count as archived only once they have a base.
-    pub fn check_archived(&self) -> Result<()> {
-        let runs = self.current().map(|record| self.timeline(&record.epochs).runs).unwrap_or_default();
-        let mut without_base = runs.iter().rev().take_while(|run| run.bases.is_empty()).peekable();
-        let is_deliberate = |run: &Run| run.spans[0].chunk.link.is_some_and(|link| !link.before.is_known());
-        if without_base.peek().is_some() && without_base.all(is_deliberate) {
-            return Ok(());
-        }
-        self.check_newest()
+    /// Whether the entries after an index all follow a gap that a writer has left, because the log was truncated, and have no base
+    /// yet. None of them was acknowledged as archived then.
+    pub(super) fn awaits_base_after(&self, index: LogIndex) -> bool {
+        let mut later = self.current().map(|record| self.timeline(&record.epochs).runs).unwrap_or_default();
+        later.retain(|run| run.last() > index);
+        let follows_truncation = |run: &Run| run.spans[0].chunk.link.is_some_and(|link| !link.before.is_known());
+        !later.is_empty() && later.iter().all(|run| run.bases.is_empty() && follows_truncation(run))
     }
 
     /// All that can be restored, the oldest first. Of each epoch, only the runs that have its own entries are listed.

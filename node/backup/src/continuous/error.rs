@@ -18,9 +18,7 @@ pub enum ContinuousError {
     #[error(transparent)]
     Cluster(#[from] CallError),
     /// The bucket has no backup.
-    #[error(
-        "{url} has no continuous backup: check the URL. A directory that `beam backup DIR` wrote is restored by `beam restore`"
-    )]
+    #[error("{url} has no continuous backup: check the URL. If its objects were deleted, see docs/object-stores.md")]
     Empty {
         /// Its URL.
         url: String,

@@ -180,7 +180,7 @@ fn after_a_gap_a_new_base_begins_by_itself() {
         let within = site.moment().await;
         let newest = site.write(45).await?;
         site.cluster.truncate_log(&site.client, newest.index.0 - 21, PATIENCE).await?;
-        let _writer = site.follow();
+        let writer = site.follow();
         site.archived().await?;
 
         let (catalog, bucket) = (site.catalog().await?, bucket(&site.store));
@@ -190,7 +190,13 @@ fn after_a_gap_a_new_base_begins_by_itself() {
         let refusal = catalog.find(&site.env, &bucket, Goal::Time(within)).await.unwrap_err().to_string();
         ensure!(refusal.contains("cannot be restored") && refusal.contains(", and versions"), "{refusal}");
         ensure!(site.backup().await?.report.restorable.context("a period")?.from > within);
-        Ok(())
+
+        // A disaster before that base loses nothing that was archived, so the restore needs no flag.
+        drop(writer);
+        let base = catalog.bases.last().context("a base")?.object();
+        site.store.objects().retain(|name, _| !name.starts_with(&base));
+        site.restore(Goal::Latest, single).await?;
+        site.has(6).await
     });
 }
 

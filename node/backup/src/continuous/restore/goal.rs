@@ -40,6 +40,10 @@ pub(crate) async fn choose_point(
 
     if goal == Goal::Latest {
         let shortfall = match catalog.check_newest() {
+            Err(gap) if catalog.awaits_base_after(point.index) => {
+                tracing::warn!("version {} is restored, because {gap}", extent.version);
+                None
+            }
             Err(gap) => Some(gap.to_string()),
             Ok(()) if extent.version == extent.newest => None,
             Ok(()) => Some(format!("no usable base leads to version {}", extent.newest)),
@@ -54,6 +58,9 @@ pub(crate) async fn choose_point(
         }
     }
 
+    for fork in catalog.forks().into_iter().filter(|fork| fork.epoch != extent.version.epoch) {
+        tracing::warn!("another cluster has archived up to version {fork}, which only --to {fork} restores");
+    }
     consent.check(bucket.url(), extent)?;
     Ok(point)
 }
