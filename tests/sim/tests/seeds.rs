@@ -70,6 +70,7 @@ fn wrong_arguments_are_explained() {
         ("--seeds five", "write 7, or 0..100"),
         ("--seeds 1 --plant Nothing", "AckBeforeQuorum"),
         ("--seeds 1 --find --twice", "cannot be used with"),
+        ("--seeds 1 --shared-bucket", "only every fifth seed has one"),
         ("--seeds 1 --only 999", "seed 1 has no event 999"),
         ("--seeds 1 --story nowhere.toml", "No such file"),
         ("--seeds 1 --story Cargo.toml", "unknown field"),

@@ -3,7 +3,7 @@
 use super::cluster::Cluster;
 use super::ledger::Writes;
 use super::{SharedBucket, client, writers};
-use crate::check::{Checker, Seen};
+use crate::check::Checker;
 use crate::scenario::single_node;
 use anyhow::{Context, Result, ensure};
 use beam_backup::bucket::memory::Memory;
@@ -25,10 +25,7 @@ pub async fn plain_restore(shared: &Rc<SharedBucket>) -> Result<Writes> {
     let archived = shared.ledger.borrow().archived();
     let store = shared.store.copy();
     let version = newest(shared, &store).await?.version();
-    let cluster = shared.new_cluster("check", &single_node())?;
-    cluster.start_from(&store, BackupUse::Restore(Goal::Latest)).await;
-    let (_, database) = client::connect(&cluster).await?;
-    cluster.destroy().await?;
+    let database = restored_from(shared, &store).await?;
 
     let missing = &archived - &database;
     let lost = &missing - &shared.ledger.borrow().skipped(version.epoch);
@@ -36,6 +33,15 @@ pub async fn plain_restore(shared: &Rc<SharedBucket>) -> Result<Writes> {
         let text = format!("a plain restore gives version {version}, which lacks the archived writes {lost:?}");
         shared.recorder.violate(Checker::Archived, text);
     }
+    Ok(database)
+}
+
+/// Returns the database that a new node gets from a store without `--to`.
+pub async fn restored_from(shared: &Rc<SharedBucket>, store: &Arc<Memory>) -> Result<Writes> {
+    let cluster = shared.new_cluster("check", &single_node())?;
+    cluster.start_from(store, BackupUse::Restore(Goal::Latest)).await;
+    let (_, database) = client::connect(&cluster).await?;
+    cluster.destroy().await?;
     Ok(database)
 }
 
@@ -104,7 +110,6 @@ async fn has_one_owner(shared: &SharedBucket) -> Result<()> {
             if client.epoch != current && !client.archived.borrow().is_empty() {
                 client.wake.notify_waiters();
                 ensure!(client.is_fenced.get(), "{} is not fenced by its successor in epoch {current}", cluster.name);
-                shared.recorder.count(Seen::OldSiteFenced);
             }
         }
         Ok(())

@@ -3,7 +3,7 @@
 use super::cluster::Cluster;
 use super::ledger::{ClientId, Writes};
 use super::{LOOK_EVERY, check, spawn};
-use crate::check::Checker;
+use crate::check::{Checker, Seen};
 use anyhow::{Context, Result, bail};
 use beam_client::{Client, ClientError};
 use beam_wire::{ClientRole, Epoch, Position, Term, Version};
@@ -131,6 +131,7 @@ impl RunningClient {
 
         self.is_fenced.set(outcome.as_ref().is_err_and(is_fence));
         if self.is_fenced.get() {
+            shared.recorder.count(Seen::OldSiteFenced);
             check::may_lose_backup(cluster, "is fenced");
         }
         self.newest.set(Some(Committed { number, version: outcome?.version, began }));

@@ -34,11 +34,11 @@ pub async fn fail_over(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance
 
 /// A single node is emptied and restored, while its writers go on.
 pub async fn restore_in_place(shared: &Rc<SharedBucket>, event: &Event, chance: &Chance) -> Result<()> {
-    let cluster = shared.victim(chance);
-    if cluster.all_nodes().len() > 1 {
-        shared.skip(event, "the cluster has several nodes");
+    let mut candidates = std::iter::once(shared.victim(chance)).chain(shared.clusters());
+    let Some(cluster) = candidates.find(|cluster| cluster.all_nodes().len() == 1) else {
+        shared.skip(event, "all clusters have several nodes");
         return Ok(());
-    }
+    };
     shared.fire(event, &cluster.name);
     let _disruption = cluster.standing.disrupt();
     cluster.wipe().await?;

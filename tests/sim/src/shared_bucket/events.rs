@@ -105,15 +105,18 @@ pub async fn restore(cluster: &Rc<Cluster>, chance: &Chance) -> Result<()> {
         Goal::Latest
     };
     shared.recorder.note("operator", format!("restores {} to {goal:?}", cluster.name));
+    let before = shared.store.copy();
     cluster.start_from(&shared.store, BackupUse::Restore(goal)).await;
     let client = client::start(cluster).await?;
 
-    // The owner may have changed while the node has read the bucket.
-    let afterwards = check::newest(shared, &shared.store).await?;
+    // The node has read the bucket between these two copies. A writer that went on may have claimed it already.
+    let after = shared.store.copy();
+    let current = check::newest(shared, &after).await?.record.epoch();
+    let read_by_node = if current == client.epoch { before } else { after };
     let mut skipped = shared.ledger.borrow().skipped(newest.record.epoch());
-    skipped.extend(shared.ledger.borrow().skipped(afterwards.record.epoch()));
+    skipped.extend(shared.ledger.borrow().skipped(current));
     if goal != Goal::Latest {
-        skipped.extend(check::plain_restore(shared).await?);
+        skipped.extend(check::restored_from(shared, &read_by_node).await?);
     }
     shared.ledger.borrow_mut().skip(client.epoch, &skipped - &client.found);
     Ok(())
