@@ -129,7 +129,7 @@ impl Archiver {
         // A long upload must not keep the owner from answering. It goes on without the claim, since the next claim can use it.
         let (chunk, bytes) = tokio::select! { biased;
             written = chunks::write(&env, &bucket, author, stretch) => written?,
-            Ok(never) = self.claim.keep() => match never {},
+            never = self.claim.keep_answering() => match never {},
         };
         self.claim.confirm(&chunk).await?;
 

@@ -100,6 +100,11 @@ impl Catalog {
         self.head().map(|head| head.version)
     }
 
+    /// Whether a writer that follows the log has left a sign.
+    pub(super) fn was_followed(&self) -> bool {
+        self.signs.iter().any(|sign| sign.writer != 0)
+    }
+
     pub(super) fn head(&self) -> Option<Head> {
         self.heads().into_values().max()
     }

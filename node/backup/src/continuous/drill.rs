@@ -27,7 +27,7 @@ use beam_wire::message::view::{Served, ViewVerify, ViewVerifyReply};
 use beam_wire::{Code, LogIndex, Name, Timestamp, Version};
 use futures::future::join_all;
 use futures::{StreamExt, stream};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -70,6 +70,7 @@ pub async fn drill(env: &Env, source: &Source<impl Views>, bucket: &Bucket, scra
     let (point, mut checksums) = live_checksums(env, source, bucket).await?;
     let manifest = Manifest::read(env, bucket, &point.base, BASES).await?;
     let directory = scratch.directory.join(format!("beam-drill-{:x}", env.random_u64()));
+    let _leftovers = Leftovers(&directory);
     let mut partitions = Vec::new();
     let restoring = async {
         for (number, image) in manifest.images.iter().enumerate() {
@@ -93,7 +94,20 @@ pub async fn drill(env: &Env, source: &Source<impl Views>, bucket: &Bucket, scra
     Ok(Drilled { version: point.version(), base: point.base.version, facts, partitions })
 }
 
-/// Tells the log nodes the outcome of a drill, and returns it. A drill that could not be carried out has none.
+/// Removes the directory of a drill that is cancelled, as when its writer is outbid or stopped.
+struct Leftovers<'a>(&'a Path);
+
+impl Drop for Leftovers<'_> {
+    fn drop(&mut self) {
+        if self.0.exists()
+            && let Err(error) = std::fs::remove_dir_all(self.0)
+        {
+            tracing::warn!("cannot remove {}: {error}", self.0.display());
+        }
+    }
+}
+
+/// Reports the outcome of a drill to the log nodes, and returns it. A drill that could not be carried out has none.
 pub async fn report(env: &Env, log: &RemoteLog, bucket: &Bucket, outcome: &Result<Drilled>) -> Option<DrillReport> {
     let outcome = match outcome {
         Ok(drilled) => Ok(drilled.slowest()),

@@ -192,11 +192,12 @@ async fn replaced_chunks(
     Ok(replaced)
 }
 
-/// All claims and signs before the newest sign, but for the newest sign of each epoch.
+/// All claims and signs before the newest sign, but for the newest sign of each epoch, and of a writer that follows.
 async fn outdated_signs(env: &Env, bucket: &Bucket) -> Result<Vec<(String, u64)>> {
     let listed = bucket.list(env, OWNER, None).await?;
     let signs = listed.iter().filter_map(|object| SignName::parse(&object.name));
-    let newest: BTreeMap<Epoch, String> = signs.map(|sign| (sign.version.epoch, sign.object())).collect();
+    let newest: BTreeMap<(Epoch, bool), String> =
+        signs.map(|sign| ((sign.version.epoch, sign.writer == 0), sign.object())).collect();
     let is_outdated = |name: &String| {
         claim_of(name).is_some() && Some(name) < newest.values().max() && !newest.values().any(|kept| kept == name)
     };

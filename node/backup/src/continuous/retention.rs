@@ -13,6 +13,9 @@ use beam_wire::{Epoch, Timestamp};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+/// A shorter pause between two writes is never taken for the leap of a clock.
+const LEAP_MIN: Duration = Duration::from_secs(3600);
+
 /// What pruning keeps.
 pub struct Retention {
     /// The end of the period.
@@ -31,7 +34,7 @@ impl Retention {
         forks: &[Epoch],
     ) -> Result<Retention> {
         let until = trusted_now(env, catalog);
-        let cutoff = until.before(keep);
+        let cutoff = before_a_leap(env, bucket, catalog, until.before(keep), keep).await?;
         let mut timelines = kept_timelines(catalog, cutoff);
         timelines.extend(forks.iter().filter_map(|epoch| catalog.epochs.get(epoch)).cloned());
 
@@ -56,6 +59,8 @@ impl Retention {
     /// Keeps each base that cannot be used now, as long as an older one stays. The objects that it lacks may come back.
     pub fn keep_unusable(&mut self, catalog: &Catalog, incomplete: &[BaseName]) {
         let oldest = self.bases.first().copied();
+        // Without the record of an epoch, it is unknown whether its times are kept.
+        self.bases.extend(catalog.bases.iter().filter(|base| !catalog.epochs.contains_key(&base.version.epoch)));
         for record in &self.timelines {
             let runs = catalog.timeline(&record.epochs).runs;
             let is_unusable = |base: &&BaseName| {
@@ -77,6 +82,30 @@ fn trusted_now(env: &Env, catalog: &Catalog) -> Timestamp {
     if now(env) <= newest.after(CLOCK_SKEW_MAX) { now(env) } else { newest }
 }
 
+/// Moves a cutoff back if it lies in a pause that is longer than `keep`. The log's own clock may have leapt ahead there.
+async fn before_a_leap(
+    env: &Env,
+    bucket: &Bucket,
+    catalog: &Catalog,
+    cutoff: Timestamp,
+    keep: Duration,
+) -> Result<Timestamp> {
+    let Some(record) = catalog.current() else { return Ok(cutoff) };
+    let timeline = catalog.timeline(&record.epochs);
+    let mut times = Vec::new();
+    for span in Vec::from_iter(timeline.spans()) {
+        if span.chunk.earliest() <= Some(cutoff) && Some(cutoff) < span.chunk.time {
+            times.extend(chunks::read_times(env, bucket, record.log, span).await?.into_iter().map(|(_, time)| time));
+        } else {
+            times.extend(span.chunk.earliest().into_iter().chain(span.latest()));
+        }
+    }
+
+    let is_leap =
+        |pair: &&[Timestamp]| (pair[0]..pair[1]).contains(&cutoff) && pair[1].since(pair[0]) > keep.max(LEAP_MIN);
+    Ok(times.windows(2).find(is_leap).map_or(cutoff, |pair| pair[0].before(keep)))
+}
+
 /// The epochs that were current at some time from `cutoff` on, and earlier ones until one of them has a base.
 fn kept_timelines(catalog: &Catalog, cutoff: Timestamp) -> Vec<EpochRecord> {
     let mut kept = Vec::new();
@@ -84,7 +113,7 @@ fn kept_timelines(catalog: &Catalog, cutoff: Timestamp) -> Vec<EpochRecord> {
     for record in catalog.succession().into_iter().rev() {
         kept.push(record.clone());
         has_base |= catalog.timeline(&record.epochs).restorable().is_some();
-        if catalog.began(record) <= cutoff && has_base {
+        if record.began <= cutoff && has_base {
             break;
         }
     }

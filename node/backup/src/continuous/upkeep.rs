@@ -229,6 +229,9 @@ impl<'a, V: Views> Upkeep<'a, V> {
             return;
         }
 
+        // A drill that is cancelled backs off, too.
+        let pause = self.drill_pause.pause().min(*every);
+        self.drill_at = env.now() + pause;
         let outcome = Box::pin(drill::drill(env, source, bucket, scratch)).await;
         let report = drill::report(env, &source.log, bucket, &outcome).await;
         self.progress.note_problem(Work::Drills, outcome.as_ref().err().filter(|_| report.is_none()));
@@ -239,7 +242,7 @@ impl<'a, V: Views> Upkeep<'a, V> {
             }
             Err(error) => {
                 report.as_ref().inspect(|_| tracing::error!("the drill has failed: {error}"));
-                self.drill_at = env.now() + self.drill_pause.pause().min(*every);
+                self.drill_at = env.now() + pause;
             }
         }
         self.progress.state.update_silently(|state| state.drill = report.or(state.drill.take()));

@@ -71,6 +71,23 @@ fn a_clock_that_is_set_back_while_the_log_is_idle_is_noticed() {
 }
 
 #[test]
+fn a_single_machine_whose_clock_leaps_ahead_prunes_nothing() {
+    story(single, |mut site| async move {
+        for leap_ms in [0, 0, 0, 3 * DAY_MS] {
+            site.shift("log-va", leap_ms);
+            site.write(1).await?;
+            site.shift("log-va", -leap_ms);
+            site.add_base().await?;
+        }
+        assert_eq!(
+            prune(&site.shift("ahead", 3 * DAY_MS), &bucket(&site.store), seconds(86_400), false).await?.bases,
+            0
+        );
+        Ok(())
+    });
+}
+
+#[test]
 fn the_clocks_of_writers_and_of_pruning_decide_nothing() {
     story(single, |mut site| async move {
         let ahead = site.shift("ahead", 400 * DAY_MS);

@@ -1,7 +1,8 @@
 //! A backup has one owner, whatever other clusters do with its URL.
 
-use super::{Site, connect, fails_with, single, small, story};
+use super::{PATIENCE, Site, connect, fails_with, single, small, story};
 use anyhow::{Context, Result, ensure};
+use beam_backup::bucket::memory::Memory;
 use beam_backup::continuous::catalog::Goal;
 use beam_backup::continuous::prune::{prune, prune_discarding};
 use beam_backup::continuous::writer::{WriterOptions, update};
@@ -107,6 +108,10 @@ fn an_old_site_that_was_cut_off_is_fenced_until_an_admin_decides() {
         fails_with(old.client.archived(unarchived).await, "cannot be archived")?;
         fails_with(old.drill_in(&old.store).await, "which this cluster does not have")?;
 
+        // The fence does not depend on the successor's objects.
+        old.store = Memory::new(&old.env);
+        fails_with(old.add_base().await, "a successor has continued it")?;
+
         old.cluster.forget_backup().await?;
         old.env.sleep(seconds(3)).await;
         old.write(1).await?;
@@ -162,6 +167,28 @@ fn a_clone_archives_nothing_beside_its_original() {
         fails_with(clone.client.archived(version).await, "cannot be archived")?;
         drop(writer);
         fails_with(clone.take_over().await, "different entries")?;
+        clone.succeed(&original).await
+    });
+}
+
+#[test]
+fn only_the_original_continues_a_backup_after_both_logs_were_truncated() {
+    two_sites(single, |mut original, mut clone| async move {
+        let writer = original.follow();
+        original.write_archived(2).await?;
+        clone.start_with(original.log_snapshot()?).await?;
+        original.write_archived(2).await?;
+        drop(writer);
+        original.env.sleep(seconds(10)).await;
+        original.write(1).await?;
+        original.add_base().await?;
+
+        for site in [&mut original, &mut clone] {
+            let newest = site.write(45).await?;
+            site.cluster.truncate_log(&site.client, newest.index.0 - 21, PATIENCE).await?;
+        }
+        fails_with(clone.add_base().await, "nothing shows that it had that version")?;
+        original.add_base().await?;
         clone.succeed(&original).await
     });
 }

@@ -1,7 +1,7 @@
 //! How a writer gets a claim, and how it keeps one.
 
 use super::cluster::{ANSWER_WITHIN, Cluster};
-use super::title::{Continuation, check_history, objection, refused};
+use super::title::{Continuation, check_history, objection, refused, standing_fence};
 use crate::bucket::Bucket;
 use crate::continuous::catalog::{Catalog, EpochRecord, RecordNotes, Span};
 use crate::continuous::chunks::Author;
@@ -76,7 +76,10 @@ impl Claimant {
             outcome => outcome?,
         };
         let claim = Box::pin(self.establish(catalog, cluster, number, continuation)).await?;
-        claim.cluster.note_owned().await?;
+        match claim.signed.writer {
+            0 if catalog.was_followed() => claim.cluster.note_claim(number).await?,
+            _ => claim.cluster.note_owned().await?,
+        }
         self.takes_over = false;
         Ok(claim)
     }
@@ -117,13 +120,18 @@ impl Claimant {
     }
 
     async fn check_title(&self, catalog: &Catalog, cluster: &Cluster) -> Result<Continuation> {
+        self.heed(standing_fence(catalog, cluster))?;
         let continuation = check_history(&self.env, &self.bucket, catalog, cluster).await?;
-        let Some(BackupRefusal { kind, why }) = objection(catalog, cluster, continuation) else {
-            return Ok(continuation);
-        };
+        self.heed(objection(catalog, cluster, continuation))?;
+        Ok(continuation)
+    }
+
+    /// Fails with an objection, unless an admin has overridden it.
+    fn heed(&self, objection: Option<BackupRefusal>) -> Result<()> {
+        let Some(BackupRefusal { kind, why }) = objection else { return Ok(()) };
         // A flag that was left in the service of an old site must not undo a fail-over.
         let is_overridden = self.takes_over && (kind != RefusalKind::Fenced || self.follower.is_none());
-        if is_overridden { Ok(continuation) } else { Err(refused(&self.bucket, kind, why)) }
+        if is_overridden { Ok(()) } else { Err(refused(&self.bucket, kind, why)) }
     }
 
     /// The last sign, if its writer may be alive, and may be that of another cluster.
@@ -255,6 +263,15 @@ impl Claim {
             if self.env.now() >= self.sign_at {
                 self.sign_if_alive().await?;
             }
+        }
+    }
+
+    /// As [`Claim::keep`], during an upload. Its confirmation finds whatever has gone wrong meanwhile.
+    pub async fn keep_answering(&mut self) -> Infallible {
+        loop {
+            let Err(error) = self.keep().await;
+            tracing::debug!("during an upload: {error}");
+            self.look_at = self.env.now() + LOOK_EVERY;
         }
     }
 

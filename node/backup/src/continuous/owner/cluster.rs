@@ -86,6 +86,17 @@ impl Cluster {
         if self.ownership.is_clear() { Ok(()) } else { self.note(self.ownership.cleared()).await }
     }
 
+    /// As [`Cluster::note_owned`], for a single update, which reports no progress. The generation rises to the number of its claim.
+    pub async fn note_claim(&self, claim: u64) -> Result<()> {
+        let cleared = self.ownership.cleared();
+        self.note(Ownership { generation: cleared.generation.max(claim), ..cleared }).await
+    }
+
+    /// Whether a claim was noted here. Claims are far apart, so the generation of an earlier clone stays below.
+    pub fn remembers(&self, claim: u64) -> bool {
+        self.ownership.generation >= claim
+    }
+
     /// Reports that the cluster may not extend the backup.
     pub async fn note_refusal(&self, refusal: &BackupRefusal) -> Result<()> {
         let restored_at = self.ownership.restored_at;

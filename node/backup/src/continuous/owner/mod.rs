@@ -1,4 +1,4 @@
-//! Who may extend a backup. A bucket has one current history, and one cluster that owns it.
+//! Which cluster may extend a backup. A bucket has one current history, and one cluster that owns it.
 //!
 //! Stores offer no lock that can be trusted, so writers follow Paxos, with the bucket as its only acceptor:
 //!

@@ -4,7 +4,7 @@
 use super::cluster::Cluster;
 use crate::bucket::Bucket;
 use crate::continuous::catalog::Catalog;
-use crate::continuous::names::Mark;
+use crate::continuous::names::{Mark, SignName};
 use crate::continuous::{ContinuousError, Result, chunks};
 use beam_wire::env::Env;
 use beam_wire::message::log::shared_up_to;
@@ -52,7 +52,10 @@ pub(in crate::continuous) async fn check_history(
     let version = Version { index, ..head.version };
     let mark = match head.mark {
         mark if mark.is_known() && version == head.version => mark,
-        _ => chunks::mark_at(env, bucket, own.log, &catalog.timeline(&own.epochs), index).await?,
+        _ => match chunks::mark_at(env, bucket, own.log, &catalog.timeline(&own.epochs), index).await {
+            Err(error) if error.is_damage() => Mark::UNKNOWN,
+            read => read?,
+        },
     };
 
     let proved = Continuation { index, mark, is_doubtful: false };
@@ -75,22 +78,35 @@ pub(in crate::continuous) async fn check_history(
             }
             diverged(format!("the backup and the log have different entries up to version {version}, {cause}"))
         }
-        Some(in_log) => Ok(Continuation { mark: in_log, ..proved }),
-        None => Ok(Continuation { is_doubtful: !has_seen(catalog, cluster, version), ..proved }),
+        Some(_) if mark.is_known() => Ok(proved),
+        in_log => {
+            Ok(Continuation { index, mark: in_log.unwrap_or(mark), is_doubtful: !has_seen(catalog, cluster, version) })
+        }
     }
 }
 
-/// Whether a cluster had an entry of the bucket that its log no longer has.
+/// Whether a cluster had an entry of the bucket that cannot be compared with its log.
 fn has_seen(catalog: &Catalog, cluster: &Cluster, version: Version) -> bool {
-    // A restore or a recovery has begun a later epoch, and log nodes keep only the progress that they have proved.
-    let reported = cluster.backup.as_ref().and_then(|backup| backup.status.report.archived);
-    let kept = cluster.record.epochs.last().map(|start| start.kept);
-    if kept >= Some(version.index) || reported >= Some(version) {
-        return true;
-    }
-    // Without a writer that followed the log, nothing was acknowledged as archived.
-    let signer = catalog.signs.last().map_or(0, |sign| sign.writer);
-    cluster.ownership.refusal.is_none() && (signer == 0 || cluster.knows(signer))
+    let Cluster { record, ownership, backup, .. } = cluster;
+    let is_kept = record.epochs.last().is_some_and(|start| version.index <= start.kept);
+    let is_from_bucket = is_kept && (ownership.restored_at.is_some() || version.epoch == record.epoch());
+    // Log nodes keep only the progress that they have proved.
+    let is_reported = backup.as_ref().and_then(|backup| backup.status.report.archived) >= Some(version);
+
+    let knows_signer = |sign: &SignName| match sign.writer {
+        0 => cluster.remembers(sign.claim),
+        writer => cluster.knows(writer),
+    };
+    // Without a writer that has followed the log, nothing was acknowledged as archived.
+    let is_undisputed = !catalog.was_followed() || catalog.signs.last().is_some_and(knows_signer);
+    is_from_bucket || is_reported || (is_undisputed && ownership.refusal.is_none())
+}
+
+/// The fence that the cluster has already. Only an admin lifts it, also if the successor's objects have disappeared.
+pub(super) fn standing_fence(catalog: &Catalog, cluster: &Cluster) -> Option<BackupRefusal> {
+    let own = &cluster.record;
+    let is_owner = catalog.current().is_some_and(|record| (record.log, record.epoch()) == (own.log, own.epoch()));
+    cluster.ownership.refusal.clone().filter(|refusal| refusal.kind == RefusalKind::Fenced && !is_owner)
 }
 
 /// What a cluster would take from others by continuing a backup. An admin can override that.

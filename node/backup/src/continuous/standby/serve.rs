@@ -234,7 +234,7 @@ impl<C: Call<Reply: Sync>> Stream<C> {
         Ok(())
     }
 
-    /// Tells a reader that has got nothing that the log ends where it is. A view that has just started then serves.
+    /// Reports to a reader that has got nothing that the log ends where it is. A view that has just started then serves.
     async fn announce_end(&mut self) -> Result<(), CallError> {
         if self.has_replied {
             return Ok(());
