@@ -13,6 +13,8 @@ use tokio::time::Instant;
 const SKEW_MAX: Duration = Duration::from_secs(5);
 /// How long the log nodes may take to send stamps.
 const STAMPS_WITHIN: Duration = Duration::from_secs(3);
+/// How long the status waits for times. A restarted view knows them only once it has read its last entries again.
+const PAST_WITHIN: Duration = Duration::from_secs(3);
 
 impl Past {
     /// The last version before the first entry that is stamped later than a time.
@@ -84,8 +86,12 @@ impl Past {
         // This is a part of the status, which must not wait for views.
         let at = self.versions.recent_now().map_err(|why| CallError::never(Code::Unavailable, why.to_string()))?;
         let oldest = self.oldest(at)?;
-        let log_kept_from = self.sources.fanout.kept_from(self.log_keep).await;
-        Ok(history::Past { oldest, earliest: self.earliest(oldest, at, deadline).await?, log_kept_from })
+        let asking = async {
+            let log_kept_from = self.sources.fanout.kept_from(self.log_keep).await;
+            Ok(history::Past { oldest, earliest: self.earliest(oldest, at, deadline).await?, log_kept_from })
+        };
+        let unknown = || CallError::never(Code::Unavailable, "the views do not report the times of their history");
+        self.env.timeout(PAST_WITHIN, asking).await.map_err(|_| unknown())?
     }
 
     /// A time from which on all can be read, if `oldest` is the oldest version.

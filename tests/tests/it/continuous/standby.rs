@@ -118,6 +118,8 @@ fn a_standby_restarts_without_its_bucket_and_knows_the_age_of_its_data() {
         site.restart(BackupUse::Follow(Limit::Until(Goal::Latest))).await?;
         site.has(25).await?;
         ensure!(site.age_of_data().await? >= age + seconds(20));
+        // `beam status` and the metrics ask for this, too.
+        ensure!(site.env.timeout(seconds(5), site.client.past()).await.is_ok(), "the status waits for the bucket");
 
         *site.store.objects() = late;
         site.store.fail(0);

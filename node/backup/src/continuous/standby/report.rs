@@ -87,7 +87,7 @@ impl StandbyLog {
         let (head, silence) = self.state.read(|state| (state.head.clone(), state.silence));
         (silence > SILENCE_MAX + self.time_to_notice() && !head?.is_goal).then(|| {
             format!(
-                "the writer of {} has been silent for {}. Start it again, or promote this standby if its cluster is lost",
+                "the writer of {} has been silent for {}. Start it, or promote this standby if its cluster is lost",
                 self.bucket.url(),
                 seconds(silence)
             )
