@@ -108,7 +108,8 @@ impl KnownBackups {
     /// Saves the last progress of a writer that is idle or has stopped. Once the log is truncated, only this file shows a later
     /// writer that the backup's newest entry is of this cluster.
     pub async fn save_settled_progress(self: Arc<Self>) {
-        let progress = |table: &Table| Vec::from_iter(table.reports.values().map(|known| known.report.archived));
+        let of_report = |report: &BackupReport| (report.archived, report.restorable.is_some());
+        let progress = |table: &Table| Vec::from_iter(table.reports.values().map(|known| of_report(&known.report)));
         let mut saved = self.known.read(progress);
         loop {
             let newer = self.known.wait_for(|table| Some(progress(table)).filter(|now| *now != saved)).await;

@@ -95,7 +95,7 @@ async fn erase_texts(mut nodes: Nodes<'_>, now: Duration) -> Result<Vec<String>>
 fn remains(erasure: &Erasure) -> Vec<&'static str> {
     let always = [
         "backups and exports: make a new backup, and delete the old ones",
-        "the log of a restore from an earlier base: add a base with `beam backup URL --base-every 0s`",
+        "the log of a restore from an earlier base, until a running writer or `beam backup URL --base-every 0s` adds one",
         "standbys, until they reach this version; those of an older release, until their history has passed",
         "the disks of removed nodes, and files that a recovery has set aside",
         "log lines, and the histories of shells and browsers, that quote it",

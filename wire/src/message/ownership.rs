@@ -1,6 +1,6 @@
 //! Whether a cluster may extend its continuous backups, and what their writers are doing.
 //!
-//! The bucket decides who owns a backup. A writer passes that decision on to the log nodes, which keep it, show it in the
+//! The bucket decides which cluster owns a backup. A writer passes that decision on to the log nodes, which keep it, show it in the
 //! status, and refuse writes if the cluster has a successor.
 
 use super::backup::{BackupReport, BackupStatus, Backups};
@@ -15,7 +15,7 @@ use std::time::Duration;
 pub struct Ownership {
     /// The value holds only while the log is in this epoch.
     pub epoch: Epoch,
-    /// Counts the changes within the epoch.
+    /// Rises with each change within the epoch.
     pub generation: u64,
     /// The backup's newest version when the cluster was restored from it. None once a writer has continued the backup.
     pub restored_at: Option<Version>,

@@ -16,6 +16,7 @@ use beam_log::is_setback;
 use beam_remote::copy::replicas::usable;
 use beam_remote::log::Reader;
 use beam_remote::view::Views;
+use beam_wire::command::ERASURE;
 use beam_wire::env::Env;
 use beam_wire::message::log::{Entries, Entry, Place};
 use beam_wire::message::view::Served;
@@ -39,6 +40,8 @@ pub(super) struct Archiver {
     pub run_first: LogIndex,
     /// The newest confirmed entry.
     pub archived: Option<Place>,
+    /// The last erasure in the newest chunk.
+    pub erasure: Option<LogIndex>,
 }
 
 /// Reads the entries of the next chunk.
@@ -107,6 +110,7 @@ impl Archiver {
             },
             run_first: resumed.map_or(first, |run| run.first()),
             archived: (last < first && !timeline.runs.is_empty()).then_some(place),
+            erasure: None,
             claim,
         })
     }
@@ -123,6 +127,8 @@ impl Archiver {
         };
         let author = self.claim.author();
         let proposed = chunks::last_proposed(stretch.first, &stretch.entries);
+        let is_erasure = |entry: &Entry| matches!(entry, Entry::Data { body, .. } if body == ERASURE);
+        self.erasure = stretch.entries.iter().rposition(is_erasure).map(|at| LogIndex(stretch.first.0 + at as u64));
 
         let bucket =
             self.uploads.begin(&self.bucket, stretch.entries.iter().map(chunks::bytes_of).sum::<usize>() as u64);

@@ -29,7 +29,7 @@ pub enum Due {
     Repair,
     /// Parts of the newest base are older than `--reupload-after`.
     Reupload,
-    /// Enough time has passed, or enough was written.
+    /// Enough time has passed, enough was written, or data was erased.
     Routine,
 }
 

@@ -11,7 +11,7 @@ use beam_wire::env::{Env, Watched};
 use beam_wire::message::backup::{BackupReport, BackupStatus, DrillReport, Period, REPORT_EVERY};
 use beam_wire::message::log::Place;
 use beam_wire::message::ownership::{DetailedBackups, Ownership, WriterActivity};
-use beam_wire::{Name, Timestamp, Version};
+use beam_wire::{LogIndex, Name, Timestamp, Version};
 use futures::future::join_all;
 use std::collections::{BTreeMap, VecDeque};
 use std::convert::Infallible;
@@ -58,6 +58,8 @@ pub struct State {
     problems: BTreeMap<Work, (String, Instant)>,
     /// The newest ownership that a log node has shown.
     ownership: Option<Ownership>,
+    /// An archived erasure that no base has followed yet.
+    pub erasure: Option<LogIndex>,
     /// The last drill that a log node knows.
     pub drill: Option<DrillReport>,
     /// The bucket has all entries that were committed at this time.
@@ -89,6 +91,7 @@ impl Progress {
         let state = State {
             catalog: Catalog::default(),
             place: None,
+            erasure: None,
             restorable_from: None,
             problems: BTreeMap::new(),
             ownership: None,

@@ -121,10 +121,20 @@ impl<'a, V: Views> Upkeep<'a, V> {
         }
 
         let run = self.progress.state.wait_for(|state| line.run_in(&state.catalog)).await;
-        let Some(due) = self.inspection.due(env, bucket, options, &run) else { return Ok(None) };
+        let erasure = self.finished_erasure().await;
+        let due = self.inspection.due(env, bucket, options, &run).or(erasure.map(|_| Due::Routine));
+        let Some(due) = due else { return Ok(None) };
         self.write_base(line, &run, due).await?;
+        self.progress.state.update_silently(|state| state.erasure.take_if(|index| Some(*index) == erasure));
         self.list(line).await?;
         Ok(Some(due))
+    }
+
+    /// The erasure that needs a base, so that a restore reads no erased data. `beam erase` truncates the log once the views are clean.
+    async fn finished_erasure(&self) -> Option<LogIndex> {
+        let Writer { env, source, .. } = *self.writer;
+        let erasure = self.progress.state.read(|state| state.erasure)?;
+        crate::write::first(env, &source.log, source.idle).await.is_ok_and(|first| first > erasure).then_some(erasure)
     }
 
     /// Returns whether a drill has failed, or passed again, since the last call.

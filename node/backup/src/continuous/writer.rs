@@ -218,6 +218,7 @@ impl<V: Views> Writer<'_, V> {
                 progress.state.update(|state| {
                     state.catalog.chunks.insert(chunk, bytes);
                     state.place = archiver.archived;
+                    state.erasure = archiver.erasure.or(state.erasure);
                 });
                 progress.note_problem(Work::Entries, None);
             }
@@ -312,6 +313,10 @@ impl<V: Views> Once<'_, V> {
             self.updated.entries += chunk.last.0 - chunk.first.0 + 1;
             self.updated.bytes += bytes;
             self.catalog.chunks.insert(chunk, bytes);
+        }
+        // If the disks were put back meanwhile, the images of the views are of another history.
+        if let Some(place) = archiver.archived {
+            self.writer.source.log.complete(place).await?;
         }
         Ok(Line::of(self.archiver.insert(archiver)))
     }

@@ -69,7 +69,8 @@ fn fault_of(backup: &BackupDetails) -> Option<BackupFault> {
     if backup.awaits_writer && problem.is_none() {
         return is_behind.then_some(BackupFault::NotContinued);
     }
-    if is_behind {
+    let is_abandoned = status.report.restorable.is_none() && status.age > CURRENT_FOR;
+    if is_behind || is_abandoned {
         return Some(BackupFault::Behind { lag: status.lag(), problem });
     }
     if status.report.restorable.is_none() {

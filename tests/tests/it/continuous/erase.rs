@@ -89,3 +89,20 @@ fn a_restore_does_not_undo_an_erasure() {
         site.cannot_read(inserted).await
     });
 }
+
+#[test]
+fn a_writer_adds_a_base_that_restores_no_erased_byte() {
+    story(single, |mut site| async move {
+        let writer = site.follow();
+        site.back_up_secret().await?;
+        site.erase_secret().await?;
+        let bases = site.catalog().await?.bases.len();
+        site.env.sleep(seconds(25)).await;
+        assert_eq!(site.catalog().await?.bases.len(), bases + 1);
+        drop(writer);
+
+        site.restore(Goal::Latest, |_| {}).await?;
+        assert_eq!(nodes_having(&site.cluster, SECRET)?, BTreeSet::new());
+        site.has(1).await
+    });
+}

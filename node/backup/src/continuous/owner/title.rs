@@ -137,7 +137,7 @@ pub(super) fn objection(catalog: &Catalog, cluster: &Cluster, continuation: Cont
 fn fence(catalog: &Catalog, cluster: &Cluster) -> Option<BackupRefusal> {
     let epoch = catalog.newest().filter(|_| cluster.ownership.restored_at.is_none())?.epoch;
     let own = cluster.record.epoch();
-    let is_taken_back = epoch != own && catalog.chunks.keys().any(|chunk| chunk.epoch == own);
+    let is_taken_back = epoch != own && catalog.heads().contains_key(&own);
     let has_successor = is_taken_back || shared_up_to(&cluster.record.epochs, epoch).is_none();
     let why = format!("a successor has continued it in epoch {epoch}");
     has_successor.then_some(BackupRefusal { kind: RefusalKind::Fenced, why })
