@@ -72,7 +72,7 @@ impl KnownBackups {
         match note {
             LogBackupNote::Report(report) => self.report(places, report, None, WriterActivity::default()).await?,
             LogBackupNote::Drill(url, drill) => {
-                self.known.update(|table| table.reports.get_mut(&url).map(|known| known.drill = Some(drill)));
+                self.known.update(|table| table.reports.get_mut(&url).map(|known| known.note_drill(drill)));
                 self.save(Save::Now).await?;
             }
             LogBackupNote::Forget(url) => {

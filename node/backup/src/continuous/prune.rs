@@ -108,9 +108,13 @@ fn expired_roots(roots: &[Root], kept: &BTreeSet<BaseName>, now: Timestamp) -> V
     let of = |wanted: &'static str| roots.iter().filter(move |(folder, _)| *folder == wanted).map(|(_, name)| *name);
     let is_void = |pin: &BaseName| now.since(pin.time) > LIFETIME || of(BASES).any(|base| base.id == pin.id);
     let (void, live): (Vec<BaseName>, Vec<BaseName>) = of(PINS).partition(is_void);
-    let is_restored = |base: &BaseName| live.iter().any(|pin| (pin.version, pin.after) == (base.version, base.after));
+    let is_restored = |base: &BaseName| live.iter().any(|pin| is_pin_of(pin, base));
     let bases = of(BASES).filter(|base| !kept.contains(base) && !is_restored(base));
     void.into_iter().map(|pin| (PINS, pin)).chain(bases.map(|base| (BASES, base))).collect()
+}
+
+fn is_pin_of(pin: &BaseName, base: &BaseName) -> bool {
+    (pin.version, pin.after) == (base.version, base.after)
 }
 
 fn objects_of((folder, name): &Root) -> Vec<String> {
@@ -120,6 +124,7 @@ fn objects_of((folder, name): &Root) -> Vec<String> {
 
 /// Removes the parts of some roots from those that are to be deleted.
 async fn spare_named_parts(env: &Env, bucket: &Bucket, roots: &[Root], parts: &mut Parts) -> Result<()> {
+    let has_base = |pin| roots.iter().any(|(folder, base)| *folder == BASES && is_pin_of(pin, base));
     for root in roots {
         if is_planted(Bug::PruneIgnoresBases) && root.0 == BASES {
             continue;
@@ -128,6 +133,8 @@ async fn spare_named_parts(env: &Env, bucket: &Bucket, roots: &[Root], parts: &m
             Ok(Some(manifest)) => manifest.objects().for_each(|object| _ = parts.remove(&object)),
             // A root that another run has just deleted may have lent parts to one that is not in the list.
             Ok(None) => return Err(ContinuousError::Interrupted("another run prunes this backup".into())),
+            // A restore has pinned a base under its own key, and that base names the same parts.
+            Err(error) if error.is_wrong_key() && root.0 == PINS && has_base(&root.1) => {}
             Err(error) if error.is_damage() => tracing::warn!("{error}, so it keeps no parts"),
             Err(error) => return Err(error),
         }

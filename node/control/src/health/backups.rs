@@ -69,6 +69,9 @@ fn fault_of(backup: &BackupDetails) -> Option<BackupFault> {
     if backup.awaits_writer && problem.is_none() {
         return is_behind.then_some(BackupFault::NotContinued);
     }
+    if !is_behind && let Some(why) = status.drill.clone().and_then(|drill| drill.outcome.err()) {
+        return Some(BackupFault::DrillFailed(why));
+    }
     let is_abandoned = status.report.restorable.is_none() && status.age > CURRENT_FOR;
     if is_behind || is_abandoned {
         return Some(BackupFault::Behind { lag: status.lag(), problem });
@@ -76,8 +79,7 @@ fn fault_of(backup: &BackupDetails) -> Option<BackupFault> {
     if status.report.restorable.is_none() {
         return Some(BackupFault::NoBase { problem });
     }
-    let failed_drill = status.drill.clone().and_then(|drill| drill.outcome.err()).map(BackupFault::DrillFailed);
-    failed_drill.or(problem.filter(|_| backup.activity.failing_for > FAILING_MAX).map(BackupFault::Failing))
+    problem.filter(|_| backup.activity.failing_for > FAILING_MAX).map(BackupFault::Failing)
 }
 
 /// Whether the cluster refuses writes, because a successor has taken this backup over.
@@ -100,7 +102,8 @@ pub fn refusal_choices(url: &str, kind: RefusalKind) -> String {
         ),
         RefusalKind::OtherHistory => format!(
             "to keep the data of this cluster, {leave}\n\
-             to get the data of the backup instead, start all nodes in empty directories with --restore-from {url}"
+             to get the data of the backup instead, start all nodes in empty directories with --restore-from {url}, \
+             and for a test with --copy"
         ),
         RefusalKind::Fenced => format!(
             "save the writes that only this cluster has (docs/fail-over.md): beam backup diverged {url}\n\

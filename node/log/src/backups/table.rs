@@ -28,7 +28,10 @@ pub struct Known {
     /// The same by the monotonic clock; none if the report was read from the file.
     #[serde(skip)]
     uptime: Option<Duration>,
-    pub drill: Option<DrillReport>,
+    drill: Option<DrillReport>,
+    /// The beginning of the period that was reported when a drill failed. The writer reports another once it has a new base.
+    #[serde(skip)]
+    disproved_from: Option<Timestamp>,
     #[serde(skip)]
     activity: WriterActivity,
     /// The writers that have reported to this process, the newest first.
@@ -101,7 +104,7 @@ impl Table {
     }
 
     /// The backup at a URL. A new one has no progress, and falls behind from now on.
-    pub fn expect(&mut self, url: &str, now: Now) -> &mut Known {
+    fn expect(&mut self, url: &str, now: Now) -> &mut Known {
         self.reports.entry(url.to_owned()).or_insert_with(|| Known {
             report: BackupReport {
                 url: url.to_owned(),
@@ -114,6 +117,7 @@ impl Table {
             received: now.time,
             uptime: Some(now.uptime),
             drill: None,
+            disproved_from: None,
             activity: WriterActivity::default(),
             writers: Vec::new(),
         })
@@ -121,10 +125,16 @@ impl Table {
 }
 
 impl Known {
+    pub fn note_drill(&mut self, drill: DrillReport) {
+        self.disproved_from = self.report.restorable.map(|period| period.from).filter(|_| drill.outcome.is_err());
+        self.drill = Some(drill);
+    }
+
     /// A refusal also shows in the report, for callers that know no details.
     pub fn details(&self, ownership: Option<&Ownership>, now: Now) -> BackupDetails {
         let refusal = ownership.and_then(|ownership| ownership.refusal.clone());
         let mut report = self.report.clone();
+        report.restorable.take_if(|period| Some(period.from) == self.disproved_from);
         if let Some(refusal) = &refusal {
             report.restorable = None;
             report.problem = Some(refusal.why.clone());

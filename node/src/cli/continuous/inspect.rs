@@ -25,6 +25,9 @@ pub async fn list(url: &str, args: &BucketArgs) -> Result<()> {
     }
 
     print_periods(&catalog.periods());
+    for (from, to) in catalog.obscured_times() {
+        println!("a clock was wrong, so --to needs a version instead of a time from about {from} to {to}");
+    }
     print_forks(&catalog.forks());
     print_keys(&env, &bucket, &catalog, &args.keys).await?;
     if !incomplete.is_empty() && catalog.locate(&env, &bucket, Goal::Latest).await.is_err() {
@@ -53,7 +56,8 @@ pub async fn verify(target: &Path, args: &BucketArgs) -> Result<()> {
     }
     ensure!(
         verified.damage.is_empty(),
-        "{} of {} are damaged or missing. Delete the damaged ones: a writer then repairs the newest version",
+        "{} of {} are damaged or missing. `beam backup drill` shows whether the newest version needs them, and a running \
+         writer then repairs that version. Pruning deletes them with the times that they belong to",
         verified.damage.len(),
         count(verified.objects, "object")
     );

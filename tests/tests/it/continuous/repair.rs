@@ -1,7 +1,7 @@
 //! Damage and changed keys: what still restores, what the status says, and what a writer repairs.
 
-use super::{PATIENCE, Site, fails_with, single, story};
-use anyhow::{Context, Result, ensure};
+use super::{fails_with, single, story};
+use anyhow::{Context, ensure};
 use beam_backup::bucket::memory::Memory;
 use beam_backup::bucket::{Bucket, Keys};
 use beam_backup::continuous::catalog::{Catalog, Goal};
@@ -10,7 +10,6 @@ use beam_backup::continuous::keys::periods_by_key;
 use beam_backup::continuous::prune::prune;
 use beam_backup::continuous::verify::verify;
 use beam_backup::continuous::writer::{WriterOptions, update};
-use beam_testbed::eventually;
 use beam_tests::backups::{URL, bucket};
 use beam_tests::seconds;
 use std::time::Duration;
@@ -19,17 +18,6 @@ fn flip_a_bit(store: &Memory, name: &str) {
     let mut bytes = store.objects()[name].to_vec();
     bytes[40] ^= 1;
     store.objects().insert(name.to_owned(), bytes.into());
-}
-
-impl Site {
-    async fn until_bases(&self, count: usize) -> Result<()> {
-        let bases = async || Ok(self.catalog().await?.bases.len());
-        eventually(format!("there are {count} bases"))
-            .within(PATIENCE)
-            .sees(bases, |found| *found >= count)
-            .await
-            .map(drop)
-    }
 }
 
 #[test]
@@ -76,7 +64,8 @@ fn a_failed_drill_leads_to_a_base_without_the_damaged_part() {
         site.archived().await?;
         site.objects_in("segments/").iter().for_each(|part| flip_a_bit(&site.store, part));
         fails_with(site.drill_in(&site.store).await, "is damaged")?;
-        site.until_bases(2).await?;
+        site.write_archived(1).await?;
+        assert_eq!(site.catalog().await?.bases.len(), 2, "an archived write waits for the repair");
         site.drill_in(&site.store).await?;
 
         site.write(1).await?;
@@ -119,6 +108,8 @@ fn an_added_key_restores_by_itself_and_a_dropped_one_is_no_damage() {
         fails_with(back_up(&[7]).await, "another key")?;
         back_up(&[1, 7]).await?;
         assert_eq!(Box::pin(drill(&env, &source, &with(&[7]), &site.cluster.scratch())).await?.version, added_at);
+
+        prune(&env, &with(&[1]), seconds(3600), true).await.context("the drill has left a pin of its key")?;
 
         let last = site.write(2).await?;
         back_up(&[7]).await?;

@@ -40,6 +40,15 @@ impl Catalog {
         first.map_or(record.began, |first| first.min(record.began))
     }
 
+    /// The periods of the current epoch in which a setback obscures all times.
+    pub fn obscured_times(&self) -> Vec<(Timestamp, Timestamp)> {
+        let timeline = self.current().map(|record| self.timeline(&record.epochs)).unwrap_or_default();
+        setbacks_in(timeline.spans().flat_map(stamps_in_name))
+            .iter()
+            .map(|setback| (setback.low, setback.until()))
+            .collect()
+    }
+
     /// The version before the first entry with a later time.
     pub(super) async fn at_time(&self, env: &Env, bucket: &Bucket, time: Timestamp) -> Result<Option<Point>> {
         let succession = self.succession();
@@ -147,16 +156,18 @@ fn setbacks_in(stamps: impl Iterator<Item = Stamped>) -> Vec<Setback> {
 }
 
 impl Setback {
+    /// A clock that was behind by the size of the setback has passed `high` again by this time.
+    fn until(&self) -> Timestamp {
+        self.high.after(self.high.since(self.low))
+    }
+
     /// Whether the true times of the entries could put the cut elsewhere.
     fn obscures(&self, time: Timestamp, cut: &Cut) -> bool {
         match cut.after {
             // The first later stamp may be that of a clock which was ahead.
             Some((index, stamp)) if index < self.index => stamp > self.low,
             // The last earlier stamp may be that of a clock which was behind, by at least the size of the setback.
-            _ => {
-                cut.before.is_none_or(|(_, stamp)| stamp < self.high)
-                    || time <= self.high.after(self.high.since(self.low))
-            }
+            _ => cut.before.is_none_or(|(_, stamp)| stamp < self.high) || time <= self.until(),
         }
     }
 }
