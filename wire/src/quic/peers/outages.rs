@@ -42,6 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[allow(clippy::disallowed_methods, reason = "any instant will do")]
     fn only_a_lasting_outage_is_logged_and_rarely() {
         let node = Name::new("a").unwrap();
         let start = Instant::now();
