@@ -22,6 +22,7 @@ use beam_wire::{CallError, Code, Epoch, LogIndex, Name, Range, Space, Timestamp,
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt, stream};
 use std::collections::{BTreeMap, BTreeSet};
+use std::convert::Infallible;
 use std::time::Duration;
 
 /// A view answers within five seconds.
@@ -30,6 +31,8 @@ const SAVE_WITHIN: Duration = Duration::from_secs(10);
 const BLOCKS_IN_FLIGHT: usize = 8;
 /// Parts of one image under way: one is read from the view while the other is uploaded.
 const PARTS_IN_FLIGHT: usize = 2;
+/// A view keeps the files of an image for three minutes after a request, and a part may take longer over a slow link.
+const RENEW_IMAGE_EVERY: Duration = Duration::from_secs(60);
 /// The newest bases and pins whose parts are used again.
 const LENDERS_MAX: usize = 4;
 
@@ -193,11 +196,24 @@ impl<V: Views> BaseWriter<'_, V> {
 
     /// Copies parts from a view to the bucket. Returns their names and sizes.
     async fn upload(&self, view: &View, parts: Vec<(&FileRecord, Part)>) -> Result<Vec<(String, u64)>> {
+        let Some(&(any_file, _)) = parts.first() else { return Ok(Vec::new()) };
         let blocks = parts.iter().flat_map(|(file, part)| part.blocks.clone().map(|block| file.hashes.block(block)));
         let bucket = self.uploads.begin(self.bucket, blocks.map(|block| block.end - block.start).sum());
         let uploads: Vec<_> =
             parts.into_iter().map(|(file, part)| self.upload_part(&bucket, view, file, part)).collect();
-        stream::iter(uploads).buffered(PARTS_IN_FLIGHT).try_collect().await
+        tokio::select! { biased;
+            uploaded = stream::iter(uploads).buffered(PARTS_IN_FLIGHT).try_collect() => uploaded,
+            never = self.renew_image(view, any_file) => match never {},
+        }
+    }
+
+    async fn renew_image(&self, view: &View, file: &FileRecord) -> Infallible {
+        loop {
+            self.env.sleep(RENEW_IMAGE_EVERY).await;
+            if let Err(error) = fetch_block(self.env, self.views, view, (&file.hashes, file.hashes.id()), 0).await {
+                tracing::info!("{} may not keep the files of the base: {error}", view.node);
+            }
+        }
     }
 
     async fn upload_part(&self, bucket: &Bucket, view: &View, file: &FileRecord, part: Part) -> Result<(String, u64)> {

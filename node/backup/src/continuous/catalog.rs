@@ -73,7 +73,7 @@ pub struct Catalog {
     pub(super) signs: BTreeSet<SignName>,
     /// The highest claim in `owner/`.
     pub(super) claimed: u64,
-    /// The notes of the newest record of each epoch.
+    /// For each epoch, the keys of its newest record, and the epochs that any of its records has overruled.
     pub(super) notes: BTreeMap<Epoch, RecordNotes>,
     /// The epochs and keys of the intact objects of format 2 in `epochs/`.
     pub(super) recorded: BTreeSet<(Epoch, Vec<KeyId>)>,

@@ -75,6 +75,8 @@ fn a_restored_test_copy_takes_nothing_from_a_live_owner() {
         // The refusal holds while the owner's writer restarts.
         drop(writer);
         fails_with(staging.add_base().await, "was found alive")?;
+        staging.cluster.forget_backup().await?;
+        fails_with(staging.add_base().await, "has left it")?;
         let _writer = production.follow();
         production.write_archived(2).await?;
         fails_with(staging.add_base().await, "its owner has archived up to version")?;

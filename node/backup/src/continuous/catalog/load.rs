@@ -155,7 +155,11 @@ impl Catalog {
                 let log = record.log;
                 if bucket.chosen_log().is_none_or(|chosen| chosen == log) {
                     self.epochs.insert(epoch, record);
-                    self.notes.extend(notes.clone().map(|notes| (epoch, notes)));
+                }
+                if let Some(notes) = &notes {
+                    let known = self.notes.entry(epoch).or_default();
+                    known.keys.clone_from(&notes.keys);
+                    known.overruled.extend(&notes.overruled);
                 }
                 Ok(Some((log, notes)))
             }

@@ -199,7 +199,8 @@ impl Claimant {
         claim.sign(Timestamp(0)).await?;
         claim.look().await?;
 
-        if !catalog.recorded.contains(&(epoch, notes.keys.clone())) {
+        let has_new_forks = catalog.notes.get(&epoch).is_some_and(|known| !notes.overruled.is_subset(&known.overruled));
+        if has_new_forks || !catalog.recorded.contains(&(epoch, notes.keys.clone())) {
             bucket.put(env, &epoch_object(epoch, record.began, env.random_u64()), claim.content.clone()).await?;
         }
         catalog.signs.insert(first);

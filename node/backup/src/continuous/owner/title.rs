@@ -129,8 +129,15 @@ pub(super) fn objection(catalog: &Catalog, cluster: &Cluster, continuation: Cont
         Some(_) if continuation.is_doubtful => other_owner(format!(
             "the log was truncated beyond version {newest} of the backup, and nothing shows that it had that version"
         )),
+        Some(_) if has_left(catalog, cluster) => other_owner("this cluster has left it, or was refused before".into()),
         Some(_) => None,
     })
+}
+
+/// Whether a cluster has never owned the backup in its epoch, and no longer expects to: `beam backup forget` has declared it a copy.
+fn has_left(catalog: &Catalog, cluster: &Cluster) -> bool {
+    let has_owned = catalog.heads().contains_key(&cluster.record.epoch());
+    !has_owned && cluster.ownership.restored_at.is_none() && cluster.ownership.generation > 0
 }
 
 /// The refusal of a cluster that has a successor. A restored cluster that has never owned the backup has none.

@@ -39,6 +39,7 @@ pub(crate) async fn choose_point(
     };
 
     if goal == Goal::Latest {
+        catalog.check_decided()?;
         let shortfall = match catalog.check_newest() {
             Err(gap) if catalog.awaits_base_after(point.index) => {
                 tracing::warn!("version {} is restored, because {gap}", extent.version);
