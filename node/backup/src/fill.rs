@@ -51,7 +51,7 @@ pub struct Filled {
     pub facts: u64,
 }
 
-/// Fills an empty directory. After an interruption, the directory must be emptied. `tell` is called with the number of bytes read,
+/// Fills an empty directory. After an interruption, the directory must be emptied. `report` is called with the number of bytes read,
 /// and the total for the backup.
 pub async fn fill(
     env: &Env,
@@ -59,7 +59,7 @@ pub async fn fill(
     cluster: &Name,
     serves: &[Served],
     directory: &Path,
-    tell: impl FnMut(u64, u64),
+    report: impl FnMut(u64, u64),
 ) -> Result<Filled, FillError> {
     let (base, ..) = check(backup)?;
     if base.cluster != *cluster {
@@ -68,7 +68,7 @@ pub async fn fill(
     let (of, at, wanted) = (directory.to_owned(), cluster.clone(), serves.to_vec());
     let options = StoreOptions { sizes: env.sizes().clone(), ..StoreOptions::default() };
     let store = env.blocking(move || Store::open(&of, &at, &wanted, &options)).await?;
-    fill_store(env, backup, serves, store, tell).await
+    fill_store(env, backup, serves, store, report).await
 }
 
 /// As [`fill`], for an empty store that is open.
@@ -77,7 +77,7 @@ pub(crate) async fn fill_store(
     backup: &Path,
     serves: &[Served],
     store: Store,
-    mut tell: impl FnMut(u64, u64),
+    mut report: impl FnMut(u64, u64),
 ) -> Result<Filled, FillError> {
     let (base, whole, _) = check(backup)?;
     let all = base.pieces.iter().map(|piece| piece.bytes).sum();
@@ -90,7 +90,7 @@ pub(crate) async fn fill_store(
         let (store, serves) = (store.clone(), serves.to_vec());
         facts += env.blocking(move || put(&store, &serves, piece)).await?;
         done += record.bytes;
-        tell(done, all);
+        report(done, all);
     }
     let finish = move || {
         let lacks_history = base.without_log && detach_from_log(&store, whole.at.index)?;

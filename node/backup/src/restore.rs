@@ -104,19 +104,19 @@ pub struct Restored {
     pub epoch: Epoch,
 }
 
-/// Writes the entries up to `to`, by default all, to an empty disk. `tell` is called with the progress. After an interruption the disk
+/// Writes the entries up to `to`, by default all, to an empty disk. `report` is called with the progress. After an interruption the disk
 /// must be emptied.
 pub async fn restore(
     env: &Env,
     directory: &Path,
     to: Option<LogIndex>,
     target: Target,
-    tell: impl FnMut(LogIndex),
+    report: impl FnMut(LogIndex),
 ) -> Result<Restored, RestoreError> {
     if let Some(file) = target.disk.list().map_err(StoreError::from)?.first() {
         return Err(RestoreError::NotEmpty { file: file.clone() });
     }
-    write_log(env, directory, to, target, Relation::Successor, tell).await
+    write_log(env, directory, to, target, Relation::Successor, report).await
 }
 
 async fn write_log(
@@ -125,7 +125,7 @@ async fn write_log(
     to: Option<LogIndex>,
     target: Target,
     relation: Relation,
-    mut tell: impl FnMut(LogIndex),
+    mut report: impl FnMut(LogIndex),
 ) -> Result<Restored, RestoreError> {
     let Target { disk, options, node, body } = target;
     let manifest = Manifest::load(directory)?.ok_or_else(|| ManifestError::NoBackup { path: directory.to_owned() })?;
@@ -155,7 +155,7 @@ async fn write_log(
         entries.truncate((to.0 + 1 - record.first.0).try_into().unwrap_or(usize::MAX));
         let kept = LogIndex(record.first.0 + entries.len() as u64 - 1);
         log = env.blocking(move || log.append(entries)).await?;
-        tell(kept);
+        report(kept);
     }
     if first == LogIndex(0) && !log.has_data() {
         return Err(RestoreError::NoData { to });

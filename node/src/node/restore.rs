@@ -42,7 +42,7 @@ pub struct FromBackup {
 /// What a node does with a backup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackupUse {
-    /// It restores its data, if it has none, as an operator's flags request.
+    /// The node restores its data, if it has none, as an operator's flags request.
     Requested(RestoreRequest),
     /// Short for a request of [`RestoreKind::Successor`] with full consent.
     Restore(Goal),
@@ -50,7 +50,7 @@ pub enum BackupUse {
     Promote(Goal),
     /// Short for a request of [`RestoreKind::Copy`].
     Copy(Goal),
-    /// It is a standby.
+    /// The node is a standby.
     Follow(Limit),
 }
 
@@ -61,7 +61,7 @@ pub struct RestoreRequest {
     pub kind: RestoreKind,
     /// The version.
     pub goal: Goal,
-    /// Which writes of the backup may be left out.
+    /// Which writes of the backup may be skipped.
     pub consent: Consent,
 }
 

@@ -40,9 +40,9 @@ thread_local! {
 pub enum OpenError {
     /// The keys are not those that it was written with.
     WrongKey(&'static str),
-    /// It is intact, and needs a newer release.
+    /// The object is intact, and needs a newer release.
     Newer(String),
-    /// It is damaged.
+    /// The object is damaged.
     Unreadable(String),
 }
 

@@ -18,14 +18,19 @@ const IN_FLIGHT: usize = 8;
 pub struct Verified {
     /// The number of objects that were to be read.
     pub objects: u64,
-    /// Those that are damaged or missing.
+    /// The objects that are damaged or missing.
     pub damage: Vec<BucketError>,
     /// The number of objects that the given keys do not open. They are no damage.
     pub of_other_keys: u64,
 }
 
-/// Reads the objects of a catalog, and the parts of its bases. `tell` is called with the number of objects read, and their total.
-pub async fn verify(env: &Env, bucket: &Bucket, catalog: &Catalog, mut tell: impl FnMut(u64, u64)) -> Result<Verified> {
+/// Reads the objects of a catalog, and the parts of its bases. `report` is called with the number of objects read, and their total.
+pub async fn verify(
+    env: &Env,
+    bucket: &Bucket,
+    catalog: &Catalog,
+    mut report: impl FnMut(u64, u64),
+) -> Result<Verified> {
     let mut verified = Verified::default();
     for (_, error) in &catalog.unread {
         verified.note(Err(error.clone().into()))?;
@@ -58,7 +63,7 @@ pub async fn verify(env: &Env, bucket: &Bucket, catalog: &Catalog, mut tell: imp
     let mut outcomes = stream::iter(reads).buffered(IN_FLIGHT);
     while let Some(outcome) = outcomes.next().await {
         verified.note(outcome)?;
-        tell(verified.objects, all);
+        report(verified.objects, all);
     }
     Ok(verified)
 }

@@ -1,4 +1,4 @@
-//! Which archived writes a restore may leave out.
+//! Which archived writes a restore may skip.
 //!
 //! The flags of a restore tend to stay in a unit file, and apply again after the next disaster. So an operator's
 //! consent names what is given up, and does not extend to anything that is written later.
@@ -11,7 +11,7 @@ use beam_wire::{Epoch, Version};
 /// What the caller of a restore has agreed to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Consent {
-    /// All writes after the goal may be left out.
+    /// All writes after the goal may be skipped.
     Full,
     /// The goal comes from flags, which may be those of an earlier restore.
     Flags {
@@ -22,7 +22,7 @@ pub enum Consent {
     },
 }
 
-/// What a goal gives of a backup, and what it leaves out.
+/// What a goal gives of a backup, and what it skips.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Extent {
     /// The version of the goal.
@@ -34,7 +34,7 @@ pub(crate) struct Extent {
 }
 
 impl Consent {
-    /// Fails, with the flags that work, unless the consent covers what is left out.
+    /// Fails, with the flags that work, unless the consent covers what is skipped.
     pub(crate) fn check(self, url: &str, extent: Extent) -> Result<(), ContinuousError> {
         let Consent::Flags { discard_epoch, is_relative } = self else { return Ok(()) };
         let Extent { version, newest, skipped } = extent;

@@ -11,9 +11,9 @@ const EPOCHS_SKIPPED: u64 = 1 << 21;
 /// What a restored database is to the one that was backed up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Relation {
-    /// It has the same identity, so it can continue the backup.
+    /// The database has the same identity, so it can continue the backup.
     Successor,
-    /// It has a new identity, so the backup refuses its writers.
+    /// The database has a new identity, so the backup refuses its writers.
     Copy,
 }
 

@@ -81,7 +81,7 @@ impl<'a> Backup<'a> {
         }
     }
 
-    /// Finds a goal. Fails if the backup lacks it, or if it leaves out writes without consent.
+    /// Finds a goal. Fails if the backup lacks it, or if it skips writes without consent.
     pub async fn plan(&self, goal: Goal, consent: Consent, views: Views) -> Result<Plan<'_>> {
         let entries = match &self.kind {
             Kind::Continuous(catalog) => {

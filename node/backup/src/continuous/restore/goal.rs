@@ -1,4 +1,4 @@
-//! Finds the goal of a restore, and what it would leave out of the backup.
+//! Finds the goal of a restore, and what it would skip of the backup.
 
 use super::is_unusable_object;
 use crate::bucket::Bucket;
@@ -11,7 +11,7 @@ use beam_wire::env::Env;
 use beam_wire::message::log::EpochStart;
 use beam_wire::{Epoch, Version};
 
-/// As [`Catalog::find`]. It also fails if the point leaves out entries that the caller has not agreed to lose.
+/// As [`Catalog::find`]. It also fails if the point skips entries that the caller has not agreed to lose.
 pub(crate) async fn choose_point(
     env: &Env,
     bucket: &Bucket,

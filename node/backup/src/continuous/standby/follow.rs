@@ -203,7 +203,7 @@ impl Follower<'_> {
         let views = self.log.node.views.table();
         let is_other_branch = |record: &&EpochRecord| {
             let has = |epoch| shared_up_to(&record.epochs, epoch).is_some();
-            // A later epoch may leave out the head's, if no view has reached that.
+            // A later epoch may skip the head's, if no view has reached that.
             let suits_views = !views.is_empty() && views.iter().all(|view| view.status.epoch.is_none_or(has));
             !(has(head.epoch()) || (record.epoch() > head.epoch() && suits_views))
         };

@@ -1,4 +1,4 @@
-//! What a restore makes, what it refuses to leave out, and which base it uses.
+//! What a restore makes, what it refuses to skip, and which base it uses.
 
 use crate::continuous::{Site, single, small, story};
 use anyhow::{Context, Result, ensure};
