@@ -1,6 +1,7 @@
-//! The samples of bucket objects in `tests/compat`.
+//! The samples in `tests/compat` of bucket objects, and of what log nodes keep about backups.
 
 use super::Site;
+use beam_testbed::Process;
 use beam_testbed::output::{fails, succeeds};
 use std::fs;
 use std::path::Path;
@@ -50,4 +51,19 @@ fn a_reader_must_choose_where_two_clusters_have_shared_a_url() {
     fails(&site.run("backup list sample/two-databases"), 1, &["--log 04e27108bfe8b4e8 or --log c9edd9ecc403103b"]);
     let verified = succeeds(&site.run("verify-backup sample/two-databases --log 04e27108bfe8b4e8"));
     assert!(verified.contains("versions 1.4 to 1.4, from 2027-01-01T02:27:01.080Z"), "{verified}");
+}
+
+#[test]
+fn the_sample_of_a_fence_holds_until_its_backup_is_forgotten() {
+    let mut site = site_with("markers");
+    site.start("");
+    site.node = None;
+    fs::copy(site.home.path().join("sample/ownership"), site.home.path().join("data/log/ownership")).unwrap();
+    site.node = Some(Process::spawn(&mut site.command("node --name db --data data")).unwrap());
+    site.until("query SELECT*{?s?p?o}", |output| output.status.success());
+
+    let insert = "INSERT DATA { [] <urn:p> 1 }";
+    fails(&site.update("", insert), 1, &["is fenced", "/srv/backup"]);
+    succeeds(&site.run("backup forget /srv/backup"));
+    succeeds(&site.update("", insert));
 }

@@ -98,3 +98,15 @@ impl Head {
         Ok(disk.settled().await?)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sample_of_the_file_is_read() {
+        let (_header, value) = include_bytes!("../../../../../tests/compat/markers/standby").split_at(9);
+        let head: Head = beam_wire::codec::decode(value).unwrap();
+        assert_eq!((head.version().to_string().as_str(), head.goal), ("1.4", Goal::Latest));
+    }
+}
