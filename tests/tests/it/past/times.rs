@@ -225,11 +225,21 @@ fn the_log_refuses_a_stamp_from_the_future() {
     );
 }
 
+/// The heartbeats between datacenters would be most of the work of a story that waits for minutes.
+fn one_datacenter(topology: &mut Topology) {
+    topology.nodes.retain(|node| node.datacenter == name("va"));
+    topology.datacenters.truncate(1);
+    topology.links.clear();
+}
+
 #[test]
 fn versions_stay_readable_for_the_configured_time() {
     run(
         Sizes::default(),
-        |topology| topology.view.history_time = Some(seconds(32)),
+        |topology| {
+            one_datacenter(topology);
+            topology.view.history_time = Some(seconds(32));
+        },
         async |_cluster, client| {
             let mut written = Vec::new();
             for number in 0..20 {
@@ -258,7 +268,10 @@ fn versions_stay_readable_for_the_configured_time() {
 fn a_history_that_takes_too_much_space_is_shortened() {
     run(
         Sizes::default(),
-        |topology| topology.view.history_bytes = Some(8000),
+        |topology| {
+            one_datacenter(topology);
+            topology.view.history_bytes = Some(8000);
+        },
         async |_cluster, client| {
             let mut deleted = Vec::new();
             for facts in [400, 2] {
