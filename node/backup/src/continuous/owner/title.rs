@@ -126,15 +126,19 @@ pub(super) fn objection(catalog: &Catalog, cluster: &Cluster, continuation: Cont
         Some(kept) if kept < newest.index => other_owner(format!(
             "its owner has archived up to version {newest}, and this cluster has that epoch only up to entry {kept}"
         )),
+        Some(_) if has_left(catalog, cluster) => cluster
+            .ownership
+            .refusal
+            .clone()
+            .or(other_owner("this cluster has left it with `beam backup forget`".into())),
         Some(_) if continuation.is_doubtful => other_owner(format!(
             "the log was truncated beyond version {newest} of the backup, and nothing shows that it had that version"
         )),
-        Some(_) if has_left(catalog, cluster) => other_owner("this cluster has left it, or was refused before".into()),
         Some(_) => None,
     })
 }
 
-/// Whether a cluster has never owned the backup in its epoch, and no longer expects to: `beam backup forget` has declared it a copy.
+/// Whether a cluster has never owned the backup in its epoch, and was refused or has left it with `beam backup forget`.
 fn has_left(catalog: &Catalog, cluster: &Cluster) -> bool {
     let has_owned = catalog.heads().contains_key(&cluster.record.epoch());
     !has_owned && cluster.ownership.restored_at.is_none() && cluster.ownership.generation > 0
