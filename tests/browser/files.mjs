@@ -28,14 +28,14 @@ export class Files {
     writeFileSync(path, content);
     const data = { items: [], files: [path], dragOperationsMask: 1 };
     const drag = (type) => this.#tab.send("Input.dispatchDragEvent", { type, x: 200, y: 200, data });
-    // A drop is lost unless the page has accepted the drag.
+    // A drop is lost unless the browser knows that the page has accepted the drag, so the whole gesture is repeated.
     await until("the page to accept the file", async () => {
       await drag("dragEnter");
       await drag("dragOver");
-      return (await this.#tab.texts("#drop")).length > 0;
+      if ((await this.#tab.texts("#drop")).length === 0) return false;
+      await drag("drop");
+      return (await this.#tab.texts("#upload")).length > 0;
     });
-    await drag("drop");
-    await this.#tab.sees("#upload");
   }
 
   /** The names of the files that the page has saved. */
