@@ -2,7 +2,7 @@
 //!
 //!     cargo run --release -p beam-bench -- --help
 //!
-//! docs/performance.md has the command of each benchmark, and its current figures.
+//! docs/internals/benchmarks.md has the command of each benchmark, and docs/reference/performance.md the current figures.
 
 /// The same allocator as in `beam`.
 #[global_allocator]
@@ -163,7 +163,7 @@ fn bench() -> anyhow::Result<()> {
 mod tests {
     use super::*;
 
-    /// Command lines that docs/performance.md of commit a26f149 shows.
+    /// Command lines that the manual of commit a26f149 shows.
     #[test]
     fn documented_commands_are_accepted() {
         let documented = [

@@ -1,4 +1,4 @@
-//! Upgrades a cluster of an earlier release node by node, as docs/upgrade.md says, under the [traffic](crate::traffic) of clients.
+//! Upgrades a cluster of an earlier release node by node, as docs/operate/upgrade.md says, under the [traffic](crate::traffic) of clients.
 //!
 //! The old program writes named graphs, deletes facts and drops a graph, so its views have a past. After each step, a summary of the
 //! numbers in named graphs must be as it was: at the newest version, and at one before the deletions.

@@ -19,7 +19,8 @@ install -D -m 644 -t "$root/usr/lib/systemd/system" deploy/systemd/*.service dep
 install -D -m 644 -t "$root/etc/beam" deploy/systemd/*.env
 install -D -m 644 -t "$root/usr/lib/sysctl.d" deploy/systemd/30-beam.conf
 install -D -m 644 -t "$root/usr/share/beam" deploy/monitoring/{alerts.yml,dashboard.json}
-install -D -m 644 -t "$doc" docs/*.md deploy/debian/copyright
+install -D -m 644 -t "$doc" deploy/debian/copyright
+cp -r --no-preserve=mode docs/. "$doc"
 deploy/notices.sh | gzip -9n >"$doc/third-party-notices.gz"
 gzip -9n <CHANGELOG.md >"$doc/NEWS.gz"
 install -D -m 755 -t "$root/DEBIAN" deploy/debian/{postinst,prerm,postrm}

@@ -2,7 +2,7 @@
 source "$(dirname "$0")/lib.sh"
 needs_npm @comunica/query-sparql
 
-snippet clients.md Comunica >example.mjs
+snippet applications/clients.md Comunica >example.mjs
 prints '^[1-9][0-9]+$' node example.mjs
 # Node looks for packages beside the file that imports them.
 cp "$here/comunica.mjs" .

@@ -2,7 +2,7 @@
 source "$(dirname "$0")/lib.sh"
 needs curl gzip
 
-snippet clients.md curl >example.sh
+snippet applications/clients.md curl >example.sh
 prints '^s.urn:io.urn:moon$' bash -e example.sh
 
 call() { curl -sS --fail-with-body --user "beam:$BEAM_TOKEN" "$@"; }

@@ -3,7 +3,7 @@ source "$(dirname "$0")/lib.sh"
 PATH=${BEAM_JENA:+$BEAM_JENA:}$PATH
 needs java rsparql rupdate
 
-snippet clients.md Jena >example.sh
+snippet applications/clients.md Jena >example.sh
 prints '<urn:moon>' bash -e example.sh
 
 service=${BEAM_URL%%://*}://beam:$BEAM_TOKEN@${BEAM_URL#*://}/sparql

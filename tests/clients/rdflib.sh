@@ -2,6 +2,6 @@
 source "$(dirname "$0")/lib.sh"
 needs_python rdflib
 
-snippet clients.md rdflib >example.py
+snippet applications/clients.md rdflib >example.py
 prints '^urn:moon$' "$python" example.py
 "$python" "$here/with_rdflib.py"

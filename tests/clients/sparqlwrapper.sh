@@ -2,6 +2,6 @@
 source "$(dirname "$0")/lib.sh"
 needs_python SPARQLWrapper
 
-snippet clients.md SPARQLWrapper >example.py
+snippet applications/clients.md SPARQLWrapper >example.py
 prints '^[1-9][0-9]+$' "$python" example.py
 "$python" "$here/with_sparqlwrapper.py"

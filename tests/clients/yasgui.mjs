@@ -1,4 +1,4 @@
-// Serves the working directory, which has the page of docs/clients.md, and uses YASGUI on it in Chromium.
+// Serves the working directory, which has the page of docs/applications/clients.md, and uses YASGUI on it in Chromium.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

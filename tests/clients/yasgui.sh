@@ -4,5 +4,5 @@ source "$(dirname "$0")/lib.sh"
 needs "${CHROMIUM:-chromium}"
 needs_npm @zazuko/yasgui
 
-snippet clients.md YASGUI | sed "s|http://127.0.0.1:7080|$BEAM_URL|" >index.html
+snippet applications/clients.md YASGUI | sed "s|http://127.0.0.1:7080|$BEAM_URL|" >index.html
 node "$here/yasgui.mjs"

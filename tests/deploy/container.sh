@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the image of $BEAM, and runs a node as docs/deploy.md does, with a network and an image store of its own.
+# Builds the image of $BEAM, and runs a node as docs/deploy/containers.md does, with a network and an image store of its own.
 # BEAM_ROOTFS, the absolute path of a Debian root directory, replaces the base image of the registry.
 source "$(dirname "$0")/lib.sh"
 needs podman ip nsenter
@@ -34,7 +34,7 @@ datacenter = [{ name = "va" }]
 node = [{ name = "va-1", datacenter = "va", roles = ["log", "view", "api"], address = "127.0.0.1:7101" }]
 END
 (cd config && "$BEAM" cert ca && "$BEAM" cert node && "$BEAM" cert client --role admin admin && rm certs/ca.key)
-start=$(snippet deploy.md Containers)
+start=$(snippet deploy/containers.md "Run a node")
 
 eval "$start"
 eventually podman exec va-1 beam update 'INSERT DATA { <urn:a> <urn:p> "kept" }'

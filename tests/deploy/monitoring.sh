@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Lints the metrics of the gateway at $BEAM_URL, and checks rules, dashboard and docs/monitoring.md against them.
+# Lints the metrics of the gateway at $BEAM_URL, and checks rules, dashboard and docs/operate/monitoring.md against them.
 source "$(dirname "$0")/lib.sh"
 needs promtool curl
 : "${BEAM_URL:?the URL of a gateway}" "${BEAM_TOKEN:?a token that may read all graphs}"
-cp "$repository"/deploy/monitoring/* "$repository/docs/monitoring.md" .
+cp "$repository"/deploy/monitoring/* "$repository/docs/operate/monitoring.md" .
 
 call() { curl -sS --fail-with-body --oauth2-bearer "$BEAM_TOKEN" "$@"; }
 scrape() { call "$BEAM_URL/metrics" -o scraped && grep -q 'call="query"' scraped && grep -q ^beam_view_size_bytes scraped; }
@@ -16,10 +16,10 @@ grep -oh 'beam_[a-z_]*' alerts.yml dashboard.json | grep -Ev 'round_trip|beam_ba
     grep -q "^$name{" scraped || fail "the gateway does not report $name"
 done
 sed -En 's/^(# TYPE| *- alert:) (\w+).*/\2/p' scraped alerts.yml | while read -r name; do
-    grep -qF "\`$name\`" monitoring.md || fail "docs/monitoring.md lacks $name"
+    grep -qF "\`$name\`" monitoring.md || fail "docs/operate/monitoring.md lacks $name"
 done
 
-snippet monitoring.md Scrape >prometheus.yml
+snippet operate/monitoring.md Scrape >prometheus.yml
 touch https.pem prometheus.token
 promtool check config prometheus.yml
 promtool test rules "$repository/tests/deploy/alerts.test.yml"

@@ -12,6 +12,9 @@ dpkg-deb --contents "$package" | prints '^$' sed '\|^.rw.r-.r-. root/root |d'
 (cd root && md5sum --check --quiet DEBIAN/md5sums)
 for script in postinst prerm postrm; do sh -n "root/DEBIAN/$script"; done
 has_manuals_and_completions root/usr/share
+for page in $(grep -rhoE '/usr/share/doc/beam/\S+\.md' root/DEBIAN root/usr/lib/systemd); do
+    [[ -f root$page ]] || fail "the package names $page, and lacks it"
+done
 prints 'hyper [0-9.]+ \(MIT\)' zcat root/usr/share/doc/beam/third-party-notices.gz
 prints 'Copyright .* Sean McArthur' zcat root/usr/share/doc/beam/third-party-notices.gz
 

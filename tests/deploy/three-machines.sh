@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the commands of docs/deploy.md with the package of $BEAM. Three machines and a workstation boot systemd in containers, on a
+# Runs the commands of docs/deploy/deploy.md with the package of $BEAM. Three machines and a workstation boot systemd in containers, on a
 # network without a route to any other. BEAM_ROOTFS, an absolute path, keeps their Debian root directory between runs.
 source "$(dirname "$0")/lib.sh"
 needs debootstrap systemd-nspawn dpkg-shlibdeps ip nsenter pgrep
@@ -59,7 +59,7 @@ $1
 follow() { # HEADING [PAGE]
     echo "== $1"
     local commands
-    commands=$(snippet "${2:-deploy.md}" "$1")
+    commands=$(snippet "${2:-deploy/deploy.md}" "$1")
     operator "$commands"
 }
 
@@ -121,7 +121,7 @@ eventually has_both_writes va
 follow "Renew certificates"
 echo BEAM_LOG_FORMAT=json >>va/etc/beam/beam.env
 echo BEAM_METRICS=192.0.2.1:9101 >va/etc/beam/node-va-1.env
-follow "With the Debian package" upgrade.md
+follow "With the Debian package" operate/upgrade.md
 has_both_writes or
 prints '"message":"node va-1 listens' on va journalctl -u beam-node@va-1
 prints 'beam_node_up[^ ]*"va-1"} 1' on workstation curl -sSf http://192.0.2.1:9101/metrics

@@ -2,7 +2,7 @@
 //!
 //! Start at [`message`], which has every call with its request and replies. [`term`], [`fact`], [`space`] and [`command`] are the
 //! data model, [`quic`] is the transport, [`topology`] reads `topology.toml`, and [`env`] provides clock, random numbers, sockets,
-//! DNS and tasks, real or simulated. `docs/wire.md` specifies the bytes, and `wire/golden/` has examples of each type.
+//! DNS and tasks, real or simulated. `docs/internals/wire.md` specifies the bytes, and `wire/golden/` has examples of each type.
 //!
 //! The message modules do not depend on tokio or sockets; `tests/tests/it/tidy.rs` checks that.
 

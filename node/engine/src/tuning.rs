@@ -2,7 +2,7 @@
 //!
 //! The brackets give the time of the measured queries with a quarter of the value and with four times the value, relative to the
 //! value itself (geometric means; fractions stay at most 1). Noise is up to 7 %. A single query is named if it took at least twice as
-//! long. docs/performance.md#tuned-numbers has the method.
+//! long. docs/internals/benchmarks.md#tuned-numbers has the method.
 
 /// The work of looking up a key in segments. [0.99, 1.05; four times: a cyclic join 3]
 pub const LOCAL_KEY: f64 = 30.0;

@@ -91,7 +91,7 @@ fn print(report: &Report, args: &Args) -> Result<()> {
 fn print_disasters(report: &DisasterReport, args: &Args) -> Result<()> {
     match args.json {
         true => println!("{}", serde_json::to_string_pretty(report)?),
-        false => println!("\n{}\n\ndocs/disasters.md has these disasters and all others.", report.table()),
+        false => println!("\n{}\n\ndocs/recover/disasters.md has these disasters and all others.", report.table()),
     }
     Ok(())
 }

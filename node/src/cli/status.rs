@@ -181,7 +181,9 @@ fn print(reports: &Reports<'_>, health: &Health) {
     }
     for Spare { node, holds, .. } in health.spares.iter().filter(|spare| !spare.holds.is_empty() && !spare.is_needed) {
         let holds = describe(holds);
-        println!("spare {node} holds partition {holds}, which no longer needs it: to free it, see docs/spares.md");
+        println!(
+            "spare {node} holds partition {holds}, which no longer needs it: to free it, see docs/deploy/witnesses.md#spares"
+        );
     }
     let recent = status.recent.map_or("none yet".to_owned(), |version| version.to_string());
     println!(
@@ -231,12 +233,13 @@ fn summary(health: &Health) -> Option<String> {
             "HEALTHY      this is a single node without redundancy: if its disk is lost, restore the backup".to_owned(),
         ),
         None if health.is_single_node => Some(format!(
-            "HEALTHY      {alone}\n{:13}back it up with `beam backup URL --follow`, or add datacenters: see docs/growing.md",
+            "HEALTHY      {alone}\n{:13}back it up with `beam backup URL --follow`, or add datacenters: see docs/deploy/growing.md",
             ""
         )),
-        Some(_) if health.findings.iter().any(|finding| matches!(finding.cause, Cause::Restoring { .. })) => {
-            Some("\na restore is under way, and its nodes start to serve by themselves: see docs/restore.md".to_owned())
-        }
+        Some(_) if health.findings.iter().any(|finding| matches!(finding.cause, Cause::Restoring { .. })) => Some(
+            "\na restore is under way, and its nodes start to serve by themselves: see docs/recover/restore.md"
+                .to_owned(),
+        ),
         Some(_) if health.is_single_node => Some(format!("\n{alone}")),
         None if health.is_fully_replicated => {
             let with_views = if health.witnesses.is_empty() { "" } else { " that has views" };

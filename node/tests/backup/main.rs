@@ -1,4 +1,4 @@
-//! Continuous backups as docs/continuous-backup.md shows them: real processes, with a directory and with a real S3 server.
+//! Continuous backups as docs/recover/backup.md shows them: real processes, with a directory and with a real S3 server.
 //!
 //! `BEAM_TEST_S3` is the endpoint of such a server on loopback, with the bucket `backups` and the keys below. `.ci/run` starts one.
 

@@ -1,4 +1,4 @@
-//! Restores as docs/restore.md shows them.
+//! Restores as docs/recover/restore.md shows them.
 
 use super::{BEAM, Site};
 use beam_testbed::output::{fails, succeeds, text};

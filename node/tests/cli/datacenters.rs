@@ -1,4 +1,4 @@
-//! Follows the pages that add, retire and replace a datacenter, while a client writes. Each machine is a folder, with three ports of
+//! Follows the manual to add, retire and replace a datacenter, while a client writes. Each machine is a folder, with three ports of
 //! loopback. There is no DNS, and no process is ever restarted.
 
 use crate::BEAM;
@@ -14,14 +14,12 @@ use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 
-const ADD: &str = include_str!("../../../docs/add-datacenter.md");
-const RETIRE: &str = include_str!("../../../docs/retire-datacenter.md");
-const REPLACE: &str = include_str!("../../../docs/replace-datacenter.md");
+const PAGE: &str = include_str!("../../../docs/operate/datacenters.md");
 
-/// The datacenters of the pages, in the order of their addresses.
+/// The datacenters of the page, in the order of their addresses.
 const DATACENTERS: [&str; 5] = ["va", "ca", "ie", "fr", "uk"];
 
-/// The cluster with which the first page begins.
+/// The cluster with which the page begins.
 const BEGINNING: &str = "```sh
 # On va
 beam topology init va=192.0.2.1 ca=192.0.2.2 ie=192.0.2.3
@@ -62,11 +60,11 @@ fn datacenters_are_added_retired_and_replaced_without_a_restart() {
     };
     std::thread::scope(|scope| {
         let operator = scope.spawn(|| {
-            site.follow(ADD, until_next_write);
-            site.follow(RETIRE, until_next_write);
+            site.follow("Add a datacenter", until_next_write);
+            site.follow("Retire a datacenter", until_next_write);
             gateway_sees(["fr", "ie", "va"]);
             site.machine("ie").processes.clear();
-            site.follow(REPLACE, until_next_write);
+            site.follow("Replace a datacenter", until_next_write);
             gateway_sees(["fr", "uk", "va"]);
         });
         for n in (0_u64..).take_while(|_| !operator.is_finished()) {
@@ -135,14 +133,15 @@ impl Site {
     }
 
     fn machine(&mut self, name: &str) -> &mut Machine {
-        self.0.get_mut(name).expect("the pages name these machines")
+        self.0.get_mut(name).expect("the page names these machines")
     }
 
-    /// Types every command of a page. Writes must go on after each block.
-    fn follow(&mut self, page: &str, until_next_write: impl Fn()) {
-        let last = page.rsplit("```sh\n").next().unwrap();
-        assert!(last.contains("beam status\n"), "the page ends with a check");
-        self.type_blocks(page, until_next_write);
+    /// Types every command of a section. Writes must go on after each block.
+    fn follow(&mut self, heading: &str, until_next_write: impl Fn()) {
+        let section = PAGE.split("\n## ").find(|section| section.starts_with(heading)).expect(heading);
+        let last = section.rsplit("```sh\n").next().unwrap();
+        assert!(last.contains("beam status\n"), "the section ends with a check");
+        self.type_blocks(section, until_next_write);
     }
 
     fn type_blocks(&mut self, page: &str, after_block: impl Fn()) {

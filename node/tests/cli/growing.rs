@@ -1,4 +1,4 @@
-//! Follows docs/growing.md while a client writes. Each machine is a folder, with three ports of loopback.
+//! Follows docs/deploy/growing.md while a client writes. Each machine is a folder, with three ports of loopback.
 
 use crate::BEAM;
 use crate::serve::serve;
@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::time::Duration;
 
-const PAGE: &str = include_str!("../../../docs/growing.md");
+const PAGE: &str = include_str!("../../../docs/deploy/growing.md");
 
 /// The comments with which the page says where commands are typed.
 const PLACES: [&str; 3] = ["# On the first machine", "# On the second machine", "# On the third machine"];

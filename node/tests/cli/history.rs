@@ -1,4 +1,4 @@
-//! `beam history`, `beam revert` and `--at TIME`, as docs/history.md shows them.
+//! `beam history`, `beam revert` and `--at TIME`, as docs/data/history.md shows them.
 
 use crate::BEAM;
 use crate::serve::serve;

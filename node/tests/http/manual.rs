@@ -40,21 +40,21 @@ fn run(page: &str, adapt: impl Fn(String) -> String) {
 
 #[test]
 fn text_search() {
-    run("text-search.md", |text| text);
+    run("query/text-search.md", |text| text);
 }
 
 #[test]
 fn federation() {
     let other = OtherStore::with("<urn:oslo> <urn:name> 'Oslo' . <urn:rome> <urn:name> 'Rome' .");
-    run("federation.md", |text| text.replace("https://data.example.org", &other.url));
+    run("query/federation.md", |text| text.replace("https://data.example.org", &other.url));
 }
 
 #[test]
 fn shacl() {
-    run("shacl.md", |text| text);
+    run("data/shacl.md", |text| text);
 }
 
 #[test]
 fn inference() {
-    run("inference.md", |text| text);
+    run("data/inference.md", |text| text);
 }

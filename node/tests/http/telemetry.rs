@@ -19,9 +19,9 @@ fn metrics_follow_the_loss_of_a_datacenter() {
     let up_and_findings = || (beam.metric(&["beam_node_up"]), beam.metric(&["beam_cluster_findings"]));
     beam.put("default", numbers(3)).expect(204);
     becomes(((12.0, 0.0), 18.0), || (up_and_findings(), beam.metric(&["beam_view_facts"])));
-    let manual = std::fs::read_to_string(source("docs/monitoring.md")).unwrap();
+    let manual = std::fs::read_to_string(source("docs/operate/monitoring.md")).unwrap();
     for line in beam.get("/metrics").expect(200).text().lines().filter(|line| line.starts_with("# TYPE")) {
-        assert!(manual.contains(line.split(' ').nth(2).unwrap()), "docs/monitoring.md lacks {line}");
+        assert!(manual.contains(line.split(' ').nth(2).unwrap()), "docs/operate/monitoring.md lacks {line}");
     }
 
     control("va/stop").expect(204);

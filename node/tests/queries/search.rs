@@ -186,8 +186,8 @@ fn an_operation_searches_the_index_that_an_earlier_one_has_defined() {
 #[test]
 fn what_is_not_served_is_an_error() {
     for (pattern, says) in [
-        ("?o <bif:contains> 'river'", "docs/text-search.md"),
-        ("?s text:search 'river'", "docs/text-search.md"),
+        ("?o <bif:contains> 'river'", "docs/query/text-search.md"),
+        ("?s text:search 'river'", "docs/query/text-search.md"),
         ("?s ?p ?o FILTER(<bif:contains>(?o, 'river'))", "bif:contains"),
         ("?s text:query '(river'", "text:query"),
         ("?s text:query ?unbound", "text:query"),

@@ -1,6 +1,6 @@
 //! The oracles of all fuzz targets: an input must not panic, nor exceed a limit of time, stack or memory.
 //!
-//! A target in `targets/` passes each input to [`Limits::check`]. `run` builds and starts it; see docs/contributing.md.
+//! A target in `targets/` passes each input to [`Limits::check`]. `run` builds and starts it; see docs/internals/contributing.md.
 
 use cap::Cap;
 use cpu_time::ProcessTime;

@@ -1,5 +1,5 @@
 //! A simulator of whole clusters: the real nodes and the real SDK, in one thread of virtual time, under random faults.
-//! docs/testing.md says how to use it.
+//! docs/internals/testing.md says how to use it.
 //!
 //! A seed draws a [`scenario`]. A [`run`] builds its [`site`], and lets the [`work`] of clients, the [`faults`] and an [`operator`]
 //! act on it at the same time. Then everything heals, and the operator follows the remedies of the status. The [`recorder`] keeps

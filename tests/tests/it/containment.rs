@@ -177,7 +177,7 @@ fn oversized_pieces_are_refused_by_api_nodes_and_rejected_by_views() {
     });
 }
 
-/// The procedure of docs/containment.md.
+/// The procedure of docs/recover/containment.md.
 #[test]
 fn an_entry_that_stops_all_views_is_named_and_left_behind_by_a_restore() {
     with_large_stack(|| {

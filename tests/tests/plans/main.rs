@@ -1,7 +1,7 @@
 //! Recorded plans. Right rows do not show that a query has become a hundred times slower; its plan, and what it has read, do.
 //!
 //! A script in `scripts/` is a list of queries over [`data`]. Each runs on a cluster of one partition and on one of two, and both must
-//! return the same rows. The tag `[one]` or `[two]` records the plan of that cluster only. `docs/contributing.md` explains the output.
+//! return the same rows. The tag `[one]` or `[two]` records the plan of that cluster only. `docs/internals/contributing.md` explains the output.
 //!
 //! The output does not depend on the machine: the clusters are simulated, a range has one replica, so nothing is hedged, and the data is
 //! written at once, as one segment. Each script has its own clusters, whose caches are empty at its first query.

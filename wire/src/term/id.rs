@@ -1,4 +1,4 @@
-//! The 17 bytes of a [`TermId`]. `docs/wire.md` specifies them. They can never change, because they are the keys on the disks of
+//! The 17 bytes of a [`TermId`]. `docs/internals/wire.md` specifies them. They can never change, because they are the keys on the disks of
 //! all views and determine the partition of each fact.
 
 use super::{Direction, Term, XSD, XSD_STRING, inline};

@@ -88,7 +88,7 @@ fn voter_with_queries(node: &Node) -> Option<String> {
     };
     Some(format!(
         "log node {} shares its process with queries: one that ends the process also ends a voter. \
-         Leave it roles = [\"log\"], and give {roles} to another node (deploy.md, \"Split a node\")",
+         Leave it roles = [\"log\"], and give {roles} to another node (docs/deploy/deploy.md, \"Split a node\")",
         node.name
     ))
 }

@@ -310,7 +310,7 @@ fn a_topology_that_does_not_tolerate_failures_has_warnings() {
         [
             "there is only 1 log node: if its disk fails, the log is lost",
             "log node one shares its process with queries: one that ends the process also ends a voter. Leave it roles = [\"log\"], \
-             and give the roles view and api to another node (deploy.md, \"Split a node\")",
+             and give the roles view and api to another node (docs/deploy/deploy.md, \"Split a node\")",
             "datacenter va has only 1 replica of the data, on one: with 2 or more, queries continue if one fails"
         ]
     );

@@ -217,11 +217,11 @@ fn golden_bodies_decode() {
     }
 }
 
-/// docs/wire.md must specify every field of every message.
+/// docs/internals/wire.md must specify every field of every message.
 #[test]
 fn every_field_of_a_message_is_documented() {
     let crate_folder = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let documentation = std::fs::read_to_string(crate_folder.join("../docs/wire.md")).unwrap();
+    let documentation = std::fs::read_to_string(crate_folder.join("../docs/internals/wire.md")).unwrap();
     let mut missing = Vec::new();
     for source in message_sources() {
         let mut row = "";
@@ -246,5 +246,5 @@ fn every_field_of_a_message_is_documented() {
             missing.push(row);
         }
     }
-    assert!(missing.is_empty(), "docs/wire.md lacks {missing:?}");
+    assert!(missing.is_empty(), "docs/internals/wire.md lacks {missing:?}");
 }

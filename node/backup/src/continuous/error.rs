@@ -18,7 +18,9 @@ pub enum ContinuousError {
     #[error(transparent)]
     Cluster(#[from] CallError),
     /// The bucket has no backup.
-    #[error("{url} has no continuous backup: check the URL. If its objects were deleted, see docs/object-stores.md")]
+    #[error(
+        "{url} has no continuous backup: check the URL. If its objects were deleted, see docs/recover/object-stores.md"
+    )]
     Empty {
         /// Its URL.
         url: String,

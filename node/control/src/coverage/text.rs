@@ -72,7 +72,7 @@ impl fmt::Display for Remedy {
             }
             Remedy::Restore => write!(
                 f,
-                "restore a backup (docs/restore.md), or start a node whose disk still has the data: a new view would have \
+                "restore a backup (docs/recover/restore.md), or start a node whose disk still has the data: a new view would have \
                  nothing to bootstrap from"
             ),
         }

@@ -258,7 +258,7 @@ impl fmt::Display for Remedy {
             Remedy::StartDatacenter(nodes) => write!(
                 f,
                 "repair its network, or start {}: beam node --name NAME --data DIR\n\
-                 if it is lost for good and the log has a quorum, see docs/replace-datacenter.md",
+                 if it is lost for good and the log has a quorum, see docs/operate/datacenters.md#replace-a-datacenter",
                 list(nodes, "and")
             ),
             Remedy::PublishNodes(nodes) => write!(
@@ -270,7 +270,7 @@ impl fmt::Display for Remedy {
             Remedy::SpreadNodes => write!(
                 f,
                 "to survive that, run log nodes in three datacenters, none with half of the voters, and views and api nodes \
-                 in two; see docs/add-datacenter.md"
+                 in two; see docs/operate/datacenters.md"
             ),
             Remedy::AddMembers { add, promote } => {
                 let (nodes, role) = if promote.is_empty() { (add, "learn") } else { (promote, "vote") };
@@ -308,7 +308,7 @@ impl fmt::Display for Remedy {
             Remedy::RebuildAndRecoverLog(nodes) => write!(
                 f,
                 "no majority of sound logs is left: stop the writers, and export the database first; see \"A log node \
-                 reports damage\" in docs/recovery.md\n\
+                 reports damage\" in docs/recover/recovery.md\n\
                  stop {}, run beam log rebuild --data DIR there, and start again; then: beam log recover",
                 list(nodes, "and")
             ),
@@ -334,7 +334,7 @@ impl fmt::Display for Remedy {
             Remedy::PassEntry { nodes, index } => write!(
                 f,
                 "install a release that can apply entry {index} on {}; if there is none, restore the version before it\n\
-                 see \"An entry that views cannot apply\" in docs/containment.md",
+                 see \"An entry that views cannot apply\" in docs/recover/containment.md",
                 list(nodes, "and")
             ),
             Remedy::AwaitElection => write!(

@@ -357,7 +357,7 @@ fn unknown_function(iri: &NamedNode, arguments: usize) -> QueryError {
     let names = beam_functions::all().filter_map(|function| function.name.as_str().strip_prefix(namespace));
     let advice = match words::nearest(name, names).filter(|_| !namespace.is_empty()) {
         Some(similar) => format!("did you mean <{namespace}{similar}>?"),
-        None => "docs/sparql.md lists the functions that Beam has".into(),
+        None => "docs/query/sparql.md lists the functions that Beam has".into(),
     };
     QueryError::Unsupported(format!("unknown function <{iri:.200}>: {advice}"))
 }

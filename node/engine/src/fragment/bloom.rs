@@ -1,4 +1,4 @@
-//! Semi-join filters: blocked Bloom filters of term ids. docs/wire.md specifies their bytes.
+//! Semi-join filters: blocked Bloom filters of term ids. docs/internals/wire.md specifies their bytes.
 //!
 //! In `?o :product ?p ; :vendor ?v . ?p :kind :Book . ?v :country :FR`, the books go to the views as keys. A filter of the French
 //! vendors goes with them, so the views keep back nearly all offers that the last pattern would drop.

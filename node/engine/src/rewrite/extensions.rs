@@ -7,7 +7,7 @@ use beam_sparql::algebra::Path;
 /// What to do instead, and the beginnings of the IRIs.
 const EXTENSIONS: [(&str, &[&str]); 5] = [
     (
-        "search with <http://jena.apache.org/text#query> in a triple of its own (docs/text-search.md)",
+        "search with <http://jena.apache.org/text#query> in a triple of its own (docs/query/text-search.md)",
         &[
             "http://jena.apache.org/text#",
             "bif:",
@@ -38,7 +38,7 @@ const EXTENSIONS: [(&str, &[&str]); 5] = [
         &["http://jena.apache.org/ARQ/list#", "http://jena.hpl.hp.com/ARQ/list#"],
     ),
     (
-        "use BIND with one of the functions in docs/sparql.md",
+        "use BIND with one of the functions in docs/query/sparql.md",
         &["http://jena.apache.org/ARQ/property#", "http://jena.hpl.hp.com/ARQ/property#", "http://spinrdf.org/spif#"],
     ),
     ("Beam takes no hints, so remove the triple", &["http://www.bigdata.com/queryHints#"]),

@@ -298,7 +298,7 @@ fn a_constant_that_no_function_can_use_refuses_the_query() {
 
 #[test]
 fn the_manual_lists_the_functions_of_the_table() {
-    let manual = include_str!("../../../../docs/sparql.md");
+    let manual = include_str!("../../../../docs/query/sparql.md");
     let table = beam_functions::manual();
-    assert!(manual.contains(&table), "docs/sparql.md must contain:\n{table}");
+    assert!(manual.contains(&table), "docs/query/sparql.md must contain:\n{table}");
 }

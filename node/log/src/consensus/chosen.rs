@@ -1,7 +1,7 @@
 //! Whether an entry is chosen, judged from what the voters have flushed.
 //!
 //! A leader counts the voters that have flushed an entry, and then tells its followers. Followers that hear from the voters
-//! themselves know it sooner: [`chosen`] counts the same facts. docs/log.md has the argument.
+//! themselves know it sooner: [`chosen`] counts the same facts. docs/internals/log.md has the argument.
 
 use crate::types::{LogId, Vote};
 use beam_wire::probe::{Bug, is_planted};

@@ -1,7 +1,7 @@
 //! The newest entry that a linearizable read must include, judged from what the voters answer to its own question.
 //!
 //! The leader alone can't tell: it may have been replaced without knowing. [`read_index`] takes its answer together with those of a
-//! majority which still follows it. The reader asks all of them at once, so it waits for one round trip only. docs/log.md has the
+//! majority which still follows it. The reader asks all of them at once, so it waits for one round trip only. docs/internals/log.md has the
 //! argument.
 
 use super::group::Group;

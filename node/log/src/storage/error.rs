@@ -21,7 +21,7 @@ pub enum StoreError {
     #[error(
         "{file}: {why}. {DAMAGED_LOG}. If the other voters are a majority, stop this node, run \
          `beam log rebuild --data DIR` on its machine, and start it again (`beam log verify` lists all damage). \
-         Otherwise see \"A log node reports damage\" in docs/recovery.md"
+         Otherwise see \"A log node reports damage\" in docs/recover/recovery.md"
     )]
     Corrupt { file: String, why: String },
     #[error("there is no log in this directory")]

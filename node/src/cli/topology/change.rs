@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, clap::Args)]
 #[command(
     after_help = "The machine gets a log node and two views, one of which is an api node, too, on UDP ports 7100 to 7102, or on \
-                        PORT and the next two. See docs/add-datacenter.md."
+                        PORT and the next two. See docs/operate/datacenters.md."
 )]
 pub struct Add {
     /// The machine, as DATACENTER=IP[:PORT]
@@ -33,7 +33,7 @@ pub struct Add {
 
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "This changes only the file: its log nodes stay members until `beam log remove`. See docs/retire-datacenter.md."
+    after_help = "This changes only the file: its log nodes stay members until `beam log remove`. See docs/operate/datacenters.md."
 )]
 pub struct Remove {
     /// The datacenter
@@ -50,7 +50,7 @@ pub fn add(args: &Add) -> Result<()> {
         before
             .single_node()
             .is_none_or(|node| !node.address.ip().is_loopback() || args.machine.address.ip().is_loopback()),
-        "{} has a single node that other machines cannot reach: name all machines with `beam topology init` (docs/growing.md)",
+        "{} has a single node that other machines cannot reach: name all machines with `beam topology init` (docs/deploy/growing.md)",
         args.topology.display()
     );
     let kind = match args {
@@ -60,7 +60,7 @@ pub fn add(args: &Add) -> Result<()> {
     };
     rewrite(&args.topology, |text| edit::with_machine(text, &before, &args.machine, kind))?;
     eprintln!(
-        "Next, make the certificates of its nodes, and copy the file to all machines. See docs/add-datacenter.md"
+        "Next, make the certificates of its nodes, and copy the file to all machines. See docs/operate/datacenters.md"
     );
     Ok(())
 }

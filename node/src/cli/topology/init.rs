@@ -29,8 +29,7 @@ pub struct Args {
 pub fn run(args: &Args) -> Result<()> {
     let file = &args.topology;
     let (topology, next) = if file.exists() {
-        let next =
-            "Next, restart `beam serve`: other commands look for its node at the new address. See docs/growing.md";
+        let next = "Next, restart `beam serve`: other commands look for its node at the new address. See docs/deploy/growing.md";
         (grow(file, args)?, next)
     } else if args.machines.is_empty() {
         let text = template::single_node(&FIRST_DATACENTER.parse()?)?;
@@ -42,7 +41,7 @@ pub fn run(args: &Args) -> Result<()> {
         let text = template::machines(&args.machines(None)?);
         (
             template::write(file, &text)?,
-            "Next, make certificates with `beam cert ca` and `beam cert node`. See docs/deploy.md",
+            "Next, make certificates with `beam cert ca` and `beam cert node`. See docs/deploy/deploy.md",
         )
     };
     if (1..3).contains(&args.machines.len()) {

@@ -56,8 +56,7 @@ pub struct ViewOptions {
 const HISTORY_BYTES: u64 = 64 << 30;
 /// Reading this many entries takes a few seconds, about as long as finding replicas and copying from them.
 const COPY_ENTRIES: u64 = 20_000;
-/// With this, look-ups beside a copy take hardly longer than without: docs/performance.md has the figures. At 42 bytes
-/// a row, a source sends 48 million rows a minute.
+/// With this, look-ups beside a copy take hardly longer than without. At 42 bytes a row, a source sends 48 million rows a minute.
 const COPY_BYTES_PER_SECOND: u64 = 32 << 20;
 /// Any machine we know answers this many small look-ups per second. With more calls, some would wait for longer than a
 /// second.

@@ -1,4 +1,4 @@
-//! The database as a set of facts, and the rules of docs/transactions.md in the simplest way. It shares only the encoding of
+//! The database as a set of facts, and the rules of docs/applications/transactions.md in the simplest way. It shares only the encoding of
 //! commands and the hashes of access paths with the views.
 
 use super::log::Step;

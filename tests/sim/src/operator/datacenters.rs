@@ -20,14 +20,15 @@ use std::time::Duration;
 const NEW: &str = "fr";
 const REPEAT_EVERY: Duration = Duration::from_secs(2);
 
-/// docs/add-datacenter.md
+/// docs/operate/datacenters.md
 pub async fn add(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
     let model = choose(site, chance)?;
     site.fire(event, format!("datacenter {NEW} gets nodes like those of {model}"));
     add_twin(site, &site.topology(), &model, chance).await
 }
 
-/// docs/replace-datacenter.md. The disks of the old datacenter never return, so this also tests the promise of HEALTHY.
+/// docs/operate/datacenters.md#replace-a-datacenter.
+/// The disks of the old datacenter never return, so this also tests the promise of HEALTHY.
 pub async fn replace(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
     let old = choose(site, chance)?;
     until_expendable(site).await?;
@@ -40,7 +41,7 @@ pub async fn replace(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<
     remove_votes(site, &before, &old).await
 }
 
-/// docs/retire-datacenter.md, after another datacenter was added.
+/// docs/operate/datacenters.md#retire-a-datacenter, after another datacenter was added.
 pub async fn retire(site: &Rc<Site>, event: &Event, chance: &Chance) -> Result<()> {
     let old = choose(site, chance)?;
     let before = site.topology();

@@ -102,7 +102,7 @@ pub async fn lose_log_disks(site: &Site, event: &Event) -> Result<()> {
     recover_despite_faults(site, &[]).await
 }
 
-/// All disks are lost, and the backup is restored up to any of its entries, as docs/backup.md describes.
+/// All disks are lost, and the backup is restored up to any of its entries, as docs/recover/backup.md describes.
 pub async fn restore_backup(site: &Site, event: &Event, chance: &Chance) -> Result<()> {
     let backup = Path::new(BACKUP);
     if check(backup).is_err() || chance.one_in(2) {
@@ -185,7 +185,7 @@ pub(super) async fn recover(site: &Site, dead: &[Rc<Machine>]) -> Result<()> {
     Ok(add_voters(env, log, &plan, PATIENCE, report).await?)
 }
 
-/// A recovery did not know of an earlier recovery or restore, whose only node was down. As docs/recovery.md says, the operator
+/// A recovery did not know of an earlier recovery or restore, whose only node was down. As docs/recover/recovery.md says, the operator
 /// chooses one side, and moves the directories of the other away. A split for any other reason is a bug, and is left as it is.
 async fn give_up_one_side(site: &Site, survey: &Survey) {
     let epoch_of = |(node, state): &(Name, Result<LogNodeState, String>)| {

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/stories");
 
-/// The content of such a file. docs/testing.md describes its keys.
+/// The content of such a file. docs/internals/testing.md describes its keys.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Story {

@@ -15,7 +15,7 @@ pub struct ViewImage {
     pub layout: u16,
 }
 
-/// A part of an image. `docs/disk-view.md` specifies files, rows and progress.
+/// A part of an image. `docs/internals/disk-view.md` specifies files, rows and progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ImageChunk {
     /// A segment. Older ones come first.

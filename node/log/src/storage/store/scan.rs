@@ -70,7 +70,7 @@ fn warning(error: StoreError) -> String {
         StoreError::Corrupt { file, why } => format!(
             "{SCAN_FOUND_DAMAGE} in {file}: {why}. This node fails once it needs these entries, which may be at its \
              next start. If the other voters are a majority and have no warning, stop it, run `beam log rebuild --data DIR` \
-             on its machine, and start it again. Otherwise see \"A log node reports damage\" in docs/recovery.md"
+             on its machine, and start it again. Otherwise see \"A log node reports damage\" in docs/recover/recovery.md"
         ),
         error => format!("a scan cannot read the log: {error}. Check its disk"),
     }
