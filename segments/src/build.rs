@@ -6,7 +6,7 @@ use crate::page::PageWriter;
 use crate::segment::{Index, MAGIC};
 use crate::table::{Table, TableWriter, join};
 use crate::{Order, dictionary, texts};
-use beam_wire::{Fact, TermId};
+use beam_model::{Fact, TermId};
 use foldhash::HashMap;
 use std::io::Write;
 use std::ops::Range;

@@ -11,7 +11,7 @@ use crate::filter::FilterWriter;
 use crate::memory::PageKind;
 use crate::page::{PageReader, PageWriter, Section, damaged};
 use crate::segment::{Index, Segment};
-use beam_wire::TermId;
+use beam_model::TermId;
 use serde::{Deserialize, Serialize};
 use std::cmp::Ordering;
 

@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::memory::PageKind;
 use crate::segment::Segment;
 use crate::texts::TextReader;
-use beam_wire::TermId;
+use beam_model::TermId;
 
 /// After so many bytes of texts, the further terms of a page get no digest. That bounds the work for a page.
 const TEXT_BYTES_MAX: usize = 256 << 10;

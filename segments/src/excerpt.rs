@@ -16,7 +16,7 @@ use crate::lists::Ranks;
 use crate::memory::PageKind;
 use crate::segment::Segment;
 use crate::table::Table;
-use beam_wire::TermId;
+use beam_model::TermId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 

@@ -6,7 +6,7 @@ use crate::error::Result;
 use crate::memory::PageKind;
 use crate::page::{PageReader, PageWriter, Section};
 use crate::segment::Segment;
-use beam_wire::TermId;
+use beam_model::TermId;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 

@@ -15,7 +15,7 @@ use crate::pieces::integers_as_bytes;
 use crate::segment::{Index, Segment};
 use crate::table::{Table, TableIndex};
 use crate::texts::TextIndex;
-use beam_wire::{Fact, LogIndex, TermId};
+use beam_model::{Fact, LogIndex, TermId};
 use serde::{Deserialize, Serialize};
 use std::io::Write;
 use std::sync::Arc;

@@ -8,7 +8,7 @@
 //! it, and its 17 bytes would be a quarter of each key.
 
 pub use crate::Order;
-use beam_wire::{Fact, Space, TermId};
+use beam_model::{Fact, Space, TermId};
 use std::fmt;
 
 /// Bytes of a term's id.

@@ -6,7 +6,7 @@
 //!
 //! ```
 //! use beam_segments::{Builder, Memory, NEVER, Order, Segment, Table};
-//! use beam_wire::{Fact, Term, TermId};
+//! use beam_model::{Fact, Term, TermId};
 //!
 //! let [subject, predicate, object] = ["urn:s", "urn:p", "urn:o"].map(|iri| TermId::of(&Term::Iri(iri.into())));
 //! let fact = Fact { subject, predicate, object, graph: TermId::DEFAULT_GRAPH };

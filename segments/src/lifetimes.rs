@@ -1,7 +1,7 @@
 //! Ranges of the indexes at which versions of facts were inserted and deleted.
 
 use crate::VALUE_MAX;
-use beam_wire::LogIndex;
+use beam_model::LogIndex;
 use serde::{Deserialize, Serialize};
 
 /// The index at which a live fact is deleted: later than any entry.

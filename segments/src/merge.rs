@@ -18,7 +18,7 @@ use crate::segment::{Index, MAGIC, Segment};
 use crate::table::{Block, LocalKey, Table, TableWriter, join, split};
 use crate::texts::{self, TextReader};
 use crate::tournament::Tournament;
-use beam_wire::{LogIndex, TermId};
+use beam_model::{LogIndex, TermId};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::collections::binary_heap::PeekMut;

@@ -1,7 +1,7 @@
 //! The orders in which facts are sorted.
 
-use beam_wire::fact::Pattern;
-use beam_wire::{Fact, Space, TermId};
+use beam_model::fact::Pattern;
+use beam_model::{Fact, Space, TermId};
 use serde::{Deserialize, Serialize};
 
 /// An order of a fact's terms.

@@ -8,7 +8,7 @@
 //! The checksum is the low half of XXH3-64, seeded with the offset of the page, so a page at the wrong place is noticed too.
 
 use crate::error::{Result, SegmentError};
-use beam_wire::codec;
+use beam_model::codec;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write};

@@ -9,7 +9,7 @@ use crate::memory::{Account, Memory};
 use crate::page::{ReadAt, Section, damaged, read_index};
 use crate::table::{Table, TableIndex};
 use crate::texts::TextIndex;
-use beam_wire::TermId;
+use beam_model::TermId;
 use serde::{Deserialize, Serialize};
 use std::any::Any;
 use std::sync::{Arc, OnceLock};

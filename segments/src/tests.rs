@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::error::Result;
-use beam_wire::{Fact, LogIndex, Term, TermId};
+use beam_model::{Fact, LogIndex, Term, TermId};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};

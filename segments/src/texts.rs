@@ -14,7 +14,7 @@ use crate::error::Result;
 use crate::memory::{PageKind, TextKey};
 use crate::page::{PageReader, PageWriter, Section, damaged};
 use crate::segment::Segment;
-use beam_wire::TermId;
+use beam_model::TermId;
 use serde::{Deserialize, Serialize};
 use std::cell::RefCell;
 use std::hint::black_box;

@@ -1,44 +1,31 @@
-//! Beam's network protocol: messages, data model and transport.
+//! Beam's network protocol: its messages and its transport.
 //!
-//! Start at [`message`], which has every call with its request and replies. [`term`], [`fact`], [`space`] and [`command`] are the
-//! data model, [`quic`] is the transport, [`topology`] reads `topology.toml`, and [`env`] provides clock, random numbers, sockets,
-//! DNS and tasks, real or simulated. `docs/internals/wire.md` specifies the bytes, and `wire/golden/` has examples of each type.
+//! Start at [`message`], which has every call with its request and replies. [`quic`] is the transport, and [`topology`]
+//! reads `topology.toml`. `docs/internals/wire.md` specifies the bytes, and `wire/golden/` has examples of each type.
+//!
+//! The protocol rests on two crates, and exports their items: `beam-model` has the data model, and `beam-env` has the
+//! clock, random numbers, sockets and tasks.
 //!
 //! The message modules do not depend on tokio or sockets; `tests/tests/it/tidy.rs` checks that.
 
 #![deny(missing_docs)]
 
-pub mod codec;
-pub mod command;
 pub mod env;
-pub mod error;
-pub mod fact;
-pub mod failure;
-pub mod identity;
-pub mod ids;
 pub mod message;
-pub mod own;
 #[doc(hidden)]
 pub mod probe;
 pub mod quic;
 pub mod resilience;
-pub mod set_hash;
-pub mod settings;
-pub mod shacl;
-pub mod space;
-pub mod term;
 pub mod text;
-pub mod time;
 pub mod topology;
 
-pub use error::{CallError, Code, Retry};
-pub use fact::Fact;
-pub use identity::{ClientRole, Identity, Role};
-pub use ids::{Epoch, LogIndex, Name, Origin, Position, TransactionId, Version};
-pub use set_hash::SetHash;
-pub use space::{Point, Range, Space};
-pub use term::{Term, TermId};
-pub use time::Timestamp;
+pub use beam_model::{
+    CallError, ClientRole, Code, Epoch, Fact, Identity, LogIndex, Name, Origin, Point, Position, Range, Retry, Role,
+    SetHash, Space, Term, TermId, Timestamp, TransactionId, Version,
+};
+pub use beam_model::{
+    codec, command, error, fact, failure, identity, ids, own, set_hash, settings, shacl, space, term, time,
+};
 
 /// The old name of [`SetHash`].
 #[deprecated(note = "renamed to `SetHash`")]

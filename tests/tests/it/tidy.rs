@@ -55,9 +55,11 @@ fn the_checks_find_violations() {
 }
 
 /// The crates of the product, from the ground up. A crate depends only on those of lower floors.
-const FLOORS: [&[&str]; 8] = [
+const FLOORS: [&[&str]; 10] = [
+    &["wire/model"],
+    &["wire/env", "segments"],
     &["wire", "node/functions"],
-    &["certs", "segments", "node/disk", "node/rdf", "node/sparql", "node/text"],
+    &["certs", "node/disk", "node/rdf", "node/sparql", "node/text"],
     &["client", "node/quarantine", "node/remote", "node/web"],
     &["node/control", "node/engine"],
     &["node/fanout"],
@@ -78,7 +80,7 @@ fn dependencies(directory: &str) -> Vec<String> {
 #[test]
 fn crates_depend_only_on_lower_floors() {
     for (floor, directories) in FLOORS.iter().enumerate() {
-        let below: Vec<_> = FLOORS[..floor].concat().iter().map(|lower| lower.trim_start_matches("node/")).collect();
+        let below: Vec<_> = FLOORS[..floor].concat().iter().filter_map(|lower| lower.rsplit('/').next()).collect();
         for directory in *directories {
             for dependency in dependencies(directory) {
                 assert!(below.contains(&dependency.as_str()), "{directory} depends on beam-{dependency}");
@@ -107,15 +109,7 @@ fn segments_touch_no_file() {
 #[test]
 fn messages_do_not_depend_on_the_runtime() {
     let words = ["tokio", "quinn", "rustls", "crate::quic", "crate::env"];
-    let mut files = sources("wire/src/message");
-    for name in ["codec", "command", "error", "fact", "identity", "ids", "space", "term"] {
-        let path = root().join(format!("wire/src/{name}.rs"));
-        if path.exists() {
-            files.push((format!("wire/src/{name}.rs"), fs::read_to_string(path).unwrap()));
-        } else {
-            files.extend(sources(&format!("wire/src/{name}")));
-        }
-    }
+    let files = [sources("wire/src/message"), sources("wire/model/src")].concat();
     assert_none("messages do not depend on the runtime", violations(&files, &words, &[]));
 }
 
@@ -138,7 +132,7 @@ fn only_the_task_module_spawns() {
     ];
     assert_none(
         "tasks have names and owners: spawn them with Env",
-        violations(&product(), &words, &["wire/src/env/tasks.rs"]),
+        violations(&product(), &words, &["wire/env/src/tasks.rs"]),
     );
 }
 
@@ -161,7 +155,7 @@ fn clock_and_chance_come_from_env() {
     ];
     assert_none(
         "time and randomness come from Env only",
-        violations(&product(), &words, &["wire/src/env/", "node/log/src/runtime.rs"]),
+        violations(&product(), &words, &["wire/env/src/", "node/log/src/runtime.rs"]),
     );
 }
 

@@ -25,8 +25,7 @@ use crate::ids::{Epoch, LogIndex, Origin, Version};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-/// The maximum size of an entry's body, in bytes and without its [stamp](crate::command::Stamp). With its framing it stays below the frame limit of 1 MiB.
-pub const BODY_BYTES_MAX: usize = 900 * 1024;
+pub use beam_model::BODY_BYTES_MAX;
 
 /// Opens a stream of appends. Items are batches of proposals; replies are their indexes, in order. An acknowledged proposal is
 /// durable on a quorum. Delivery is at least once: when the call fails, a proposal without an index may still be committed.

@@ -30,8 +30,7 @@ use crate::space::{Range, Space, overlay};
 use crate::term::{Term, TermId};
 use serde::{Deserialize, Serialize};
 
-/// The maximum number of keys in one look-up. It bounds the memory that a view needs for one call.
-pub const KEYS_MAX: usize = 4096;
+pub use beam_model::KEYS_MAX;
 
 /// One range of one space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

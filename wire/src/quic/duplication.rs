@@ -6,7 +6,7 @@
 //! Copies have a small fixed rate, so that they don't add to congestion. Bulk data is beyond it, and gains nothing from them.
 
 use crate::env::Env;
-use crate::env::sockets::{DelayedTransmit, Transmitter};
+use beam_env::transmit::{DelayedTransmit, Transmitter};
 use quinn::AsyncUdpSocket;
 use quinn::udp::Transmit;
 use std::collections::BTreeMap;

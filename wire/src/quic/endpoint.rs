@@ -4,9 +4,9 @@ use super::Tls;
 use super::congestion::CongestionConfig;
 use super::duplication::{DuplicatingSocket, LOOK_EVERY};
 use super::frame::reason;
-use crate::env::sockets::TransmitBy;
 use crate::env::{Env, Watched};
 use crate::identity::Identity;
+use beam_env::transmit::TransmitBy;
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{AsyncUdpSocket, VarInt};
 use rustls::pki_types::CertificateDer;
@@ -254,7 +254,7 @@ fn server_config(
     tokens.sent(0);
     config
         .transport_config(Arc::new(transport(options)))
-        .time_source(Arc::new(env.clock()))
+        .time_source(beam_env::runtime::time_source(env))
         .validation_token_config(tokens)
         .migration(false)
         .max_incoming(INCOMING_MAX)

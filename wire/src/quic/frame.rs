@@ -21,6 +21,8 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+pub use beam_env::TraceContext;
+
 /// The maximum payload of a frame, in bytes. It is checked before memory is allocated.
 pub const FRAME_BYTES_MAX: usize = 1 << 20;
 
@@ -67,15 +69,6 @@ pub(super) struct CallHeader {
     pub trace: TraceContext,
     /// The time until the deadline, in milliseconds.
     pub deadline_ms: Option<u32>,
-}
-
-/// The trace context: it correlates the calls that several nodes make for one request.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TraceContext {
-    /// The id of the original request; zero if there is none.
-    pub trace: u128,
-    /// The span of the caller; zero if there is none.
-    pub span: u64,
 }
 
 /// QUIC error codes for streams and connections. The numbers are stable.

@@ -430,7 +430,7 @@ impl Peers {
                 let Ok((send, receive)) = peer.connection().accept_bi().await else { return };
                 self.dispatch(peer, FrameWriter::new(send), FrameReader::of_requests(receive, budget.clone()));
             }
-            self.inner.env.let_brief_tasks_end().await;
+            beam_env::runtime::let_brief_tasks_end(&self.inner.env).await;
         }
     }
 

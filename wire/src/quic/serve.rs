@@ -229,7 +229,7 @@ pub(super) async fn dispatch(
     let (lent, mut returned) = Lent::new(writer);
     let incoming = Incoming { kind, peer, deadline, trace, request, reader, writer: lent };
     // Inside of the async block, because the service may also panic before it returns its future.
-    let serving = AssertUnwindSafe(TRACE.scope(trace, async move { service.serve(incoming).await })).catch_unwind();
+    let serving = AssertUnwindSafe(trace.scope(async move { service.serve(incoming).await })).catch_unwind();
     let outcome = {
         tokio::pin!(serving);
         let served = async {
@@ -275,22 +275,6 @@ pub(super) async fn dispatch(
                 }
             }
         }
-    }
-}
-
-tokio::task_local! {
-    static TRACE: TraceContext;
-}
-
-impl TraceContext {
-    /// Runs `work` within this trace and span: all calls that it makes name them, and so do the calls that these cause.
-    pub fn scope<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
-        TRACE.scope(self, work)
-    }
-
-    /// The context of the running handler or [scope](TraceContext::scope), which its own calls propagate.
-    pub fn current() -> Option<TraceContext> {
-        TRACE.try_get().ok()
     }
 }
 

@@ -1,9 +1,7 @@
-//! UDP sockets. quinn 0.12 will change its socket trait, which is only implemented here and in `sim`.
+//! Sockets that delay or repeat the packets of another socket.
 
-use super::Env;
 use quinn::udp::{EcnCodepoint, RecvMeta, Transmit};
-use quinn::{AsyncUdpSocket, Runtime, TokioRuntime, UdpPoller};
-use socket2::{Domain, Protocol, Socket, Type};
+use quinn::{AsyncUdpSocket, UdpPoller};
 use std::fmt::Debug;
 use std::io::{self, IoSliceMut};
 use std::net::{IpAddr, SocketAddr};
@@ -11,51 +9,17 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-/// The requested size of the send and receive buffers. With the usual 208 KiB, a burst of 1 MB on loopback lost a thousand
-/// packets. The kernel may limit it.
-const BUFFER_BYTES: usize = 4 << 20;
-
-/// Opens sockets: UDP, UDP with simulated delays, or in memory.
-pub trait Sockets: Send + Sync + 'static {
-    /// Opens a socket. Must be called within a tokio runtime.
-    ///
-    /// # Errors
-    /// That of the operating system.
-    fn bind(&self, env: &Env, address: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>>;
-}
-
-/// The UDP sockets of the operating system.
-pub struct UdpSockets;
-
-impl Sockets for UdpSockets {
-    fn bind(&self, _: &Env, address: SocketAddr) -> io::Result<Arc<dyn AsyncUdpSocket>> {
-        let socket = Socket::new(Domain::for_address(address), Type::DGRAM, Some(Protocol::UDP))?;
-        // Smaller buffers lose packets in bursts. QUIC sends them again, so this is no reason to fail.
-        for (which, outcome) in [
-            ("receive", socket.set_recv_buffer_size(BUFFER_BYTES)),
-            ("send", socket.set_send_buffer_size(BUFFER_BYTES)),
-        ] {
-            if let Err(e) = outcome {
-                tracing::warn!("{address}: cannot enlarge the {which} buffer, using the default size: {e}");
-            }
-        }
-        if address.is_ipv6() && address.ip().is_unspecified() {
-            socket.set_only_v6(false)?;
-        }
-        socket.bind(&address.into())?;
-        TokioRuntime.wrap_udp_socket(socket.into())
-    }
-}
-
 /// How packets are sent that another socket would send at once.
-pub(crate) trait Transmitter: Debug + Send + Sync + 'static {
+pub trait Transmitter: Debug + Send + Sync + 'static {
+    /// The socket that does the rest.
     fn socket(&self) -> &Arc<dyn AsyncUdpSocket>;
+    /// Sends packets, now or later.
     fn transmit(&self, transmit: &Transmit) -> io::Result<()>;
 }
 
 /// A socket that sends packets in its own way, and leaves everything else to another one.
 #[derive(Debug)]
-pub(crate) struct TransmitBy<T>(pub T);
+pub struct TransmitBy<T>(pub T);
 
 impl<T: Transmitter> AsyncUdpSocket for TransmitBy<T> {
     fn create_io_poller(self: Arc<Self>) -> Pin<Box<dyn UdpPoller>> {
@@ -93,8 +57,10 @@ impl<T: Transmitter> AsyncUdpSocket for TransmitBy<T> {
 }
 
 /// A transmit of quinn that is sent later: one packet, or several of the same size.
-pub(crate) struct DelayedTransmit {
+pub struct DelayedTransmit {
+    /// The destination.
     pub to: SocketAddr,
+    /// The packets, one after the other.
     pub bytes: Vec<u8>,
     ecn: Option<EcnCodepoint>,
     segment_size: Option<usize>,
@@ -102,6 +68,7 @@ pub(crate) struct DelayedTransmit {
 }
 
 impl DelayedTransmit {
+    /// Copies a transmit.
     pub fn of(transmit: &Transmit<'_>) -> Self {
         Self {
             to: transmit.destination,
@@ -112,6 +79,7 @@ impl DelayedTransmit {
         }
     }
 
+    /// The transmit as quinn takes it.
     pub fn get(&self) -> Transmit<'_> {
         Transmit {
             destination: self.to,

@@ -4,9 +4,9 @@
 //! as the log grows.
 
 use super::{Command, FactRef, Transact, body};
+use crate::BODY_BYTES_MAX;
 use crate::fact::{Fact, GraphPattern};
 use crate::ids::{LogIndex, TransactionId};
-use crate::message::log::BODY_BYTES_MAX;
 use crate::term::{Term, TermError, TermId};
 use bytes::Bytes;
 use foldhash::{HashMap, HashSet};

@@ -5,12 +5,12 @@
 use super::{
     Builder, Bulk, Command, FACTS_MAX, FactRef, PIECES_MAX, Part, Piece, TERMS_MAX, TRIPLE_TERMS_MAX, Transact, body,
 };
-use crate::message::log::BODY_BYTES_MAX;
+use crate::BODY_BYTES_MAX;
 use crate::term::Term;
 use bytes::Bytes;
 
 /// The maximum size of the terms of one fact, in bytes before compression: a literal of 16 MiB, and what is around it. It keeps replies
-/// below [`crate::quic::REPLY_BYTES_MAX`].
+/// below the limit of a reply.
 pub const FACT_BYTES_MAX: usize = (16 << 20) + (64 << 10);
 
 /// A transaction exceeds a size limit.

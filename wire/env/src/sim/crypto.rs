@@ -1,61 +1,19 @@
-//! Random numbers, from the operating system or from a seed.
+//! Cryptography with seeded random numbers.
 //!
-//! ring always generates ephemeral keys with random numbers of the operating system. So that a simulation is reproducible, it has
-//! its own X25519 key exchange, by another library.
+//! ring always generates ephemeral keys with random numbers of the operating system. So that a simulation is
+//! reproducible, it has its own X25519 key exchange, by another library.
 
-use rand::{RngCore, SeedableRng};
-use rand_chacha::ChaCha20Rng;
+use crate::random::RandomSource;
 use rustls::crypto::{
     ActiveKeyExchange, CryptoProvider, GetRandomFailed, SecureRandom, SharedSecret, SupportedKxGroup,
 };
 use rustls::ffdhe_groups::FfdheGroup;
 use rustls::{Error, NamedGroup};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use x25519_dalek::{PublicKey, StaticSecret};
 
-/// A generator of random numbers. Clones share its state.
-#[derive(Clone)]
-pub(super) struct RandomSource {
-    stream: Arc<Mutex<ChaCha20Rng>>,
-    /// None if the seed came from the operating system.
-    seed: Option<[u8; 32]>,
-}
-
-impl std::fmt::Debug for RandomSource {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("RandomSource")
-    }
-}
-
-impl RandomSource {
-    pub(super) fn from_os() -> Self {
-        RandomSource { stream: Arc::new(Mutex::new(ChaCha20Rng::from_os_rng())), seed: None }
-    }
-
-    pub(super) fn seeded(seed: [u8; 32]) -> Self {
-        RandomSource { stream: Arc::new(Mutex::new(ChaCha20Rng::from_seed(seed))), seed: Some(seed) }
-    }
-
-    pub(super) fn is_seeded(&self) -> bool {
-        self.seed.is_some()
-    }
-
-    /// A new generator, whose seed is derived from this one and from `name`.
-    pub(super) fn child(&self, name: &str) -> Self {
-        let mut hasher = blake3::Hasher::new();
-        let mut drawn = [0; 32];
-        self.fill(&mut drawn);
-        hasher.update(&drawn).update(name.as_bytes());
-        RandomSource::seeded(*hasher.finalize().as_bytes())
-    }
-
-    pub(super) fn fill(&self, bytes: &mut [u8]) {
-        self.stream.lock().expect("generating random numbers does not panic").fill_bytes(bytes)
-    }
-}
-
 /// The provider of ring, with seeded random numbers.
-pub(super) fn seeded_crypto(random: &RandomSource) -> Arc<CryptoProvider> {
+pub(crate) fn seeded_crypto(random: &RandomSource) -> Arc<CryptoProvider> {
     // rustls requires 'static. A simulated host leaks these few bytes at each start.
     let random: &'static RandomSource = Box::leak(Box::new(random.clone()));
     let group: &'static SeededX25519 = Box::leak(Box::new(SeededX25519(random.clone())));

@@ -5,7 +5,7 @@
 //! serves the network, the meter gives up after a few milliseconds; the query then moves to a thread of its own and repeats that step.
 
 use super::Env;
-use crate::quic::TraceContext;
+use crate::TraceContext;
 use futures::future::BoxFuture;
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use super::socket::Datagrams;
 use super::{Link, Place};
-use crate::env::{now, tasks};
+use crate::{now, tasks};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::io;

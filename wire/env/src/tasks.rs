@@ -10,8 +10,6 @@ use std::future::{Future, poll_fn};
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, Weak};
-use std::task::Poll;
-use std::time::Duration;
 use tokio::runtime::Runtime;
 use tokio::sync::Notify;
 use tokio::task::{AbortHandle, JoinHandle};
@@ -126,6 +124,10 @@ impl Tasks {
         F: Future + Send + 'static,
         F::Output: Send + 'static,
     {
+        self.spawn_boxed(Box::pin(task))
+    }
+
+    fn spawn_boxed<T: Send + 'static>(&self, task: BoxFuture<'static, T>) -> JoinHandle<T> {
         let env = Env { inner: self.env.upgrade().expect("the Env exists while its tasks are borrowed") };
         let mut state = self.shared.state();
         let id = state.next;
@@ -135,9 +137,12 @@ impl Tasks {
         let handle = spawn(async move {
             let _leave = leave;
             let mut task = pin!(env.scope(task));
-            poll_fn(|cx| match env.host().map(|host| host.poll_running(cx)) {
-                Some(Poll::Pending) => Poll::Pending,
-                _ => task.as_mut().poll(cx),
+            poll_fn(|cx| {
+                #[cfg(feature = "sim")]
+                if let Some(host) = env.host() {
+                    std::task::ready!(host.poll_running(cx));
+                }
+                task.as_mut().poll(cx)
             })
             .await
         });
@@ -289,9 +294,27 @@ where
     tokio::spawn(task)
 }
 
+/// Blocking work of any type.
+pub(super) type Job = Box<dyn FnOnce() -> Outcome + Send>;
+pub(super) type Outcome = Box<dyn Any + Send>;
+
+pub(super) fn unbox<T: 'static>(outcome: Outcome) -> T {
+    *outcome.downcast().expect("a job returns the type of its closure")
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Priority {
+    Usual,
+    Low,
+}
+
 #[allow(clippy::disallowed_methods, reason = "the only place that spawns")]
-pub(super) async fn blocking<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
-    ended(tokio::task::spawn_blocking(f)).await
+pub(super) async fn blocking(priority: Priority, job: Job) -> Outcome {
+    let running = match priority {
+        Priority::Usual => tokio::task::spawn_blocking(job),
+        Priority::Low => LOW_PRIORITY.spawn_blocking(job),
+    };
+    ended(running).await
 }
 
 /// See [`Env::fork_join`](super::Env::fork_join).
@@ -307,33 +330,37 @@ pub(super) fn fork_join<T>(threads: usize, stack_bytes: usize, help: &(dyn Fn() 
     })
 }
 
-/// Runs `work` in a task of a simulated host, between two waits.
-pub(super) async fn simulate_blocking(env: &Env, [before, after]: [Duration; 2], work: Box<dyn FnOnce() + Send>) {
+/// Runs `work` in a task of a simulated host, between two waits. Like a thread, it goes on if its caller stops waiting.
+#[cfg(feature = "sim")]
+pub(super) async fn simulate_blocking(env: &Env, [before, after]: [std::time::Duration; 2], work: Job) -> Outcome {
     let clock = env.clone();
     let task = env.tasks().spawn_raw(async move {
         if !before.is_zero() {
             clock.sleep(before).await;
         }
-        work();
+        let outcome = work();
         if !after.is_zero() {
             clock.sleep(after).await;
         }
+        outcome
     });
     ended(task).await
 }
 
 /// See [`Env::on_thread`](super::Env::on_thread).
-pub(super) async fn on_thread<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> T {
-    let (_waiting, abandoned) = tokio::sync::oneshot::channel::<()>();
-    let unless_abandoned = async move {
-        tokio::select! {
-            biased;
-            _ = abandoned => None,
-            outcome = work => Some(outcome),
-        }
-    };
-    let runtime = tokio::runtime::Handle::current();
-    blocking(move || runtime.block_on(unless_abandoned)).await.expect("this future is still waiting")
+pub(super) fn on_thread(work: BoxFuture<'static, Outcome>) -> BoxFuture<'static, Outcome> {
+    Box::pin(async move {
+        let (_waiting, abandoned) = tokio::sync::oneshot::channel::<()>();
+        let unless_abandoned = async move {
+            tokio::select! {
+                biased;
+                _ = abandoned => Box::new(()) as Outcome,
+                outcome = work => outcome,
+            }
+        };
+        let runtime = tokio::runtime::Handle::current();
+        blocking(Priority::Usual, Box::new(move || runtime.block_on(unless_abandoned))).await
+    })
 }
 
 /// Starts a thread, for work that has to be more punctual than a task.
@@ -369,15 +396,12 @@ static LOW_PRIORITY: LazyLock<Runtime> = LazyLock::new(|| {
     threads.expect("the process can start a thread")
 });
 
-pub(super) async fn blocking_aside<T: Send + 'static>(f: impl FnOnce() -> T + Send + 'static) -> T {
-    ended(LOW_PRIORITY.spawn_blocking(f)).await
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::env::sim::SimWorld;
+    use crate::sim::SimWorld;
     use std::convert::Infallible;
+    use std::time::Duration;
 
     #[test]
     fn the_end_of_a_critical_task_is_reported() {

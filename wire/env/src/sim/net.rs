@@ -1,6 +1,6 @@
 //! The simulated network. The delay and loss of each packet are determined by the seed.
 
-use crate::env::{Env, Sockets, now};
+use crate::{Env, Sockets, now};
 use foldhash::{HashMap, HashSet};
 use quinn::udp::{EcnCodepoint, RecvMeta, Transmit};
 use quinn::{AsyncUdpSocket, UdpPoller};

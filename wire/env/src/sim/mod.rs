@@ -6,6 +6,7 @@
 //!
 //! Links have no limit of bandwidth, and computing takes no time, unless [`SimNet::limit`] and [`SimHost::set_work`] say otherwise.
 
+pub(crate) mod crypto;
 mod host;
 mod net;
 mod seeds;
@@ -15,8 +16,9 @@ pub use net::{Bottleneck, Link, SimNet, Trace};
 pub use seeds::{Seeds, seeds};
 
 use super::Sizes;
-use super::random::{RandomSource, seeded_crypto};
+use super::random::RandomSource;
 use super::{Clock, Dns, DnsError, Env, SrvAnswer, Task, now};
+use crypto::seeded_crypto;
 use futures::future::BoxFuture;
 use net::HostSockets;
 use std::collections::BTreeMap;

@@ -2,8 +2,9 @@
 
 use super::Place;
 use super::emulation::{Emulation, mix, unit};
-use crate::env::Env;
-use crate::env::sockets::{DelayedTransmit, Sockets, TransmitBy, Transmitter, UdpSockets};
+use crate::Env;
+use crate::sockets::{Sockets, UdpSockets};
+use crate::transmit::{DelayedTransmit, TransmitBy, Transmitter};
 use quinn::AsyncUdpSocket;
 use quinn::udp::Transmit;
 use std::io;

@@ -21,13 +21,18 @@ impl Env {
     pub fn quinn_runtime(&self) -> Arc<dyn quinn::Runtime> {
         Arc::new(Runtime(self.clone()))
     }
+}
 
-    /// Gives the tasks that are ready a few turns, if all of them share one worker.
-    pub(crate) async fn let_brief_tasks_end(&self) {
-        let until = self.now() + BRIEF;
-        for _ in (0..BRIEF_TURNS).take_while(|_| has_one_worker() && self.now() < until) {
-            tokio::task::yield_now().await;
-        }
+/// The wall clock of an environment, for quinn.
+pub fn time_source(env: &Env) -> Arc<dyn quinn::TimeSource> {
+    Arc::new(env.clock())
+}
+
+/// Gives the tasks that are ready a few turns, if all of them share one worker.
+pub async fn let_brief_tasks_end(env: &Env) {
+    let until = env.now() + BRIEF;
+    for _ in (0..BRIEF_TURNS).take_while(|_| has_one_worker() && env.now() < until) {
+        tokio::task::yield_now().await;
     }
 }
 
@@ -74,14 +79,14 @@ fn after_others(mut task: impl Future<Output = ()> + Unpin) -> impl Future<Outpu
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::env::dns::Resolver;
+    use crate::sim::SimDns;
     use tokio::sync::{mpsc, oneshot};
 
     #[test]
     fn a_connection_finds_what_all_ready_calls_have_written() {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let _entered = runtime.enter();
-        let env = Env::real(Arc::new(Resolver::new(&[]).unwrap()));
+        let env = Env::real(Arc::new(SimDns::default()));
         let ((writer, mut written), (started, has_started)) = (mpsc::unbounded_channel(), oneshot::channel());
         let (report, first_packet) = oneshot::channel();
         env.quinn_runtime().spawn(Box::pin(async move {

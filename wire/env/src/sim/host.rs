@@ -23,9 +23,9 @@ struct State {
 /// The longest time that a piece of blocking work takes. Most pieces take a small part of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Work {
-    /// For [`Env::blocking`](crate::env::Env::blocking).
+    /// For [`Env::blocking`](crate::Env::blocking).
     pub usual: Duration,
-    /// For [`Env::blocking_aside`](crate::env::Env::blocking_aside).
+    /// For [`Env::blocking_aside`](crate::Env::blocking_aside).
     pub aside: Duration,
 }
 
@@ -56,7 +56,7 @@ impl SimHost {
     }
 
     /// Ready unless the host is paused.
-    pub(in crate::env) fn poll_running(&self, cx: &Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_running(&self, cx: &Context<'_>) -> Poll<()> {
         let mut state = self.state();
         if state.pauses == 0 {
             return Poll::Ready(());
@@ -66,14 +66,14 @@ impl SimHost {
     }
 
     /// What the wall clock shows at a true Unix time.
-    pub(in crate::env) fn shown(&self, time: Duration) -> Duration {
+    pub(crate) fn shown(&self, time: Duration) -> Duration {
         let offset_ms = self.state().clock_offset_ms;
         let offset = Duration::from_millis(offset_ms.unsigned_abs());
         if offset_ms < 0 { time.saturating_sub(offset) } else { time + offset }
     }
 
     /// The times before and after the effect of the next piece of work; none if it runs inline.
-    pub(in crate::env) fn draw_work(&self, longest: fn(Work) -> Duration) -> Option<[Duration; 2]> {
+    pub(crate) fn draw_work(&self, longest: fn(Work) -> Duration) -> Option<[Duration; 2]> {
         let mut state = self.state();
         let half_ms = longest(state.work?).as_secs_f64() * 500.0;
         // Timers have a resolution of a millisecond, so shorter work takes no time.
@@ -98,7 +98,7 @@ impl Drop for Pause {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::env::sim::{BEGINNING, SimWorld};
+    use crate::sim::{BEGINNING, SimWorld};
     use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
     const SECOND: Duration = Duration::from_secs(1);

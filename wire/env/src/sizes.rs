@@ -11,6 +11,7 @@ macro_rules! sizes {
     ($($(#[$doc:meta])+ $name:ident = $usual:expr, tiny $tiny:expr;)+) => {
         /// A size that tests make smaller.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[non_exhaustive]
         pub enum Size {
             $($(#[$doc])+ $name,)+
         }
@@ -74,18 +75,18 @@ sizes! {
     /// The bytes of the terms that an export looks up together. A few such batches are in memory at a time.
     ExportTermBytes = 32 << 20, tiny 4 << 10;
     /// The bytes of the terms of one fact in a file. Unlike most sizes, it is a limit: larger facts are refused.
-    FileFactBytes = crate::command::FACT_BYTES_MAX, tiny 768 << 10;
+    FileFactBytes = beam_model::command::FACT_BYTES_MAX, tiny 768 << 10;
     /// The bytes of a line, statement, description or JSON-LD document, which must fit into memory. It is a limit, too.
     FilePartBytes = 256 << 20, tiny 1536 << 10;
 
     /// An update of more facts is written in parts. A larger graph is cleared by its name, and copied as a stream.
     EntryFacts = 16_384, tiny 12;
     /// The bytes of a part of a large transaction, before compression and without its last fact.
-    PartBytes = crate::message::log::BODY_BYTES_MAX - 1024, tiny 2 << 10;
+    PartBytes = beam_model::BODY_BYTES_MAX - 1024, tiny 2 << 10;
     /// The bytes of facts that a client puts into the entry that commits them. More are sent in parts.
     CommitBytes = 32 << 10, tiny 512;
     /// With more access paths, a read set is widened to their predicates, and then to everything.
-    ReadPaths = crate::command::READS_MAX, tiny 32;
+    ReadPaths = beam_model::command::READS_MAX, tiny 32;
 
     /// A long scan releases its ids when they take so many bytes. Usually the memory of its query decides.
     ReleasedBytes = usize::MAX, tiny 1 << 10;
@@ -100,7 +101,7 @@ sizes! {
     /// Finding a key or a graph takes as long as reading so many rows. That decides whether graphs are read whole.
     SeekRows = 128, tiny 2;
     /// The patterns in one look-up of a query.
-    LookupKeys = crate::message::view::KEYS_MAX, tiny 14;
+    LookupKeys = beam_model::KEYS_MAX, tiny 14;
     /// The facts in one reply to a look-up. With the positions of their patterns they take less than 256 KiB.
     ReplyFacts = 3_500, tiny 24;
     /// The term ids of the keys in one request for a fragment. They fill about half of its 1 MiB.
